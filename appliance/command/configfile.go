@@ -58,7 +58,8 @@ func warnOfMisreads(w io.Writer, name string, text []byte, into any) {
 // fieldsOf returns the names of a configuration's top-level fields.
 func fieldsOf[T any]() (names []string) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
-		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if name != "" && name != "-" && f.Tag.Get("schema") != "-" {
 			names = append(names, name)
 		}
 	}

@@ -476,7 +476,7 @@ func changeEffect(c api.FieldChange) string {
 		return service + " applies it within seconds."
 	case "siteAddresses":
 		return "The active controller switches to these site addresses within seconds."
-	case "network", "networkDefaults", "interfaces", "subnetAddresses", "firewall":
+	case "network", "interfaces", "subnetAddresses", "firewall":
 		return "Takes effect on trial: a host that cannot reach the site rolls it back after a minute."
 	case "dns":
 		return "The resolver reads it within seconds."

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"strings"
 
 	"roost/appliance/api"
@@ -48,21 +47,12 @@ func objectOf(config *spec.SiteConfig) patch.Object {
 	return out
 }
 
-// meaningOf is objectOf without what has no effect with the legacy network defaults: their name, which a site does not
-// store, and zero values in the parameters of bridges, which release 0.3 did not store.
+// meaningOf is objectOf without the fields that an order may have and that the site may not have stored, since they
+// have no effect on it.
 func meaningOf(config *spec.SiteConfig) patch.Object {
-	if config.NetworkDefaults == spec.NetplanDefaults {
-		return objectOf(config)
-	}
 	c := *config
-	if c.NetworkDefaults = ""; c.Network != nil {
-		c.Network = new(*c.Network)
-		c.Network.Bridges = maps.Clone(c.Network.Bridges)
-		for name, b := range c.Network.Bridges {
-			b.Parameters = spec.BridgeParameters{STP: b.Parameters.STP, ForwardDelay: b.Parameters.ForwardDelay}
-			c.Network.Bridges[name] = b
-		}
-	}
+	c.NetworkDefaults = ""
+	c.Network = c.Network.WithoutIdleFields()
 	return objectOf(&c)
 }
 

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -10,20 +9,18 @@ import (
 	"roost/appliance/spec/patch"
 )
 
-// TestOrderedNetworkDefaults applies the patches of orders to stored configurations.
-func TestOrderedNetworkDefaults(t *testing.T) {
-	const netplan = `"networkDefaults": "netplan"`
-	const bridge = `"network": {"bridges": {"br0": {"parameters": {%s"forward-delay": 4}}}}`
-	plain := fmt.Sprintf(bridge, "")
-	off, on := fmt.Sprintf(bridge, `"stp": false, `), fmt.Sprintf(bridge, `"stp": true, `)
-	for name, test := range map[string]struct{ stored, order, defaults, drift string }{
-		"omitted":                  {netplan, "", "netplan", ""},
-		"removed":                  {netplan, `"networkDefaults": null`, "legacy", "networkDefaults"},
-		"removed already":          {"", `"networkDefaults": null`, "", ""},
-		"legacy already":           {"", `"networkDefaults": "legacy"`, "legacy", ""},
-		"stored by release 0.3":    {plain, off, "", ""},
-		"STP turned on":            {on, off, "", "network.bridges.br0.parameters.stp"},
-		"STP turned on by netplan": {netplan + "," + plain, off, "netplan", "network.bridges.br0.parameters.stp"},
+// TestNetworkDrift compares orders with the configurations that they have led to.
+func TestNetworkDrift(t *testing.T) {
+	bridge := func(fields string) string { return `"network": {"bridges": {"br0": {` + fields + `}}}` }
+	off, on := bridge(`"parameters": {"stp": false}`), bridge(`"parameters": {"stp": true}`)
+	for name, test := range map[string]struct{ stored, order, drift string }{
+		"the marker":             {"", `"networkDefaults": "netplan"`, ""},
+		"the legacy marker":      {"", `"networkDefaults": "legacy"`, ""},
+		"no marker":              {"", `"networkDefaults": null`, ""},
+		"values of a migration":  {bridge(`"link-local": []`), bridge(""), ""},
+		"dropped parameters":     {bridge(""), bridge(`"parameters": {"stp": false, "forward-delay": 0}`), ""},
+		"dropped ignore-carrier": {bridge(""), bridge(`"ignore-carrier": false`), ""},
+		"STP turned on":          {on, off, "network.bridges.br0.parameters"},
 	} {
 		have := &spec.SiteConfig{}
 		if err := json.Unmarshal([]byte("{"+test.stored+"}"), have); err != nil {
@@ -33,13 +30,8 @@ func TestOrderedNetworkDefaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		drift := strings.Join(patch.Fields(patch.Diff(meaningOf(have), meaningOf(want))), " ")
-		if want.NetworkDefaults != test.defaults || drift != test.drift {
-			t.Errorf("%s: defaults %q, drift %q; want %q, %q",
-				name, want.NetworkDefaults, drift, test.defaults, test.drift)
-		}
-		if test.order == off && !want.Network.Bridges["br0"].Parameters.NoSTP {
-			t.Errorf("%s: the order has lost stp: false", name)
+		if got := strings.Join(patch.Fields(patch.Diff(meaningOf(have), meaningOf(want))), " "); got != test.drift {
+			t.Errorf("%s: drift %q, want %q", name, got, test.drift)
 		}
 	}
 }

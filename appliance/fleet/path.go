@@ -46,9 +46,12 @@ type Settings map[string]string
 func pathFields() []string {
 	return []string{
 		"network", "interfaces", "subnetAddresses", "addresses", "dns", "searchDomains", "hosts", "proxy", "sysctl",
-		"networkDefaults",
+		networkMarker,
 	}
 }
+
+// networkMarker is the field that selects the stored form of network; see [spec.Config.WithNetplanDefaults].
+const networkMarker = "networkDefaults"
 
 // Add adds the settings of a configuration.
 func (s Settings) Add(scope string, config any) {
@@ -74,8 +77,6 @@ func WithSettings[T spec.SiteConfig | spec.Config](have *T, settings Settings) (
 			fields[name] = json.RawMessage(value)
 		case name == "network" || name == "subnetAddresses": // the site keeps these if they are omitted
 			fields[name] = patch.Object{}
-		case name == "networkDefaults" && fields[name] != nil: // likewise
-			fields[name] = spec.LegacyDefaults
 		default:
 			delete(fields, name)
 		}
@@ -120,6 +121,7 @@ func (p Path) equal(q Path) bool {
 // observe returns the path with the present settings. linked is whether the link was up since the last call. A change
 // without a link needs no confirmation: it has cut nothing off, and may be the repair.
 func (p Path) observe(present Settings, linked bool) Path {
+	p = p.inFormOf(present)
 	next := Path{Confirmed: maps.Clone(present), Pending: Settings{}}
 	for key, value := range present {
 		confirmed, known := p.Confirmed[key]
@@ -129,6 +131,31 @@ func (p Path) observe(present Settings, linked bool) Path {
 		}
 	}
 	return next
+}
+
+// inFormOf returns the path with the legacy network values written out in each scope that has been migrated since. The
+// migration is then no change, and an undo keeps the meaning of the earlier network.
+func (p Path) inFormOf(present Settings) Path {
+	next := Path{Confirmed: maps.Clone(p.Confirmed), Pending: maps.Clone(p.Pending)}
+	for key, marker := range present {
+		scope, name, _ := strings.Cut(key, "/")
+		if confirmed, known := p.Confirmed[key]; name != networkMarker || marker == "" || !known || confirmed != "" {
+			continue
+		}
+		next.Confirmed[key] = marker
+		next.Confirmed.writeOutNetwork(scope)
+		next.Pending.writeOutNetwork(scope)
+	}
+	return next
+}
+
+// writeOutNetwork gives the legacy network of a scope explicit values, if it has one.
+func (s Settings) writeOutNetwork(scope string) {
+	key, legacy := scope+"/network", &spec.Config{}
+	if json.Unmarshal([]byte(s[key]), &legacy.Network) == nil {
+		text, _ := json.Marshal(legacy.WithNetplanDefaults().Network) // plain structs always marshal
+		s[key] = string(text)
+	}
 }
 
 // onTrial returns the pending settings that a connection from the active controller tests. Those that only a standby

@@ -300,7 +300,7 @@ operations:
     summary: Replace the site configuration
     description: >-
       Stores a new revision and applies it to the hosts. Send the entire configuration: an omitted setting is unset,
-      except passwords, `network`, `networkDefaults`, `firewall`, `diskEncryption`, `services`, `fencing` and `updates`.
+      except passwords, `network`, `firewall`, `diskEncryption`, `services`, `fencing` and `updates`.
       To remove such a section, send it empty. If `revision` is set and is not the current one, the response is 409.
   planConfigurationOfSite:
     tag: Configuration

@@ -40,7 +40,9 @@ func SiteFileOf(a *api.Admission, admins []api.Person, lease string) (*trust.Sit
 		},
 		Config: spec.Config{Schema: 1, Hostname: "controller-0", PXE: "off", Shared: config.Shared},
 	}
-	if file.Config.NetworkDefaults = cmp.Or(config.NetworkDefaults, spec.NetplanDefaults); len(config.DNS) == 0 {
+	file.Config.NetworkDefaults = cmp.Or(config.NetworkDefaults, spec.NetplanDefaults)
+	file.Config = *file.Config.WithNetplanDefaults()
+	if len(config.DNS) == 0 {
 		file.Config.DNS = plan.DNS
 	}
 	file.Config.Firewall = cmp.Or(config.Firewall, &spec.Firewall{Mode: spec.FirewallEnforce})

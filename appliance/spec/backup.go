@@ -90,9 +90,7 @@ const (
 	// writableDir is the only directory that the control plane's unit may write to.
 	writableDir = "/var/lib/roost/control/"
 
-	// smbPlaceholder is stored as the directory of an SMB target, for releases without SMB support. They would
-	// consider a target without it invalid and refuse every change of the site configuration. With it, they only
-	// report failing backups.
+	// smbPlaceholder is the directory that releases up to 0.4 store beside an SMB target. They do not need it.
 	smbPlaceholder = "/smb-needs-a-later-release"
 )
 
@@ -133,7 +131,7 @@ func (t *BackupTarget) problems() []string {
 		}
 	case t.Directory == "": // validate asks for a target
 	case t.Directory == smbPlaceholder:
-		return []string{"cannot send backups: an earlier release has dropped the smb settings; enter them again"}
+		return []string{"cannot send backups: the smb settings are missing; enter them again"}
 	case !strings.HasPrefix(t.Directory, writableDir):
 		return []string{fmt.Sprintf(
 			"cannot send backups to %s: controllers may only write below %s; for a NAS, use smb", t.Directory, writableDir)}
@@ -205,9 +203,6 @@ func (t *BackupTarget) keepPassword(have *BackupTarget) (*BackupTarget, error) {
 		return nil, nil
 	}
 	have = cmp.Or(have, &BackupTarget{})
-	if *t == (BackupTarget{}) && have.SMB != nil { // sent back by a client without SMB support
-		return have, nil
-	}
 	data, err := t.Data.Target().keepOwnPassword(have.Data.Target())
 	if err != nil {
 		return nil, err
@@ -237,7 +232,6 @@ func (t *BackupTarget) keepOwnPassword(have *BackupTarget) (*BackupTarget, error
 	if t.SMB == nil {
 		return &out, nil
 	}
-	out.Directory = cmp.Or(t.Directory, smbPlaceholder)
 	if share, was := *t.SMB, have.SMB; share.Password == "" {
 		if was == nil || was.Server != share.Server || was.Username != share.Username || was.Domain != share.Domain {
 			return nil, fmt.Errorf("cannot send backups: want the password of smb user %q", share.Username)

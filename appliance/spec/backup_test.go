@@ -37,7 +37,7 @@ func TestShareValidation(t *testing.T) {
 	}
 }
 
-// TestStoredShare follows a share through the store, clients of this and of an earlier release, and a rollback.
+// TestStoredShare follows a share through the store and a client.
 func TestStoredShare(t *testing.T) {
 	share := SMBShare{Server: "nas.example", Share: "backups", Username: "roost", Password: "hunter2"}
 	stored, err := (&BackupTarget{SMB: &share}).keepPassword(nil)
@@ -49,18 +49,15 @@ func TestStoredShare(t *testing.T) {
 	if want := `{"smb":{"server":"nas.example","share":"backups","username":"roost"}}`; string(text) != want {
 		t.Errorf("shown as %s, %v", text, err)
 	}
-	for _, returned := range []*BackupTarget{shown, {}} {
-		kept, err := returned.keepPassword(stored)
-		if err != nil || *kept.SMB != share || kept.Directory != stored.Directory {
-			t.Errorf("%+v becomes %+v, %v", returned, kept, err)
-		}
+	if kept, err := shown.keepPassword(stored); err != nil || *kept.SMB != share || kept.Directory != "" {
+		t.Errorf("%+v becomes %+v, %v", shown, kept, err)
 	}
 	shown.SMB.Server = "elsewhere.example"
 	if kept, err := shown.keepPassword(stored); err == nil {
 		t.Errorf("the password goes to another server: %+v", kept.SMB)
 	}
-	earlier := &BackupTarget{Directory: stored.Directory} // all that such a release reads, and writes back
-	if err := earlier.validate(); err != nil || len(earlier.problems()) != 1 {
-		t.Errorf("after a rollback: %v, %q", err, earlier.problems())
+	stored.Directory = smbPlaceholder
+	if err := stored.validate(); err != nil || stored.problems() != nil || stored.public().Directory != "" {
+		t.Errorf("as release 0.4 stores it: %v, %q", err, stored.problems())
 	}
 }

@@ -179,9 +179,6 @@ func (s *Shared) clearSections(have *Shared) {
 	if s.Network == nil && have.Network != nil {
 		s.Network = &Network{}
 	}
-	if s.NetworkDefaults == "" && have.NetworkDefaults != "" {
-		s.NetworkDefaults = LegacyDefaults
-	}
 	if s.Firewall == nil && have.Firewall != nil {
 		s.Firewall = &Firewall{}
 	}

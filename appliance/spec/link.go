@@ -67,7 +67,18 @@ func (l Links) Named(name string) *Link {
 // Links returns the links of the network section of a valid configuration: NICs first, and each kind sorted by name.
 // Omitted fields have their defaults.
 func (c *Config) Links() Links {
-	links := c.WithNetplanDefaults().Network.defined()
+	links := c.WithNetplanDefaults().subnetLinks()
+	for _, l := range links {
+		l.applyNetplanDefaults(links.isStandalone(l, c.Network))
+		l.normalize()
+	}
+	links.inheritOrLeaseMTUs()
+	return links
+}
+
+// subnetLinks returns the links as they are written, with the addresses, routes and MTUs of their subnets.
+func (c *Config) subnetLinks() Links {
+	links := c.Network.defined()
 	for name, s := range c.Network.AllSubnets() {
 		if address, assigned := c.addressIn(name); assigned {
 			links.attach(name, s, address)
@@ -75,11 +86,6 @@ func (c *Config) Links() Links {
 			link.MTU = cmp.Or(link.MTU, s.MTU)
 		}
 	}
-	for _, l := range links {
-		l.applyNetplanDefaults(links.isStandalone(l, c.Network))
-		l.normalize()
-	}
-	links.inheritOrLeaseMTUs()
 	return links
 }
 
@@ -197,6 +203,36 @@ func (n *Network) defined() (links Links) {
 	}
 	return links
 }
+
+// mapLinks returns a copy of the section in which change has edited each link. field is [Link].Field. The section may
+// be nil.
+func (n *Network) mapLinks(change func(field string, s *LinkSettings)) *Network {
+	if n == nil {
+		return nil
+	}
+	out := *n
+	out.Ethernets = mapSection("ethernets", n.Ethernets, change)
+	out.Bonds = mapSection("bonds", n.Bonds, change)
+	out.VLANs = mapSection("vlans", n.VLANs, change)
+	out.Bridges = mapSection("bridges", n.Bridges, change)
+	out.Dummies = mapSection("dummy-devices", n.Dummies, change)
+	out.Veths = mapSection("virtual-ethernets", n.Veths, change)
+	return &out
+}
+
+func mapSection[T any, P interface {
+	*T
+	settings() *LinkSettings
+}](section string, links map[string]T, change func(field string, s *LinkSettings)) map[string]T {
+	out := maps.Clone(links)
+	for name, link := range out {
+		change("network."+section+"."+name, P(&link).settings())
+		out[name] = link
+	}
+	return out
+}
+
+func (s *LinkSettings) settings() *LinkSettings { return s }
 
 // HasLink reports whether the section defines a link.
 func (n *Network) HasLink(name string) bool { return n.defined().Named(name) != nil }

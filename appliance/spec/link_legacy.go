@@ -2,7 +2,6 @@ package spec
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 )
 
@@ -21,7 +20,7 @@ const NetworkdMetric = 1024
 
 func (s *Shared) validateNetworkDefaults() error {
 	if !slices.Contains([]string{"", NetplanDefaults, LegacyDefaults}, s.NetworkDefaults) {
-		return fieldError("networkDefaults", "want netplan or legacy, not %q; remove the field", s.NetworkDefaults)
+		return fieldError("networkDefaults", "unknown value %q; remove the field", s.NetworkDefaults)
 	}
 	return nil
 }
@@ -59,46 +58,42 @@ func (n *Network) withLegacyValues() *Network {
 	if n == nil {
 		return nil
 	}
-	out := *n
-	out.Ethernets, out.Bonds, out.VLANs = maps.Clone(n.Ethernets), maps.Clone(n.Bonds), maps.Clone(n.VLANs)
-	out.Bridges, out.Dummies, out.Veths = maps.Clone(n.Bridges), maps.Clone(n.Dummies), maps.Clone(n.Veths)
 	links := n.defined()
-	writeOut := func(section, name string, s *LinkSettings) {
-		link := links[slices.IndexFunc(links, func(l *Link) bool { return l.Field == "network."+section+"."+name })]
+	out := n.mapLinks(func(field string, s *LinkSettings) {
+		link := links[slices.IndexFunc(links, func(l *Link) bool { return l.Field == field })]
 		s.writeLegacyLeases()
 		if links.isStandalone(link, n) {
 			s.writeLegacyAddressing(link)
 		}
-	}
-	for name, e := range n.Ethernets {
-		writeOut("ethernets", name, &e.LinkSettings)
-		out.Ethernets[name] = e
-	}
-	for name, b := range n.Bonds {
-		writeOut("bonds", name, &b.LinkSettings)
+	})
+	for name, b := range out.Bonds {
 		if b.Parameters.Mode == LACP {
 			b.Parameters.LACPRate = cmp.Or(b.Parameters.LACPRate, "fast")
+			out.Bonds[name] = b
 		}
-		out.Bonds[name] = b
 	}
-	for name, b := range n.Bridges {
-		writeOut("bridges", name, &b.LinkSettings)
+	for name, b := range out.Bridges {
 		b.Parameters.writeLegacyValues()
 		out.Bridges[name] = b
 	}
-	for name, v := range n.VLANs {
-		writeOut("vlans", name, &v.LinkSettings)
-		out.VLANs[name] = v
+	return out
+}
+
+// WithoutIdleFields returns the section of a site without the zero values that change none of its links. Older stored
+// configurations lack them, even if they were written. The section may be nil.
+func (n *Network) WithoutIdleFields() *Network {
+	out := n.mapLinks(func(_ string, s *LinkSettings) {
+		if s.IgnoreCarrier != nil && !*s.IgnoreCarrier { // a site's links have no addresses
+			s.IgnoreCarrier = nil
+		}
+	})
+	for name, b := range cmp.Or(out, &Network{}).Bridges {
+		if b.Parameters.NoSTP && b.Parameters.ForwardDelay == 0 {
+			b.Parameters = BridgeParameters{}
+			out.Bridges[name] = b
+		}
 	}
-	for name, s := range n.Dummies {
-		writeOut("dummy-devices", name, &s)
-		out.Dummies[name] = s
-	}
-	for name, v := range n.Veths {
-		writeOut("virtual-ethernets", name, &v.LinkSettings)
-		out.Veths[name] = v
-	}
-	return &out
+	return out
 }
 
 // writeLegacyValues keeps STP off unless it was enabled, and the kernel's delay in place of a zero.

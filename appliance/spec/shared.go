@@ -9,9 +9,9 @@ type Shared struct {
 	// Network defines NICs, bonds, VLANs, bridges and routes in netplan's format, and the site's subnets. While it is
 	// set, interfaces has no effect.
 	Network *Network `json:"network,omitempty" title:"Network"`
-	// NetworkDefaults selects what omitted fields of network mean: the same as in netplan, or as in release 0.3. New
-	// sites have netplan, and earlier ones legacy, which is not shown.
-	NetworkDefaults string `json:"networkDefaults,omitempty" enum:"netplan,legacy"`
+	// NetworkDefaults marks the stored form of network; see [Config.WithNetplanDefaults]. It is no setting, and is not
+	// shown.
+	NetworkDefaults string `json:"networkDefaults,omitempty" schema:"-"`
 	// Firewall filters the traffic to hosts. New sites enforce it. Only an admin can change it.
 	Firewall *Firewall `json:"firewall,omitempty" title:"Firewall"`
 	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.

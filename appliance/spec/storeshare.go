@@ -2,8 +2,7 @@ package spec
 
 import "fmt"
 
-// Limits of [Kubernetes].StoreShare, in bytes. The default is what the fixed store of release 0.3 has room for, and the
-// maximum is etcd's default quota.
+// Limits of [Kubernetes].StoreShare, in bytes. The maximum is etcd's default quota.
 const (
 	DefaultStoreShare = 320 << 20
 	maxStoreShare     = 2 << 30

@@ -259,26 +259,12 @@ func (n *Network) ForSite() *Network {
 	if n == nil || len(n.Subnets) == 0 {
 		return nil
 	}
-	out := *n.withAuths(func(string, Auth) *Auth { return nil }) // the credentials are the host's own
-	out.Ethernets, out.Bonds, out.VLANs = unaddressed(out.Ethernets), unaddressed(n.Bonds), unaddressed(n.VLANs)
-	out.Bridges, out.Dummies, out.Veths = unaddressed(n.Bridges), unaddressed(n.Dummies), unaddressed(n.Veths)
-	return &out
+	out := n.withAuths(func(string, Auth) *Auth { return nil }) // the credentials are the host's own
+	return out.mapLinks(func(_ string, s *LinkSettings) { s.removeAddresses() })
 }
 
 func (s *LinkSettings) removeAddresses() {
 	if s.MAC = ""; len(s.Addresses) > 0 {
 		s.Addresses, s.Routes, s.Gateway4, s.Gateway6 = nil, nil, "", ""
 	}
-}
-
-func unaddressed[T any, P interface {
-	*T
-	removeAddresses()
-}](links map[string]T) map[string]T {
-	out := maps.Clone(links)
-	for name, link := range out {
-		P(&link).removeAddresses()
-		out[name] = link
-	}
-	return out
 }

@@ -43,7 +43,6 @@ func (p *Proxy) validate() error {
 		return fmt.Errorf("cannot use proxy %q: it has a password; add the username", p.URL)
 	}
 	for _, entry := range p.NoProxy {
-		// Release 0.3 would reject the entire configuration, so a host could not roll back with a port.
 		if host, port, err := net.SplitHostPort(entry); err == nil && isServer(strings.TrimLeft(host, "*."), port) {
 			return fmt.Errorf("cannot use %q (noProxy): an entry applies to all ports; write %s", entry, host)
 		}

@@ -98,6 +98,8 @@ func ParseSite(text []byte) (*SiteFile, error) {
 		return nil, fmt.Errorf("cannot read site file: %w", err)
 	}
 	out.trimKeys()
+	out.Config.NetworkDefaults = cmp.Or(out.Config.NetworkDefaults, spec.NetplanDefaults)
+	out.Config = *out.Config.WithNetplanDefaults()
 	return out, document.Locate(text, out.validate())
 }
 
@@ -298,7 +300,10 @@ func (f *SiteFile) Problems() []string {
 
 // Encode writes site.yaml.
 func (f *SiteFile) Encode() ([]byte, error) {
-	b, err := json.Marshal(f)
+	file := *f
+	file.Config = *f.Config.WithNetplanDefaults()
+	file.Config.NetworkDefaults = "" // only stored configurations need the marker
+	b, err := json.Marshal(&file)
 	if err != nil {
 		return nil, fmt.Errorf("cannot write site file: %w", err)
 	}

@@ -9,6 +9,7 @@
 //	enum, minimum, maximum, pattern, format (on a list or map, these apply to the elements)
 //
 // A default or example is written in YAML unless the field is a string. The tag enum:"-" suppresses the enum of a type.
+// The tag schema:"-" omits a field.
 //
 // Promises: the output is deterministic, and properties keep the order of their fields. Sources are parsed by [New],
 // never at program start.
@@ -131,7 +132,7 @@ func (g *Generator) Object(t reflect.Type) *Schema {
 	}
 	for _, f := range reflect.VisibleFields(t) {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name == "" || name == "-" {
+		if name == "" || name == "-" || f.Tag.Get("schema") == "-" {
 			continue
 		}
 		if s.Properties[name] == nil {

@@ -77,7 +77,6 @@ func (f forms) stored() *spec.SiteConfig {
 // useForms checks that a form changes only what was typed, also if another user changes the same section.
 func (s *refusing) useForms(browser *http.Client, site string) {
 	f := forms{s, browser, site}
-	s.succeeds("site config set networkDefaults=netplan")
 	want := f.stored()
 	const password = "Winter-4411"
 	s3 := httptest.NewTLSServer(http.NotFoundHandler())
@@ -110,7 +109,7 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 	want.Updates = &spec.Updates{
 		Rate: "2Mbit", Window: &spec.Window{Days: []string{"sat", "sun"}, From: "22:00", To: "05:00"},
 	}
-	if got := f.stored(); !reflect.DeepEqual(got, want) || got.NetworkDefaults != spec.NetplanDefaults {
+	if got := f.stored(); !reflect.DeepEqual(got, want) {
 		s.t.Errorf("the site has %+v, want %+v", got, want)
 	}
 	links := regexp.MustCompile(`/configuration/edit\?setting=\w+`).FindAllString(f.open("/configuration"), -1)

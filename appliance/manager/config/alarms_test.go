@@ -6,7 +6,6 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
-	"roost/appliance/store"
 )
 
 // TestAlarms gives a site and one of its hosts limits of their own.
@@ -36,15 +35,6 @@ func TestAlarms(t *testing.T) {
 	}
 	check("another limit", "w", 92, "it is replaced")
 	check("another limit", "c", 92, "")
-
-	// A controller of an earlier release writes the configuration of a host, and leaves out what it does not know.
-	earlier := clone(o.has("w"))
-	earlier.Alarms, earlier.DNS = nil, servers("10.0.0.7")
-	o.update(func(tx *store.Tx) { store.Configs().PutAs(tx, "w", earlier) })
-	if err := o.Ensure(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	check("after an earlier release", "w", 92, "it is replaced")
 
 	if _, err := o.change(limit(200)); !api.Invalid.In(err) ||
 		!strings.Contains(err.Error(), "200 is not a valid limit") {

@@ -21,15 +21,6 @@ func checkCephHardware(hosts []member, inventory func(string) *api.Inventory, ha
 		have = &spec.Ceph{}
 	}
 	for _, h := range hosts {
-		runs := h.Phase == api.InService && (h.Personality.RunsControlPlane() || len(next.On(h.Name)) > 0)
-		if runs && setsHardware(next) && !setsHardware(have) && !slices.Contains(h.Supports, api.CephDisks) {
-			return api.Invalid.Errorf("cannot set device classes or osdMemory for Ceph: the release of host %s "+
-				"does not support them; complete an update first, see roost update status", h.Name)
-		}
-		if runs && next.SingleCopyWrites && !have.SingleCopyWrites && !slices.Contains(h.Supports, api.CephDisks) {
-			return api.Invalid.Errorf("cannot set singleCopyWrites for Ceph: the release of host %s does not "+
-				"support it; complete an update first, see roost update status", h.Name)
-		}
 		need := func(c *spec.Ceph) int64 { return int64(len(c.On(h.Name))) * c.OSDMemoryBytes() }
 		if h.Memory > 0 && need(next) > need(have) && need(next) > h.Memory/4*3 {
 			return api.Invalid.Errorf("cannot use osdMemory %s for Ceph: the OSDs of host %s would take more than "+
@@ -57,11 +48,6 @@ func checkCephOfHost(tx *store.Tx, h *api.Host, have, next, site *spec.Ceph) err
 			"they apply to the entire cluster; use roost site config", h.Name)
 	}
 	return checkCephHardware([]member{{Host: h}}, inventories(tx), have, next)
-}
-
-func setsHardware(c *spec.Ceph) bool {
-	return c.OSDMemory != "" || c.DeviceClass != "" ||
-		slices.ContainsFunc(c.Disks, func(d spec.CephDisk) bool { return d.Class != "" })
 }
 
 // diskClasses returns the classes of the disks that stay in Ceph, as far as the hosts have reported them.
@@ -117,9 +103,6 @@ func cephHardwareWarnings(have, next *spec.Ceph) (warnings []string) {
 		(have.DeviceClass != next.DeviceClass || !maps.Equal(have.PoolClasses, next.PoolClasses)) {
 		warnings = append(warnings, "Ceph may copy all data of a pool whose device class changes. "+
 			"Clients keep working, but more slowly.")
-	}
-	if next.NeedsDiskSupport() && !have.NeedsDiskSupport() {
-		warnings = append(warnings, "With device classes or singleCopyWrites, no host can go back to release 0.3.")
 	}
 	if next.SingleCopyWrites && !have.SingleCopyWrites {
 		warnings = append(warnings, "While one server is away and until recovery ends, new writes have one copy. "+

@@ -20,14 +20,12 @@ func TestCephHardware(t *testing.T) {
 	for i, test := range []struct {
 		have    []spec.CephDisk
 		next    spec.Ceph
-		earlier bool // the host runs an earlier release
 		refusal string
 	}{
 		{have: both[:1], refusal: "classes hdd and ssd"},
-		{have: both, earlier: true},
+		{have: both},
 		{next: spec.Ceph{DeviceClass: "any", OSDMemory: "auto"}},
 		{next: spec.Ceph{Disks: []spec.CephDisk{both[0], {Path: "/dev/hdd", Class: "ssd"}}}},
-		{next: spec.Ceph{DeviceClass: "ssd"}, earlier: true, refusal: "complete an update"},
 		{next: spec.Ceph{DeviceClass: "ssd\n}"}, refusal: "want hdd"},
 		{next: spec.Ceph{PoolClasses: map[string]string{"a": "hdd"}}, refusal: "also set deviceClass"},
 		{have: both, next: spec.Ceph{OSDMemory: "4GiB"}},
@@ -35,9 +33,7 @@ func TestCephHardware(t *testing.T) {
 		{have: both, next: spec.Ceph{OSDMemory: "4G"}, refusal: "want auto"},
 	} {
 		h := &api.Host{Name: "c1"}
-		if h.Phase, h.Memory = api.InService, 16<<30; !test.earlier {
-			h.Supports = []string{api.CephDisks}
-		}
+		h.Phase, h.Memory = api.InService, 16<<30
 		if test.next.Copies = 1; test.next.Disks == nil {
 			test.next.Disks = both
 		}
@@ -54,7 +50,6 @@ func TestCephHardwareOfHost(t *testing.T) {
 	have := &spec.Config{}
 	have.Ceph = &spec.Ceph{Copies: 1, Disks: disks}
 	o := newTown(t, map[string]*spec.Config{"c": have})
-	o.observe("c", func(h *api.Host) { h.Supports = append(h.Supports, api.CephDisks) })
 	mixed := o.changed("c", func(c *spec.Config) {
 		c.Ceph = &spec.Ceph{Copies: 1, Disks: slices.Clone(disks)}
 		c.Ceph.Disks[0].Class, c.Ceph.Disks[1].Class = "ssd", "hdd"

@@ -81,75 +81,13 @@ func diff(from, to document) document { return patch.Diff(from, to) }
 // merge applies a merge patch.
 func merge(onto, changes document) document { return patch.Merge(onto, changes) }
 
-// unknownToFirstRelease are the fields that the first release does not support. It drops them from every configuration
-// that it writes. An asterisk matches every key of an object.
-var unknownToFirstRelease = []string{
-	"network", "networkDefaults", "subnetAddresses", "searchDomains", "firewall",
-	"kubernetes.registries", "kubernetes.kubelet", "kubernetes.oidc", "kubernetes.audit", "siteAddresses", "alarms",
-	"vote", "kubernetes.podSecurity", "kubernetes.encryptForWitness", "ceph.monitor",
-	"proxy", "certificateAuthorities", "timeZone", "sysctl", "modules", "ptp", "syslog", "kernelAddons",
-	"kubernetes.podMTU", "kubernetes.disable", "kubernetes.exposeMetrics", "kubernetes.protectHosts",
-	"openstack.tunnel", "openstack.cpuModel", "devices",
-	"openstack.shutdownGracePeriod",
-	"kubernetes.siteRegistry",
-	"openstack.dedicatedCPUs", "openstack.sriov", "openstack.dpdk",
-	"openstack.networks.*.dhcp",
-	"openstack.flavors.*.devices", "openstack.flavors.*.hugePages", "openstack.flavors.*.dedicated",
-	"ceph.deviceClass", "ceph.poolClasses", "ceph.osdMemory", "ceph.singleCopyWrites",
-	"kubernetes.storeShare", "diskEncryption",
-	"openstack.memoryOverhead",
-	"openstack.images.*.properties",
-	"kubernetes.loadBalancerPool", "kubernetes.nodePortAddresses", "kubernetes.strictIngress",
-}
-
-// importOverrides returns the overrides of a host whose configuration an earlier release wrote. For fields that the
-// release does not support, the recorded overrides are kept.
-func importOverrides(site, have, recorded document) document {
-	patch := diff(site, have)
-	for _, field := range unknownToFirstRelease {
-		patch = keepOverride(patch, site, have, recorded, strings.Split(field, "."))
-	}
-	return patch
-}
-
-// keepOverride returns patch with the recorded override of one field, unless the host's configuration sets that field.
-func keepOverride(patch, site, have, recorded document, field []string) document {
-	name, rest, deeper := field[0], field[1:], len(field) > 1
-	if name == "*" {
-		for key := range have {
-			patch = keepOverride(patch, site, have, recorded, append([]string{key}, rest...))
-		}
-		return patch
-	}
-	if _, written := have[name]; written != deeper {
-		return patch
-	}
-	out := maps.Clone(patch)
-	if out == nil {
-		out = document{}
-	}
-	if !deeper {
-		delete(out, name)
-		if own, ok := recorded[name]; ok {
-			out[name] = own
-		}
-		return out
-	}
-	group := func(d document) document {
-		below, _ := d[name].(document)
-		return below
-	}
-	differs := keepOverride(group(patch), group(site), group(have), group(recorded), rest)
-	if out[name] = differs; len(differs) == 0 && site[name] != nil {
-		delete(out, name)
-	}
-	return out
-}
-
 // rebase adapts a host's patch to the next site configuration. A component that the site removes is also removed from
 // hosts that override it, because the overrides alone would be an incomplete component.
 func rebase(patch document, from, to *spec.SiteConfig) document {
 	out := maps.Clone(patch)
+	if !to.HasLegacyNetwork() {
+		out = netplanOverrides(out, from)
+	}
 	keepProxyCredentials(out, from.Proxy, to.Proxy)
 	for name := range from.Network.AllSubnets() { // likewise a subnet
 		if _, kept := cmp.Or(to.Network, &spec.Network{}).Subnets[name]; !kept {
@@ -226,7 +164,7 @@ func changes(before, after document) []api.FieldChange {
 	return compare("", withoutPlaceholder(before), withoutPlaceholder(after))
 }
 
-// withoutPlaceholder omits the directory that is stored beside an SMB target for earlier releases.
+// withoutPlaceholder omits the directory that releases up to 0.4 store beside an SMB target.
 func withoutPlaceholder(d document) document {
 	if lookup(d, "backup.smb") == nil {
 		return d

@@ -2,8 +2,6 @@ package config
 
 import (
 	"encoding/json"
-	"fmt"
-	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -108,75 +106,6 @@ func clone[T any](value *T) *T {
 		panic(err)
 	}
 	return out
-}
-
-// TestTakeIn holds what is a host's own after the first released version wrote its configuration: what that version
-// changed, and what it does not know.
-func TestTakeIn(t *testing.T) {
-	const site = `{"dns":["a"],"kubernetes":{"domain":"d","oidc":{"client":"c"},"registries":[{"name":"r"}]}}`
-	for _, test := range []struct{ name, known, wrote, want string }{
-		{"all but what it does not know", `{}`, `{"dns":["a"],"kubernetes":{"domain":"d"}}`, `{}`},
-		{"another name server", `{}`, `{"dns":["b"],"kubernetes":{"domain":"d"}}`, `{"dns":["b"]}`},
-		{"no Kubernetes", `{}`, `{"dns":["a"]}`, `{"kubernetes":null}`},
-		{
-			"less than the host had of its own", `{"kubernetes":{"kubelet":{"maxPods":30},"oidc":null}}`,
-			`{"dns":["a"],"kubernetes":{}}`, `{"kubernetes":{"domain":null,"kubelet":{"maxPods":30},"oidc":null}}`,
-		},
-		{"the site's value", `{"dns":["b"]}`, `{"dns":["a"],"kubernetes":{"domain":"d"}}`, `{}`},
-		{
-			"a field that it does know, in a later version", `{}`,
-			`{"dns":["a"],"kubernetes":{"domain":"d","oidc":{"client":"x"}}}`, `{"kubernetes":{"oidc":{"client":"x"}}}`,
-		},
-	} {
-		patch := importOverrides(parse([]byte(site)), parse([]byte(test.wrote)), parse([]byte(test.known)))
-		if got, err := json.Marshal(patch); err != nil || string(got) != test.want {
-			t.Errorf("%s: got %s, %v; want %s", test.name, got, err, test.want)
-		}
-	}
-	const small = `{"openstack":{"flavors":{"m1.small":{"cpus":1%s}}}}`
-	declared, written := fmt.Appendf(nil, small, `,"dedicated":true`), fmt.Appendf(nil, small, "")
-	flavors := importOverrides(parse(declared), parse(written), nil)
-	if len(flavors) > 0 {
-		t.Errorf("a flavor without its later fields: %v", flavors)
-	}
-	alone := importOverrides(document{}, parse([]byte(`{"kubernetes":{}}`)), nil)
-	if got, err := json.Marshal(alone); err != nil || string(got) != `{"kubernetes":{}}` {
-		t.Errorf("Kubernetes on one host only: %s, %v", got, err)
-	}
-}
-
-// TestUnknownBefore demands that each field that came after the first released version is known to be unknown there:
-// else a return to that version would take it from hosts for good.
-func TestUnknownBefore(t *testing.T) {
-	fields := func(path string) []string {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return groups("", parse(text))
-	}
-	first := fields("testdata/first.json") // every field that it has
-	for _, field := range fields("../../api/testdata/Config.json") {
-		if !slices.Contains(first, field) && !slices.ContainsFunc(unknownToFirstRelease, func(unknown string) bool {
-			return strings.HasPrefix(field+".", unknown+".")
-		}) {
-			t.Errorf("%s came after the first released version: add it to unknownBefore", field)
-		}
-	}
-}
-
-// groups lists the fields of a document and of its groups. Names that people choose have numbers in the samples.
-func groups(path string, d document) (fields []string) {
-	for name, value := range d {
-		if strings.ContainsAny(name, "0123456789") {
-			continue
-		}
-		fields = append(fields, path+name)
-		if group, ok := value.(document); ok {
-			fields = append(fields, groups(path+name+".", group)...)
-		}
-	}
-	return fields
 }
 
 // TestWithout takes fields and groups out of a patch.

@@ -40,14 +40,14 @@ func recordCards(tx *store.Tx, h *api.Host, list spec.Devices) spec.Devices {
 func checkDevices(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	for _, d := range next.Devices {
 		machine, stored := store.Inventories().Peek(tx, h.ID), slices.Contains(have.Devices, d)
-		switch usable := machine != nil && slices.Contains(h.Supports, api.HostDevices); {
-		case stored && (!usable || machine.CheckDevice(have, d, h.Disk) != nil):
+		switch {
+		case stored && (machine == nil || machine.CheckDevice(have, d, h.Disk) != nil):
 			continue
 		case h.Origin == "container":
 			return api.Invalid.Errorf("cannot use device %q of host %s: a container has no devices", d.Name, h.Name)
-		case !usable:
-			return api.Invalid.Errorf("cannot use device %q of host %s: the host does not run a release that "+
-				"supports devices; install or update it first, and wait until it is in service", d.Name, h.Name)
+		case machine == nil:
+			return api.Invalid.Errorf("cannot use device %q of host %s: the host has not reported its hardware; "+
+				"wait until it is in service", d.Name, h.Name)
 		}
 		if err := machine.CheckDevice(next, d, h.Disk); err != nil {
 			return api.Invalid.Errorf("cannot use device %q (%s) of host %s: %v", d.Name, d.PCI, h.Name, err)

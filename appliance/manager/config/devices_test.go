@@ -12,8 +12,7 @@ import (
 
 func TestDevices(t *testing.T) {
 	const nic, controller = "0000:01:00.0", "0000:02:00.0"
-	o := newTown(t, map[string]*spec.Config{"c": {}, "old": {}})
-	o.observe("c", func(h *api.Host) { h.Supports = []string{api.HostDevices} })
+	o := newTown(t, map[string]*spec.Config{"c": {}, "new": {}})
 	plug := func(id string) {
 		o.update(func(tx *store.Tx) {
 			store.Inventories().PutAs(tx, "c", &api.Inventory{
@@ -43,7 +42,7 @@ func TestDevices(t *testing.T) {
 		}
 	}
 	plug("10c9")
-	change("old", "update it first", fast(2))
+	change("new", "has not reported its hardware", fast(2))
 	o.observe("c", func(h *api.Host) { h.BootMAC = "52:54:00:00:00:77" })
 	change("c", "booted through this NIC", fast(2))
 	o.observe("c", func(h *api.Host) { h.BootMAC = "" })

@@ -3,8 +3,7 @@
 // # On the site
 //
 // A site has one configuration, [spec.SiteConfig]. Each host has overrides, [spec.Difference], stored as a merge
-// patch. [Manager] derives the host's configuration, [spec.Config], from both. The host receives only the result, and
-// the first release supports nothing else, so its format and store key never change.
+// patch. [Manager] derives the host's configuration, [spec.Config], from both. The host receives only the result.
 //
 // Until an operator first changes the site configuration, it is taken from the site's controller and no overrides are
 // recorded. From then on, a host follows the site in every field that was equal.
@@ -13,8 +12,8 @@
 //   - A change of the site is refused entirely if the result would be invalid for any host.
 //   - It is written in one transaction. Hosts are then updated one by one, so the site can be of any size;
 //     [Manager.Ensure] completes an interrupted update.
-//   - Changes by other writers are never overwritten; the digest detects them. The first release changes the derived
-//     configuration directly. Values that then differ from the site's become overrides.
+//   - Changes by other writers are never overwritten; the digest detects them. Values that then differ from the
+//     site's become overrides.
 //   - A component that the site removes is removed from all hosts, including those that override part of it.
 //   - After a rollback, the settings of the later release remain in the store and on hosts, but are not shown.
 //   - The role operator changes only the settings that are listed for it, and never makes a firewall admit more.

@@ -47,16 +47,21 @@ func (m *Manager) ShowRevision(ctx context.Context, host string, revision int64)
 			return err
 		}
 		r, err := m.hostRevision(tx, h, have, revision)
-		if err == nil {
-			out, err = derive(baseOf(tx, r), parse(r.Patch), h.Personality.RunsControlPlane())
+		if err != nil {
+			return err
 		}
-		return err
+		stored, err := derive(baseOf(tx, r), parse(r.Patch), h.Personality.RunsControlPlane())
+		if err != nil {
+			return err
+		}
+		out = shownHost(inFormOf(stored, have))
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	out.Revision = revision
-	return out.Public(), nil
+	return out, nil
 }
 
 // PlanRestoreHost returns the effects of [Manager.RestoreHost], or the error that it would return with force.
@@ -144,7 +149,7 @@ func (m *Manager) hostRevisions(tx *store.Tx, h *api.Host, have *spec.Config) []
 		if c, err := restored(tx, h, have, last); last.Revision == have.Revision || err == nil && same(c, have) {
 			return list
 		}
-		note = "changed by the site, or by an earlier release"
+		note = "changed by the site"
 	}
 	return append(list, snapshot(tx, have, spec.HostRevision{Revision: have.Revision, By: initialAuthor, Note: note}))
 }
@@ -172,7 +177,7 @@ func (m *Manager) recordChange(tx *store.Tx, h *api.Host, have, next *spec.Confi
 	store.HostHistories().PutAs(tx, h.ID, &store.HostHistory{Schema: 1, Revisions: list[first:]})
 }
 
-// pruneHistories deletes the histories of removed hosts, including those that an earlier release has removed.
+// pruneHistories deletes the histories of removed hosts.
 func (m *Manager) pruneHistories(ctx context.Context) error {
 	var removed []string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {

@@ -20,7 +20,7 @@ func (a *Agent) repeatsFailure(next *spec.Config) bool {
 	switch {
 	case a.refused == 0 || a.applied == nil:
 		return false
-	case a.held == nil: // an earlier release recorded only the revision
+	case a.held == nil: // a state file from before release 0.4 has only the revision
 		return next.Revision == a.refused
 	}
 	return newTrial(next, a.held) == nil && !same(next, a.held)

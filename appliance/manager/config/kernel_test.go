@@ -231,7 +231,7 @@ func TestGatewayOfWorker(t *testing.T) {
 		t.Errorf("with a router: %v", err)
 	}
 	worker := &api.Host{}
-	worker.Personality, worker.Supports = "worker", []string{api.Netplan}
+	worker.Personality = "worker"
 	if got := fmt.Sprint(networkWarnings(worker, former, next)); !strings.Contains(got, "the gateway 10.77.0.1") {
 		t.Errorf("the plan has %s", got)
 	}

@@ -61,7 +61,6 @@ func newSecuredRack(t *testing.T) *town {
 	o := newRack(t, "w")
 	for _, id := range []string{"c", "w"} {
 		o.observe(id, func(h *api.Host) {
-			h.Supports = append(h.Supports, api.Netplan)
 			h.Software.Running = &api.Release{Declaration: images.Declare([]images.Component{{Name: "8021x"}})}
 		})
 	}

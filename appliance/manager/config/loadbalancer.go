@@ -7,7 +7,6 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
-	"roost/images"
 )
 
 // checkLoadBalancerPool refuses a host's own pool, because any controller may have to hold the addresses that another
@@ -20,10 +19,6 @@ func checkLoadBalancerPool(h *api.Host, have, next *spec.Config, site *spec.Site
 	}
 	if len(pool) == 0 || !h.Personality.RunsControlPlane() || slices.Equal(pool, have.Kubernetes.Pool()) {
 		return nil
-	}
-	if r := h.Software.Running; r.SeriesOf(images.Kubernetes) != "" && !r.Has(images.FeatureAddressPool) {
-		return api.Conflict.Errorf("cannot set kubernetes.loadBalancerPool: the release on controller %s does not "+
-			"support it, so a failover would make the services unreachable; update that controller first", h.Name)
 	}
 	holds := func(subnet netip.Prefix) bool { return subnet.Contains(pool[0]) && subnet.Contains(pool[len(pool)-1]) }
 	mayHold := func(i spec.Interface) bool { return i.DHCP || slices.ContainsFunc(i.Prefixes(), holds) }

@@ -4,10 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
-	"roost/images"
 )
 
 // TestLoadBalancerPool refuses each pool with an address that has another use, and each use of an address of the pool.
@@ -67,21 +65,6 @@ func TestLoadBalancerPool(t *testing.T) {
 		}
 	}
 
-	run := func(features ...string) {
-		o.update(func(tx *store.Tx) {
-			h := *store.Hosts().Get(tx, "c")
-			h.Software.Running = &api.Release{Declaration: &images.Declaration{
-				Series: []images.Series{{Component: images.Kubernetes, Name: "1.37"}}, Features: features,
-			}}
-			store.Hosts().Put(tx, &h)
-		})
-	}
-	run()
-	_, err := o.ChangeSite(t.Context(), ann, site(pool))
-	if err == nil || !strings.Contains(err.Error(), "update that controller first") {
-		t.Errorf("with a controller of release 0.3: %v", err)
-	}
-	run(images.FeatureAddressPool)
 	if _, err := o.ChangeSite(t.Context(), ann, site(pool)); err != nil {
 		t.Fatal(err)
 	}

@@ -74,13 +74,9 @@ func macWarnings(machine *api.Inventory, have, next *spec.Config) (warnings []st
 // presentMACs returns the MAC addresses of the links that have an IP address on one of the given paths.
 func presentMACs(machine *api.Inventory, on []string) (macs []string) {
 	for _, l := range machine.Links {
-		mac := l.MAC
-		if mac == "" { // release 0.3 reports only those of NICs
-			mac = permanentMAC(machine, l.Name)
-		}
 		shared := func(path string) bool { return slices.Contains(on, path) }
-		if mac != "" && len(l.Addresses) > 0 && slices.ContainsFunc(paths(machine.Links, l.Name), shared) {
-			macs = append(macs, mac)
+		if l.MAC != "" && len(l.Addresses) > 0 && slices.ContainsFunc(paths(machine.Links, l.Name), shared) {
+			macs = append(macs, l.MAC)
 		}
 	}
 	return macs

@@ -99,7 +99,7 @@ func (m *Manager) reconcile(addresses *pool, id string) (changed bool, err error
 	switch {
 	case site == nil:
 		return false, nil
-	case have == nil && recorded != nil: // the host was removed, possibly by a release without overrides
+	case have == nil && recorded != nil: // the host was removed
 		store.Differences().Delete(tx, id)
 		return true, nil
 	case have == nil:
@@ -133,24 +133,18 @@ func hostByID(tx *store.Tx, id string) *api.Host {
 
 // overrides returns the site configuration on which a host's is based, and the host's patch over it.
 //
-// A record that no manager derived was written at enrollment, or by a release without site configurations. Its values
-// become overrides, except those equal to the site's, which follow the site.
+// A configuration that no manager derived, such as one from enrollment, has the values that differ from the site's as
+// overrides.
 func (m *Manager) overrides(tx *store.Tx, id string, have *spec.Config) (*spec.SiteConfig, document) {
 	recorded := store.Differences().Get(tx, id)
 	from := derivedFrom(tx, recorded, have)
 	if from == nil { // before the first revision, or after a pruned one
 		from = m.site(tx)
 	}
-	site, now := sharedSettings(from.Config), hostSettings(have)
-	switch {
-	case recorded == nil && from.By == initialAuthor: // omitted fields are overrides too
-		return from.Config, diff(site, now)
-	case recorded == nil:
-		return from.Config, importOverrides(site, now, nil)
-	case recorded.Derived == digest(have):
+	if recorded != nil && recorded.Derived == digest(have) {
 		return from.Config, parse(recorded.Patch)
 	}
-	return from.Config, importOverrides(site, now, parse(recorded.Patch))
+	return from.Config, diff(sharedSettings(from.Config), hostSettings(have))
 }
 
 // derivedFrom returns the site revision on which a host's configuration is based, or nil. recorded may be nil.

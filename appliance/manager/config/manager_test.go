@@ -50,7 +50,7 @@ func (o *town) update(f func(tx *store.Tx)) {
 	}
 }
 
-// has returns what the store holds for a host: what it is sent, and what the first released version reads.
+// has returns what the store holds for a host, which is what it is sent.
 func (o *town) has(id string) (c *spec.Config) {
 	o.t.Helper()
 	err := o.store.View(o.t.Context(), func(tx *store.Tx) error {

@@ -102,10 +102,12 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 
 // keepSiteNetwork gives a backup's configuration the current section network, with the settings that name its subnets.
 func keepSiteNetwork(backup, now *spec.SiteConfig) {
-	if reflect.DeepEqual(backup.Network, now.Network) {
+	unchanged := reflect.DeepEqual(backup.WithNetplanDefaults().Network, now.WithNetplanDefaults().Network)
+	backup.Network, backup.NetworkDefaults = now.Network, now.NetworkDefaults
+	if unchanged {
 		return
 	}
-	backup.Network, backup.Addresses = now.Network, now.Addresses
+	backup.Addresses = now.Addresses
 	if backup.Ceph != nil && now.Ceph != nil {
 		backup.Ceph = new(*backup.Ceph)
 		backup.Ceph.Network, backup.Ceph.Cluster = now.Ceph.Network, now.Ceph.Cluster
@@ -127,8 +129,7 @@ func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error
 				return err
 			}
 		}
-		next.Network, next.SubnetAddresses, next.Interfaces = now.Network, now.SubnetAddresses, now.Interfaces
-		next.Provisioning, next.PXE, next.Range = now.Provisioning, now.PXE, now.Range
+		copyLinks(next, now)
 		if site != nil {
 			put(tx, id, backup, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
 		} else if !same(next, backup) {

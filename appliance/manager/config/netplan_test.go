@@ -17,12 +17,11 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/linux/inventory"
 	"roost/appliance/spec"
-	"roost/appliance/store"
 )
 
 var netplanFiles = flag.String("netplan", "testdata/netplan", "directory of netplan files for TestNetplanFiles")
 
-// allSettings has each setting of links that release 0.3 does not have.
+// allSettings has the less common settings of links.
 const allSettings = `
 networkDefaults: netplan
 network:
@@ -153,7 +152,7 @@ func TestLinkSettings(t *testing.T) {
 	}
 	for _, want := range []string{
 		"loopback.netdev.*Kind=dummy", "loopback.network.*Address=192.0.2.7/32",
-		"eno2.network.*LinkLocalAddressing=yes.*UseMTU=false UseNTP=false UseDomains=route .DHCPv6. UseDNS=false",
+		"eno2.network.*LinkLocalAddressing=yes.*RouteMetric=100 UseNTP=false UseDomains=route .DHCPv6. UseDNS=false",
 		"MACAddress=52:54:00:ab:00:01 .* Mode=balance-xor .* GratuitousARP=5 TransmitHashPolicy=layer3",
 		"ConfigureWithoutCarrier=true.*Destination=10.2.0.0/24 MTUBytes=1400 TCPAdvertisedMaximumSegmentSize=1300",
 		"veth-a.netdev.*Kind=veth.*Peer. Name=veth-b\nveth-a.network.*\nveth-b.network.*LinkLocalAddressing=no",
@@ -198,7 +197,7 @@ func TestDefaultsOnTrial(t *testing.T) {
 		if !m.TriesNetwork() {
 			t.Error("there is no trial")
 		}
-		if m.run(2*time.Minute, true); m.refused != 2 || strings.Contains(rendered(m.has), "RouteMetric=100") {
+		if m.run(2*time.Minute, true); m.refused != 2 || strings.Contains(rendered(m.has), "RouteMetric") {
 			t.Errorf("%v:\n%s", m.lastErr, rendered(m.has))
 		}
 	})
@@ -210,7 +209,7 @@ func TestMACWarnings(t *testing.T) {
 		"ethernets: {eno1: {}}, bridges: {br0: {interfaces: [eno1], dhcp4: true%s}}"
 	lease := servers("10.77.0.246/24")
 	actual := map[bool][]api.Link{
-		false: {{Name: "eno1", Kind: "ethernet", Addresses: lease}}, // as release 0.3 reports it
+		false: {{Name: "eno1", Kind: "ethernet", MAC: own, Addresses: lease}},
 		true: {
 			{Name: "eno1", Kind: "ethernet", MAC: own},
 			{Name: "br0", Kind: "bridge", MAC: generated, Lower: servers("eno1"), Addresses: lease},
@@ -234,12 +233,6 @@ func TestMACWarnings(t *testing.T) {
 
 func TestSharedMAC(t *testing.T) {
 	o := newRack(t, "a", "b")
-	o.update(func(tx *store.Tx) {
-		for _, h := range store.Hosts().List(tx) {
-			h.Supports = append(h.Supports, api.Netplan)
-			store.Hosts().Put(tx, h)
-		}
-	})
 	c := section(t, "", "ethernets: {eno1: {}}, "+
 		"bridges: {br0: {interfaces: [eno1], dhcp4: true, macaddress: 52:54:00:00:07:07}}")
 	if _, err := o.ChangeSite(t.Context(), ann, c.Site()); !strings.Contains(fmt.Sprint(err), "all hosts would have") {

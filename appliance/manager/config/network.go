@@ -16,8 +16,8 @@ import (
 	"roost/appliance/store"
 )
 
-// keptNetwork returns the network section for a replaced configuration. An omitted section is kept, because clients of
-// earlier releases drop it, which would disconnect the hosts.
+// keptNetwork returns the network section for a replaced configuration. An omitted section is kept, because its
+// removal would disconnect the hosts.
 func keptNetwork(want, have *spec.Network) *spec.Network {
 	if want != nil && want.IsEmpty() {
 		return nil
@@ -43,11 +43,6 @@ func withSiteSubnets(own, site *spec.Network) *spec.Network {
 
 // checkNetwork checks the network section of a valid configuration against the host and its site.
 func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec.SiteConfig) error {
-	if next.NeedsNetworkSupport() && !have.NeedsNetworkSupport() {
-		if err := checkSupport(tx, h, api.Networks, "the section network or an IPv6 range"); err != nil {
-			return err
-		}
-	}
 	if err := checkAuth(h, have, next); err != nil {
 		return err
 	}
@@ -91,20 +86,6 @@ func checkOutsideRange(tx *store.Tx, have, next *spec.Config) error {
 		if i := slices.IndexFunc(added, func(a netip.Addr) bool { return !a.Less(first) && !last.Less(a) }); i >= 0 {
 			return fmt.Errorf("cannot use address %q: it is in the DHCP range %s of host %s; choose one outside it",
 				added[i], c.Range, c.Hostname)
-		}
-	}
-	return nil
-}
-
-// checkSupport refuses a setting while the host or a controller may run a release without its feature.
-func checkSupport(tx *store.Tx, h *api.Host, feature, setting string) error {
-	for _, other := range store.Hosts().Scan(tx) {
-		s := &other.Software
-		committed := slices.Contains(other.Supports, feature) &&
-			!s.Updating() && s.Rollback == "" && s.Wanted == nil
-		if other.Phase == api.InService && (other.ID == h.ID || other.Personality.RunsControlPlane()) && !committed {
-			return fmt.Errorf("cannot use %s: host %s has not committed a release "+
-				"that supports it; complete an update first, see roost update status", setting, other.Name)
 		}
 	}
 	return nil
@@ -165,8 +146,7 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	if gateways := gatewaysToCheck(have, next, nil); len(gateways) > 0 {
 		text := "The host also rolls back if the gateway " + gateways[0].String() + " does not answer"
 		warn(h.Personality.RunsControlPlane(), text+".")
-		warn(!h.Personality.RunsControlPlane() && slices.Contains(h.Supports, api.Netplan), // since release 0.4
-			text+", unless none answers now.")
+		warn(!h.Personality.RunsControlPlane(), text+", unless none answers now.")
 	}
 	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
 	warn(changed && len(next.AllLinks()) > 0 && !slices.ContainsFunc(after.Interfaces, hasAddress),
@@ -174,7 +154,7 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	why := cmp.Or(h.ConfigError, h.Reason)
 	failed := !changed && h.Config != have.Revision && strings.Contains(why, rolledBack) &&
 		have.Firewall.Equal(next.Firewall)
-	holds := strings.Contains(why, keepsNetwork) && !changesNetworkSysctls(have, next)
+	holds := !changesNetworkSysctls(have, next)
 	warn(failed && holds, "The host rolled back its network. It keeps the previous one, and applies other settings.")
 	warn(failed && !holds,
 		"The host rolled back its interfaces and will try them again; correct them first with roost host config.")
@@ -193,11 +173,6 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	}
 	adopts := have.Network == nil && next.Network != nil
 	warn(adopts && len(next.Interfaces) > 0, "The section network replaces interfaces, for as long as it is set.")
-	needs := next.NeedsNetworkSupport() && !have.NeedsNetworkSupport()
-	if to := h.Software.Fallback; needs && to != nil && !to.Declaration.Has(api.Networks) {
-		warn(true, fmt.Sprintf("This ends the rollback to %s %s, which does not support this network.",
-			to.Name, to.Version))
-	}
 	return warnings
 }
 

@@ -20,7 +20,7 @@ func newRack(t *testing.T, workers ...string) *town {
 			o.admit(tx, name, &spec.Config{})
 		}
 		for _, h := range store.Hosts().List(tx) {
-			h.Phase, h.Supports, h.Personality = api.InService, []string{api.Networks}, "worker"
+			h.Phase, h.Personality = api.InService, "worker"
 			if h.ID == "c" {
 				h.Personality = "controller"
 			}
@@ -62,7 +62,7 @@ func TestSubnets(t *testing.T) {
 	check("two matches", oneSubnet(pool, spec.Match{Driver: "igb"}), "matches several NICs")
 	check("adoption", oneSubnet(pool, spec.Match{}), assigned)
 	check("another pool", oneSubnet("10.77.0.50-10.77.0.59", spec.Match{}), assigned)
-	check("an earlier client", func(c *spec.SiteConfig) { c.Network, c.DNS = nil, servers("10.0.0.1") }, assigned)
+	check("an omitted section", func(c *spec.SiteConfig) { c.Network, c.DNS = nil, servers("10.0.0.1") }, assigned)
 
 	w := o.has("w")
 	w.SubnetAddresses["main"] = "10.77.0.4"
@@ -75,13 +75,6 @@ func TestSubnets(t *testing.T) {
 	}
 	check("an override", oneSubnet(pool, spec.Match{}), assigned)
 	check("removal", func(c *spec.SiteConfig) { c.Network = &spec.Network{} }, "[] [10.77.0.2] [] <nil>")
-
-	o.update(func(tx *store.Tx) {
-		h := store.Hosts().Get(tx, "w")
-		h.Supports = nil
-		store.Hosts().Put(tx, h)
-	})
-	check("an earlier release", oneSubnet(pool, spec.Match{}), "host w has not committed a release that supports it")
 }
 
 // TestPoolProperties checks, for hosts that join at random, that addresses are unique and never change.
@@ -144,9 +137,9 @@ func TestLinkAlarms(t *testing.T) {
 func TestPlanHasAllWarnings(t *testing.T) {
 	c := &spec.SiteConfig{}
 	oneSubnet("10.77.0.1-10.77.0.9", spec.Match{})(c)
-	c.Syslog = &spec.Syslog{Server: "logs.example:6514"}
+	c.Syslog, c.TimeZone = &spec.Syslog{Server: "logs.example:6514"}, "UTC"
 	plan, err := newRack(t).PlanSite(t.Context(), c)
-	for _, want := range []string{"is on trial", "does not support syslog", "Only an admin may change syslog"} {
+	for _, want := range []string{"is on trial", "does not support timeZone", "Only an admin may change syslog"} {
 		if !strings.Contains(fmt.Sprint(plan), want) {
 			t.Errorf("no %q in %v, %v", want, plan, err)
 		}

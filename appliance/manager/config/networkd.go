@@ -198,7 +198,7 @@ func (u *unitText) leases(s *spec.LinkSettings) {
 	if s.DHCP4 || s.DHCP6 {
 		u.WriteString("\n" + dhcpSection)
 	}
-	if o := s.DHCP4Overrides; o != (spec.DHCPOverrides{}) {
+	if o := withoutNetworkdDefaults(s.DHCP4Overrides); o != (spec.DHCPOverrides{}) {
 		u.section("DHCPv4")
 		u.set("RouteMetric", o.RouteMetric)
 		u.set("UseRoutes", o.UseRoutes)
@@ -209,11 +209,22 @@ func (u *unitText) leases(s *spec.LinkSettings) {
 		u.section("DHCPv6")
 		servers(o)
 	}
-	// With its default, systemd-networkd also ranks routers by their preference: 512, 1024 and 2048.
-	if metric := s.DHCP6Overrides.RouteMetric; metric != 0 && metric != spec.NetworkdMetric {
+	if metric := withoutNetworkdDefaults(s.DHCP6Overrides).RouteMetric; metric != 0 {
 		u.section("IPv6AcceptRA")
 		u.set("RouteMetric", metric)
 	}
+}
+
+// withoutNetworkdDefaults omits the values that systemd-networkd has anyway. Only without a metric does it rank the
+// routers that advertise themselves by their preference: 512, 1024 and 2048.
+func withoutNetworkdDefaults(o spec.DHCPOverrides) spec.DHCPOverrides {
+	if o.RouteMetric == spec.NetworkdMetric {
+		o.RouteMetric = 0
+	}
+	if o.UseMTU != nil && !*o.UseMTU {
+		o.UseMTU = nil
+	}
+	return o
 }
 
 // StaleLinks returns the virtual links that are defined below root, and that c defines differently or not at all.

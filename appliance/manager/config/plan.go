@@ -17,7 +17,7 @@ import (
 func (m *Manager) planHost(
 	tx *store.Tx, h *api.Host, have, next *spec.Config, patch, site document,
 ) api.HostConfigPlan {
-	before, after := toDocument(have), toDocument(next)
+	before, after := toDocument(inFormOf(have, next)), toDocument(next)
 	keyList(before, after, "interfaces", "mac")
 	keyList(before, after, "devices", "name")
 	plan := api.HostConfigPlan{
@@ -105,7 +105,7 @@ func systemRestarts(have, next *spec.Config) (list []api.ConfigRestart) {
 // siteChanges lists the changes of the site configuration that the plans of the hosts do not show: of settings that
 // only the site has, and of those that all hosts override.
 func siteChanges(have, next *spec.SiteConfig, hosts []api.HostConfigPlan) []api.FieldChange {
-	before, after := toDocument(have), toDocument(next)
+	before, after := toDocument(inFormOf(have, next)), toDocument(next)
 	for _, d := range []document{before, after} {
 		for _, section := range []string{"fencing", "services", "updates"} { // name each field, even of a new section
 			if d[section] == nil {

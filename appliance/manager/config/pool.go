@@ -139,7 +139,8 @@ func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.H
 		return err
 	}
 	if last := store.SiteRevisions().Last(tx); last != nil && site.Network != nil && c.Network == nil {
-		put(tx, h.ID, c, c, last.Revision, diff(sharedSettings(site), hostSettings(c))) // or it would count as dropped
+		// Without this record, a controller of release 0.4 would give the host the site's network.
+		put(tx, h.ID, c, c, last.Revision, diff(sharedSettings(site), hostSettings(c)))
 	}
 	return checkNetwork(tx, h, blank, c, site)
 }

@@ -91,7 +91,7 @@ func TestSectionWithoutTarget(t *testing.T) {
 		}
 	}
 	o.update(func(tx *store.Tx) {
-		if stored := o.BackupTarget(tx); stored.Directory != "/smb-needs-a-later-release" {
+		if stored := o.BackupTarget(tx); stored.SMB == nil || stored.Directory != "" {
 			t.Errorf("the stored target has the directory %q", stored.Directory)
 		}
 	})

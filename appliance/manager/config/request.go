@@ -23,7 +23,7 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 	if err != nil {
 		return nil, err
 	}
-	return c.Public(), nil
+	return shownHost(c), nil
 }
 
 // Change replaces the configuration of a host. A configuration based on an outdated revision is refused, unless it has
@@ -148,7 +148,7 @@ func (m *Manager) proposeChange(
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	next = wanted.WithUnknownOf(have)
+	next = inFormOf(wanted, have).WithUnknownOf(have)
 	next.Devices = recordCards(tx, h, next.Devices)
 	if next.Schema = 1; same(next, have) {
 		return h, have, next, nil

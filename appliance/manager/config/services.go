@@ -12,8 +12,8 @@ import (
 	"roost/appliance/store"
 )
 
-// keptServices returns the service groups for a replaced configuration. An omitted section is kept, because clients of
-// earlier releases drop it, which would stop the groups.
+// keptServices returns the service groups for a replaced configuration. An omitted section is kept, because its
+// removal would stop the groups.
 func keptServices(want, have map[string]spec.Service) map[string]spec.Service {
 	switch {
 	case want == nil:

@@ -28,7 +28,7 @@ func (m *Manager) ShowSite(ctx context.Context, revision int64) (*spec.SiteConfi
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		found, err := m.revision(tx, revision)
 		if err == nil {
-			out = found.Config.Public()
+			out = shownSite(inFormOf(found.Config, m.site(tx).Config))
 			out.Revision = found.Revision
 		}
 		return err
@@ -283,7 +283,7 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := *wanted.WithUnknownOf(have.Config)
+	next := *inFormOf(wanted, have.Config).WithUnknownOf(have.Config)
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil && !m.undo {
@@ -383,7 +383,7 @@ func checkWipe(have, want *spec.Ceph, hosts int) error {
 func sharedFields() (names []string) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[spec.SiteConfig]()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if name != "" && name != "schema" && name != "revision" {
+		if name != "" && name != "schema" && name != "revision" && f.Tag.Get("schema") != "-" {
 			names = append(names, name)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
-	"roost/images"
 )
 
 // CheckStoreShare returns why Kubernetes' share of the store cannot change to a size now, or nil. 0 is the default.
@@ -15,21 +14,6 @@ func CheckStoreShare(tx *store.Tx, share int64) error {
 	if size := cmp.Or(share, spec.DefaultStoreShare); share < have && used > size {
 		return api.Conflict.Errorf("cannot lower kubernetes.storeShare to %d MiB: the store holds %d MiB; delete "+
 			"objects first, whose space is free within 10 minutes", size>>20, used>>20)
-	}
-	if share <= have {
-		return nil
-	}
-	// A single member with the fixed quota of release 0.3 would make the store read-only, and any host can become one.
-	fixed := func(r *api.Release) bool { return r != nil && !r.Declaration.Has(images.FeatureStoreShare) }
-	u := store.Updates().Last(tx)
-	downgrade := u != nil && u.State != api.Done && fixed(&u.Release)
-	for _, h := range store.Hosts().Scan(tx) {
-		s := h.Software
-		mayReturn := (s.Updating() || s.Rollback != "") && fixed(s.Fallback)
-		if h.Phase == api.InService && (fixed(s.Running) || mayReturn || downgrade) {
-			return api.Conflict.Errorf("cannot raise kubernetes.storeShare: host %s runs, or may soon return to, a "+
-				"release that does not support it; complete an update first, see roost update status", h.Name)
-		}
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func planSystem(plan *api.HostConfigPlan, h *api.Host, machine func() *api.Inven
 			next.PTP.Interface)
 	}
 	const runtime = "containerd.service"
-	proxied := supports(h, "proxy") && egress.Environment(have) != egress.Environment(next)
+	proxied := egress.Environment(have) != egress.Environment(next)
 	if have.Kubernetes != nil && (proxied || changes("certificateAuthorities")) &&
 		!slices.ContainsFunc(plan.Restarts, func(r api.ConfigRestart) bool { return r.Unit == runtime }) {
 		plan.Restarts = append(plan.Restarts, api.ConfigRestart{
@@ -50,16 +50,11 @@ func planSystem(plan *api.HostConfigPlan, h *api.Host, machine func() *api.Inven
 	}
 }
 
-// supports reports whether a host's release has a setting. A host that is still being installed is assumed to.
+// supports reports whether a host's release has the packages for a setting. A host that is still being installed is
+// assumed to.
 func supports(h *api.Host, setting string) bool {
-	feature := api.HostSettings
-	switch setting {
-	case "timeZone":
-		feature = api.TimeZones
-	case "ptp":
-		feature = api.PrecisionTime
-	}
-	return h.Phase != api.InService || slices.Contains(h.Supports, feature)
+	feature, optional := map[string]string{"timeZone": api.TimeZones, "ptp": api.PrecisionTime}[setting]
+	return !optional || h.Phase != api.InService || slices.Contains(h.Supports, feature)
 }
 
 // reloadsModules reports whether a change removes a module or changes options.

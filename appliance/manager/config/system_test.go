@@ -108,9 +108,8 @@ func TestPlanSystem(t *testing.T) {
 		supports, warning string
 		restarts          int
 	}{
-		{"", "does not support proxy, ptp;", 0},
-		{"settings", "does not support ptp;", 1},
-		{"settings ptp", "only by a restart", 2},
+		{"", "does not support ptp;", 1},
+		{"ptp", "only by a restart", 2},
 	} {
 		h, plan := &api.Host{Phase: api.InService}, &api.HostConfigPlan{}
 		h.Supports = strings.Fields(test.supports)

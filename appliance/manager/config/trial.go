@@ -137,12 +137,8 @@ func (t *trial) current() *spec.Config {
 	return &c
 }
 
-// rolledBack is part of a host's reason after a failed trial. Plans search for it, also in those of earlier releases.
+// rolledBack is part of a host's reason after a failed trial. Plans search for it.
 const rolledBack = "was rolled back"
-
-// keepsNetwork is part of that reason if the host's release holds the network back, instead of trying it again with
-// every change.
-const keepsNetwork = "the host keeps its previous network"
 
 // hasRolledBack reports whether a host has rolled back this revision of its configuration.
 func hasRolledBack(h *api.Host, c *spec.Config) bool {
@@ -159,8 +155,8 @@ func rollbackError(host string, revision int64, cause string, rest error) error 
 	if rest != nil {
 		text += "; " + rest.Error()
 	}
-	return fmt.Errorf("%s; %s until you correct the new one, or try it again with roost host config %s --retry",
-		text, keepsNetwork, host)
+	return fmt.Errorf("%s; the host keeps its previous network until you correct the new one, or try it again with "+
+		"roost host config %s --retry", text, host)
 }
 
 // resume continues a trial that a restart of the daemon or the machine interrupted. The machine boots with the new

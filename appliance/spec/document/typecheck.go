@@ -188,6 +188,8 @@ type field struct {
 	Name  string
 	Type  reflect.Type
 	Index []int
+
+	Hidden bool // it is accepted, but not suggested
 }
 
 // fieldsOf returns the fields of a struct by lowercase name, because encoding/json ignores case.
@@ -198,7 +200,7 @@ func fieldsOf(t reflect.Type) map[string]field {
 	}
 	for _, f := range reflect.VisibleFields(t) {
 		if name, _, _ := strings.Cut(f.Tag.Get("json"), ","); name != "" && name != "-" {
-			known[strings.ToLower(name)] = field{name, f.Type, f.Index}
+			known[strings.ToLower(name)] = field{name, f.Type, f.Index, f.Tag.Get("schema") == "-"}
 		}
 	}
 	return known
@@ -207,7 +209,9 @@ func fieldsOf(t reflect.Type) map[string]field {
 func names(known map[string]field) []string {
 	var out []string
 	for f := range maps.Values(known) {
-		out = append(out, f.Name)
+		if !f.Hidden {
+			out = append(out, f.Name)
+		}
 	}
 	slices.Sort(out)
 	return out

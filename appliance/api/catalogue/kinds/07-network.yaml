@@ -50,13 +50,12 @@
       title: Network link has an unsafe legacy default
       entity: host/link
       severity: warning
-      means: The site predates the setting networkDefaults, and an omitted field of the link differs from netplan.
-      effect: A bridge without spanning tree may form a loop, or a backup uplink may carry the main traffic.
+      retired: true
+      means: Release 0.4 raised it for an omitted field of a link whose meaning differed from netplan's.
+      effect: There is none, because the configuration now shows the value of that field.
       remedy:
-        - do: Review what netplan's defaults would change, and repeat the command without --dry-run to use them.
-          run: roost site config set networkDefaults=netplan --dry-run
-        - do: To keep the present behavior, write the value that the alarm names into the link's entry.
-          run: roost host config HOST --edit
+        - do: Check stp of bridges with several ports, and route-metric of leases beside a backup uplink.
+          run: roost host config HOST
       holds: last
 
     - id: interface-missing

@@ -65,7 +65,6 @@ func (a *Agent) exists(name string) bool { return linux.Exists(a.path(name)) }
 
 // Report adds the features of the release, and the errors of settings. It must follow the configuration's part.
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
-	r.Supports = append(r.Supports, api.HostSettings)
 	if linux.HasTimeZone(a.Root, "UTC") {
 		r.Supports = append(r.Supports, api.TimeZones)
 	}
