@@ -39,8 +39,8 @@ func WriteDisk(ctx context.Context, r *depot.Release, path string, size int64) e
 
 // WriteISO writes an ISO image that boots the release from an optical drive or a USB stick.
 func WriteISO(ctx context.Context, r *depot.Release, path string) error {
-	if !r.Document.Declaration.Has(medium.Feature) {
-		return writeMedium(ctx, r, path, media.ISOOutput(), media.WriteISO)
+	if err := r.Document.Declaration.CheckSupported(); err != nil {
+		return fmt.Errorf("cannot create an ISO image of %s %s: %w", r.Document.Name, r.Document.Version, err)
 	}
 	return writeMedium(ctx, r, path, media.ISOOutput(), func(f *os.File, p media.Parts) error {
 		name := f.Name() + ".tar"

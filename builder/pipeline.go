@@ -24,7 +24,6 @@ import (
 	"roost/builder/recipe"
 	"roost/builder/tree"
 	"roost/images"
-	"roost/images/disk/medium"
 	"roost/images/keys"
 )
 
@@ -285,7 +284,6 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 	if in.Addons, err = signAddons(r, b.keys); err != nil {
 		return nil, err
 	}
-	in.Declaration.Features = append(in.Declaration.Features, medium.Feature)
 	in.Declaration.Addons = in.Addons.Names()
 	efi := images.ArchitectureOf(r.Architecture).EFI
 	files := map[string]*string{"linux" + efi + ".efi.stub": &in.Stub, "systemd-boot" + efi + ".efi": &in.Loader}

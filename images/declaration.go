@@ -14,9 +14,9 @@ type Declaration struct {
 	Level Level `json:"level,omitempty"`
 
 	Series   []Series `json:"series,omitempty"`   // versions of the components whose data has a versioned format
-	Features []string `json:"features,omitempty"` // features of the release that a site may come to depend on
+	Features []string `json:"features,omitempty"` // features of its recipe, and those that release 0.4 checks
 	Addons   []string `json:"addons,omitempty"`   // names of the kernel add-ons that a host can select
-	// Digest of the boot loader; absent if the release neither updates the loader nor maintains the rescue partition.
+	// Digest of the boot loader that hosts install with the release.
 	Loader Digest `json:"loader,omitempty"`
 }
 
@@ -39,40 +39,27 @@ type Series struct {
 	Follows   []Version `json:"follows,omitempty"` // other series whose data it can start with, oldest first
 }
 
-// Features of releases.
+// Features that depend on the recipe. What depends only on the version of Roost is decided by the [Level].
 const (
-	// FeaturePlacement means that the components follow the site's placement, and so can run on several controllers.
-	FeaturePlacement = "placement"
-	// FeatureNetwork means that hosts configure the bonds, VLANs and subnets of a network section.
-	FeatureNetwork = "network"
-	// FeatureNetplan means that hosts apply netplan's defaults, and the link settings that release 0.4 added.
-	FeatureNetplan = "netplan"
 	// FeatureSupplicant means that hosts can authenticate NICs by IEEE 802.1X.
 	FeatureSupplicant = "supplicant"
-	// FeatureHypervisors means that OpenStack can run on several hosts, with disks and databases in Ceph.
-	FeatureHypervisors = "hypervisors"
 	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
 	// later version than the cluster's, it starts no daemon until an operator has confirmed the upgrade.
 	FeatureCephUpgrade = "ceph-upgrade"
-	// FeatureCephDisks means that the release maintains pools with a device class, and lets one of two servers
-	// continue alone.
-	FeatureCephDisks = "ceph-disks"
-	// FeatureVMImages means that the release accepts declared images in the formats iso, vmdk and vhdx.
-	FeatureVMImages = "vm-images"
-	// FeatureStoreShare means that the site's store can exceed 512 MiB, as kubernetes.storeShare may require.
-	FeatureStoreShare = "store-share"
-	// FeatureLocalVolumes means that pods can mount the volumes on their host's system disk.
-	FeatureLocalVolumes = "local-volumes"
-	// FeatureAddressPool means that the active controller serves kubernetes.loadBalancerPool.
-	FeatureAddressPool = "address-pool"
-	// FeatureAccounts means that operators have personal accounts in Ceph and OpenStack.
-	FeatureAccounts = "accounts"
-	// FeatureSecretRotation means that the components follow the rotations of their secrets.
+)
+
+// Some of [release04Features].
+const (
+	FeaturePlacement      = "placement"
+	FeatureNetwork        = "network"
+	FeatureNetplan        = "netplan"
+	FeatureHypervisors    = "hypervisors"
+	FeatureCephDisks      = "ceph-disks"
+	FeatureStoreShare     = "store-share"
+	FeatureLocalVolumes   = "local-volumes"
+	FeatureAddressPool    = "address-pool"
+	FeatureAccounts       = "accounts"
 	FeatureSecretRotation = "secret-rotation"
-	// FeatureKeylessWitness means that a witness needs no key of Ceph, unless ceph.monitor is set.
-	FeatureKeylessWitness = "keyless-witness"
-	// FeatureCephEncryption means that all of the release's clients of Ceph encrypt their connections.
-	FeatureCephEncryption = "ceph-encryption"
 )
 
 // Components with a series.
@@ -84,10 +71,7 @@ const (
 
 // Declare returns the declaration of a release that this version of Roost builds from components.
 func Declare(components []Component) *Declaration {
-	d := &Declaration{Features: []string{FeaturePlacement, FeatureNetwork, FeatureHypervisors, FeatureNetplan}}
-	d.Features = append(d.Features, FeatureStoreShare, FeatureAccounts, FeatureSecretRotation, FeatureKeylessWitness)
-	d.Features = append(d.Features, FeatureCephEncryption)
-	d.Level = CurrentLevel
+	d := &Declaration{Level: CurrentLevel, Features: strings.Fields(release04Features)}
 	for _, c := range components {
 		if s, ok := seriesOf(c); ok && d.Of(s.Component) == nil {
 			d.Series = append(d.Series, s)
@@ -98,15 +82,6 @@ func Declare(components []Component) *Declaration {
 	}
 	if s := d.Of(Ceph); s != nil && CephName(s.Name) != "" {
 		d.Features = append(d.Features, FeatureCephUpgrade)
-	}
-	if d.Of(Ceph) != nil {
-		d.Features = append(d.Features, FeatureCephDisks)
-	}
-	if d.Of(OpenStack) != nil {
-		d.Features = append(d.Features, FeatureVMImages)
-	}
-	if d.Of(Kubernetes) != nil {
-		d.Features = append(d.Features, FeatureLocalVolumes, FeatureAddressPool)
 	}
 	slices.SortFunc(d.Series, func(a, b Series) int { return strings.Compare(a.Component, b.Component) })
 	return d

@@ -158,6 +158,9 @@ func (u *Updater) verify(ctx context.Context, s State) (Event, error) {
 }
 
 func (u *Updater) check(ctx context.Context, s State) (Event, error) {
+	if s.Phase == Trial && u.SkipsRelease != nil && u.SkipsRelease() {
+		return Skipped{}, nil
+	}
 	facts, err := u.Host.Facts(ctx)
 	if err != nil {
 		return nil, err
@@ -237,7 +240,7 @@ func (u *Updater) arm(ctx context.Context, s State) error {
 			return err
 		}
 	}
-	if err := u.yieldRescue(s.Target.Declaration.LoaderDigest() == ""); err != nil {
+	if err := u.yieldRescue(false); err != nil {
 		return err
 	}
 	return u.Boot.Use(ctx, func(esp boot.ESP) error {
@@ -397,7 +400,7 @@ func (u *Updater) machine(ctx context.Context) (Machine, error) {
 		if m.Running, err = identify(esp, facts, list); err != nil {
 			return err
 		}
-		m.Running.Declaration = cmp.Or(m.Running.Declaration, u.Declaration) // recorded when it becomes the fallback
+		m.Running.Declaration = u.declare(m.Running.Declaration) // recorded when it becomes the fallback
 		m.Running.Signers = cmp.Or(m.Running.Signers, u.Signers)
 		m.Fallback = fallback(esp, state, m, list)
 		m.ESPSpace, err = esp.Available(ukiOf(m.Running))

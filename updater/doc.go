@@ -21,6 +21,7 @@
 //   - An update by delta passes the same checks as a full image, which it falls back to.
 //   - After a rollback, the host reports the cause (gate, panic, hang, rejected by the firmware, requested), the failed
 //     gates, the last log lines of the failed boot and its pstore records.
+//   - A trial that has skipped release 0.4 is rolled back at once; see [Updater.RejectSkip].
 //   - A release can be downloaded ahead of its update without a change of any slot; see [Stage].
 //   - A changed selection of kernel add-ons gets a trial boot too; see [Updater.ReconcileAddons].
 //   - So does a new boot loader, from the second EFI system partition; see [Updater.ReconcileLoader].

@@ -99,7 +99,7 @@ func (r *loaderRound) refreshRescue(ctx context.Context) error {
 }
 
 // yieldRescue gives the next boot to an update or a rollback. With erase, it also empties the rescue partition, which
-// must neither boot a release that was rolled back, nor become stale under a release that does not maintain it.
+// must not boot a release that was rolled back.
 func (u *Updater) yieldRescue(erase bool) error {
 	l := u.Loaders
 	if l == nil {

@@ -12,7 +12,7 @@ import (
 func TestRetire(t *testing.T) {
 	m, ctx := start(t), t.Context()
 	two := m.documents["2"]
-	two.Declaration = images.Declare(nil)
+	two.Declaration = images.Declare([]images.Component{{Name: "8021x"}})
 	m.documents["2"] = two
 	if err := m.updater.Update(ctx, "2", false); err != nil {
 		t.Fatal(err)
@@ -24,8 +24,8 @@ func TestRetire(t *testing.T) {
 	want(t, m, "runs 2", "[edge_1.efi edge_2.efi]")
 
 	m.updater.Accept = func(d *images.Declaration, _ bool) error {
-		if !d.Has(images.FeaturePlacement) {
-			return errors.New("it has no placements")
+		if !d.Has(images.FeatureSupplicant) {
+			return errors.New("it has no supplicant")
 		}
 		return nil
 	}
@@ -40,7 +40,7 @@ func TestRetire(t *testing.T) {
 		}
 	}
 	want(t, m, "runs 2", "[edge_2.efi]")
-	if got := m.updater.Status().Retired; got != "edge 1 was retired, because it has no placements" {
+	if got := m.updater.Status().Retired; got != "edge 1 was retired, because it has no supplicant" {
 		t.Errorf("the reason is %q", got)
 	}
 	if err := m.updater.Rollback(ctx); !errors.Is(err, updater.ErrNoFallback) {

@@ -119,6 +119,8 @@ func Step(s State, e Event) (State, Action, error) {
 		s = s.bootLogs(e)
 	case Retired:
 		s = s.retired(e)
+	case Skipped:
+		s = s.skipped()
 	}
 	return s, s.next(), err
 }

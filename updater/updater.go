@@ -104,10 +104,12 @@ type Updater struct {
 	Deltas string
 	// FirstGates are the health gates of the release that the host was installed with; nil if they are unknown.
 	FirstGates []images.Gate
-	// Declaration is that of the running release. Its record has none if an earlier release installed it.
+	// Declaration is that of the running release. It completes that of its record, see [Updater.declare].
 	Declaration *images.Declaration
-	// Signers are those of the running release. Start adds them to its record.
+	// Signers are those of the running release, for a host that has lost its record.
 	Signers *images.Signers
+	// SkipsRelease, if set, reports whether a trial must be rolled back because another host needs release 0.4 first.
+	SkipsRelease func() bool
 	// SecureBoot, if set, is checked for the signer of each release, and receives its key updates.
 	SecureBoot SecureBoot
 	// Addons is needed only by ReconcileAddons.
@@ -161,9 +163,6 @@ func (u *Updater) Start(ctx context.Context) error {
 	u.state, u.wake = state, make(chan struct{}, 1)
 	u.mu.Unlock()
 	u.saved.Store(state.Saved)
-	if err := u.recordSigners(ctx); err != nil {
-		u.Log.Warn("cannot record the signers of the running release", "error", err)
-	}
 	formatted, err := u.recoverPrimary(ctx)
 	if formatted {
 		err = errors.Join(err, u.handle(Retired{Reason: "the previous release was lost with the EFI system partition"}))

@@ -22,8 +22,9 @@ func (e CephEncryption) Describe() string {
 }
 
 // NeedsPlainCeph reports whether a host runs, or can return to, a release whose clients of Ceph do not encrypt.
+// A record that a controller of release 0.4 has stored counts as such until the host reports again.
 func (h *Host) NeedsPlainCeph() bool {
-	isEarlier := func(r *Release) bool { return r != nil && !r.Has(images.FeatureCephEncryption) }
+	isEarlier := func(r *Release) bool { return r != nil && r.BuiltBy() < images.CurrentLevel }
 	s := h.Software
 	return h.Phase == InService && (s.Running == nil || slices.ContainsFunc(
 		[]*Release{s.Running, s.Fallback, s.Wanted}, isEarlier))

@@ -24,7 +24,7 @@ type FleetReport struct {
 	Hosts  []FleetHost      `json:"hosts,omitempty"`  // installed hosts, at most 500
 	Active map[Severity]int `json:"active,omitempty"` // number of active alarms by severity
 	Alarms []FleetAlarm     `json:"alarms,omitempty"` // the 50 most severe of them
-	// Backups of data; absent without the setting backup.data, and in release 0.3.
+	// Backups of data; absent without the setting backup.data.
 	DataBackup *DataBackupSummary `json:"dataBackup,omitempty"`
 
 	Allow            []string         `json:"allow,omitempty"`            // permissions of the hub

@@ -51,7 +51,7 @@ type FleetBackup struct {
 	Name string    `json:"name"` // file name
 	Time time.Time `json:"time"` // time of arrival
 	Size int64     `json:"size"` // size in bytes
-	// Time of the state in it, by the site's clock; absent if a hub of 0.3 has received it.
+	// Time of the state in it, by the site's clock; absent if the hub has stored it without that time.
 	Created time.Time `json:"created,omitzero"`
 }
 

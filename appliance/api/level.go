@@ -23,7 +23,7 @@ func (r *Release) BuiltBy() images.Level {
 // CheckUpdateFrom returns why a host that runs one release cannot be updated directly to another, or nil. An update
 // must not skip release 0.4. If running is nil, it is unknown, and the result is nil.
 func CheckUpdateFrom(running, to *Release) *Problem {
-	if running == nil || running.BuiltBy() >= images.PreviousLevel || to.BuiltBy() <= images.PreviousLevel {
+	if running == nil || !running.BuiltBy().Skips(to.BuiltBy()) {
 		return nil
 	}
 	return &Problem{Kind: Conflict, Detail: images.ErrSkippedRelease.Error()}

@@ -2,9 +2,6 @@ package api
 
 import "time"
 
-// Rollouts is the feature of a release whose controllers honor update windows and canaries. See [Report.Supports].
-const Rollouts = "rollouts"
-
 // Limits of a soak.
 const (
 	DefaultSoak = time.Hour

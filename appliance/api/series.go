@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -37,113 +36,23 @@ func (r *Release) SeriesOf(component string) images.Version {
 // Has reports whether the release declares a feature. r may be nil.
 func (r *Release) Has(feature string) bool { return r != nil && r.Declaration.Has(feature) }
 
-// Unserved returns what stops working if the host changes to a release. Unlike [SiteData.Check], it rules out no
-// release, because no data is lost. c is the host's configuration, and may be nil.
-func (h *Host) Unserved(c *spec.Config, to *Release) (list []string) {
-	loses := func(feature string) bool { return h.Software.Running.Has(feature) && !to.Has(feature) }
-	if h.LocalVolumes > 0 && loses(images.FeatureLocalVolumes) {
-		list = append(list, fmt.Sprintf("pods cannot mount the local volumes of %s (%d) until it is updated again, "+
-			"but their data is kept", h.Name, h.LocalVolumes))
-	}
-	if c != nil && c.Kubernetes.Pool() != nil && h.Personality.RunsControlPlane() && loses(images.FeatureAddressPool) {
-		list = append(list, fmt.Sprintf("services and ingresses at %s are unreachable while %s is the active "+
-			"controller, unless you first remove kubernetes.loadBalancerPool", c.Kubernetes.LoadBalancerPool, h.Name))
-	}
-	return list
-}
-
 // SiteData is the state of a site that restricts which releases can run in it.
 type SiteData struct {
-	Clustered bool                      // see [Placement]
-	Cloud     *Cloud                    // see [Placement]
-	Network   bool                      // see [spec.Config.NeedsNetworkSupport]
-	Netplan   bool                      // see [spec.Config.NeedsNetplanSupport]
-	Auth      bool                      // a NIC uses 802.1X
-	CephDisks bool                      // see [spec.Ceph.NeedsDiskSupport]
-	Series    map[string]images.Version // of the stored data, by component
-
-	LargeStore bool // Kubernetes has more than its default share of the store
-	Retired    bool // see [Accounts]
-	VMImages   bool // see [spec.Config.NeedsImageSupport]
-
-	RotatedSecrets bool // the secrets of a component were replaced
+	Auth   bool                      // a NIC uses 802.1X
+	Series map[string]images.Version // of the stored data, by component
 }
 
 // Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint
 // names a release to install first, if depot has one.
 func (d SiteData) Check(release *Release, depot []Release) *Problem {
-	if d.Clustered && !release.Declaration.Has(Placements) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it supports components on only one controller, and the site runs them on several",
-			Hint:   "use a release that was built with this version of roost, or a later one",
-		}
+	if err := release.Declaration.CheckSupported(); err != nil {
+		return &Problem{Kind: Conflict, Detail: err.Error()}
 	}
-	if d.Cloud != nil && !release.Declaration.Has(Hypervisors) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it supports OpenStack on only one host, and the site runs it on several",
-			Hint:   "use a release that was built with this version of roost, or a later one",
-		}
-	}
-	if d.Network && !release.Declaration.Has(Networks) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it supports neither the section network nor IPv6 ranges, and would disconnect hosts",
-			Hint:   "use a release that was built with this version of roost, or a later one",
-		}
-	}
-	if d.Netplan && !release.Declaration.Has(Netplan) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it supports neither netplan's defaults nor the link settings of Roost 0.4, and would change links",
-			Hint: "use a later release; or in the configurations of the site and its hosts, set networkDefaults to " +
-				"legacy, and remove settings such as macaddress, offloads, bridge and dhcp: external",
-		}
-	}
-	if d.Auth && !release.Declaration.Has(Supplicants) {
+	if d.Auth && !release.Declaration.Has(images.FeatureSupplicant) {
 		return &Problem{
 			Kind:   Conflict,
 			Detail: "it has no 802.1X supplicant, and would disconnect a NIC with auth",
 			Hint:   "use a release whose recipe includes roost:parts/8021x.yaml, or first remove auth from the NIC",
-		}
-	}
-	if d.CephDisks && release.Declaration.Of(images.Ceph) != nil && !release.Declaration.Has(CephDisks) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it supports neither Ceph's device classes nor singleCopyWrites, and could remove replicas",
-			Hint: "in roost site config --edit, set ceph.deviceClass to any, and remove poolClasses and " +
-				"singleCopyWrites; then wait until roost site status lists no operation",
-		}
-	}
-	if d.VMImages && release.Declaration.Of(images.OpenStack) != nil &&
-		!release.Declaration.Has(images.FeatureVMImages) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it supports only the formats qcow2 and raw in openstack.images",
-			Hint:   "remove the other formats with roost site config --edit; the images remain",
-		}
-	}
-	if d.LargeStore && !release.Declaration.Has(images.FeatureStoreShare) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it does not support kubernetes.storeShare, and would make a store above 512 MiB read-only",
-			Hint: "use a later release; or delete objects until the store is below 320 MiB, and run " +
-				"roost site config unset kubernetes.storeShare",
-		}
-	}
-	if d.RotatedSecrets && !release.Declaration.Has(images.FeatureSecretRotation) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it would use the secrets that roost site rotate-secrets has replaced",
-			Hint:   "use a release that was built with this version of roost, or a later one",
-		}
-	}
-	if d.Retired && !release.Declaration.Has(images.FeatureAccounts) {
-		return &Problem{
-			Kind:   Conflict,
-			Detail: "it needs the shared credentials of Ceph and OpenStack, which the site has retired",
-			Hint:   "use a release that was built with this version of roost, or a later one",
 		}
 	}
 	for _, component := range slices.Sorted(maps.Keys(d.Series)) {
@@ -156,7 +65,7 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 
 // CheckInstall returns why a new machine cannot join the site with a release, or nil. It must have the series that a
 // controller runs, because it takes no part in an upgrade. The caller prefixes the action and the release.
-func CheckInstall(release *Release, p *Placement, hosts []*Host) *Problem {
+func CheckInstall(release *Release, hosts []*Host) *Problem {
 	running := map[string][]images.Version{}
 	for _, h := range hosts {
 		for component, series := range h.AllSeries() {
@@ -165,7 +74,7 @@ func CheckInstall(release *Release, p *Placement, hosts []*Host) *Problem {
 			}
 		}
 	}
-	why := SiteData{Clustered: p.Clustered, Cloud: p.Cloud, RotatedSecrets: p.Secrets.Rotated()}.Check(release, nil)
+	why := SiteData{}.Check(release, nil)
 	for _, component := range slices.Sorted(maps.Keys(running)) {
 		s := release.Declaration.Of(component)
 		if why == nil && s != nil && !slices.Contains(running[component], s.Name) {
@@ -198,43 +107,4 @@ func (d SiteData) hint(release *Release, component string, depot []Release) stri
 			best.Name, best.Version, component, best.Declaration.Of(component).Name)
 	}
 	return fmt.Sprintf("first update to a release with %s %s", component, to.Follows[0])
-}
-
-// hasClusters reports whether any host runs a component that spreads over the controllers.
-func hasClusters(hosts []*Host) bool {
-	return slices.ContainsFunc(hosts, func(h *Host) bool {
-		return h.Component(images.Kubernetes) != nil || h.Component(images.Ceph) != nil
-	})
-}
-
-// SpreadNote returns the warning for an update to a release with placements, or "" if the site already has them or
-// nothing would spread. The command line uses it too, because the site then still runs a release without it.
-func SpreadNote(hosts []*Host) string {
-	controllers, earlier := 0, false
-	for _, h := range hosts {
-		if h.Phase != InService {
-			continue
-		}
-		if h.Personality.RunsControlPlane() {
-			controllers++
-		}
-		earlier = earlier || !slices.Contains(h.Supports, Placements)
-	}
-	if controllers < 2 || !earlier || !hasClusters(hosts) {
-		return ""
-	}
-	return "once all hosts have committed this release, Kubernetes and Ceph spread over the controllers, and no host " +
-		"can go back to the previous release; to test it first, leave a controller out with --only"
-}
-
-// ApprovalNote returns the warning for the approval of a further controller, or "" if that does not end a rollback.
-func ApprovalNote(hosts []*Host) string {
-	for _, h := range hosts {
-		if to := h.Software.Fallback; to != nil && !to.Declaration.Has(Placements) &&
-			slices.Contains(h.Supports, Placements) && hasClusters(hosts) {
-			return fmt.Sprintf("with a further controller, Kubernetes and Ceph spread over the controllers, and no "+
-				"host can go back to %s %s", to.Name, to.Version)
-		}
-	}
-	return ""
 }

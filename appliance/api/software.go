@@ -18,7 +18,7 @@ type Software struct {
 	// Why the release in the other slot was removed from the boot loader; absent if it was not.
 	Retired string `json:"retired,omitempty"`
 
-	Keys *HostKeys `json:"keys,omitempty"` // trusted keys; absent with release 0.3 and earlier
+	Keys *HostKeys `json:"keys,omitempty"` // trusted keys
 
 	Target
 
@@ -39,7 +39,7 @@ type Software struct {
 
 	Staged *StageStatus `json:"staged,omitempty"` // progress of the release that the host stages
 
-	Loader *BootLoader `json:"loader,omitempty"` // absent in containers, and before release 0.4
+	Loader *BootLoader `json:"loader,omitempty"` // absent in containers
 }
 
 // Updating reports whether an update or a rollback is in progress, so that the host may restart at any moment.

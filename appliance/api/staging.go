@@ -7,9 +7,6 @@ import (
 	"roost/images"
 )
 
-// Stages is the feature of a release whose hosts can download a release ahead of its update. See [Report.Supports].
-const Stages = "staging"
-
 // StageRequest asks hosts to download and verify a release without installing it.
 type StageRequest struct {
 	Release Release `json:"release"` // release to stage
@@ -43,7 +40,6 @@ const (
 	StageComplete    = "staged"
 	StageInstalling  = "installing"
 	StageFailed      = "failed"
-	StageUnsupported = "unsupported"
 )
 
 // Staging lists the hosts that were asked to stage a release, and do not run it yet.
@@ -57,10 +53,10 @@ type HostStaging struct {
 	Name  string     `json:"name"`  // host name
 	Order StageOrder `json:"order"` // release to stage
 	// State of the download. An update is using the release while it is installing.
-	State    string `json:"state" enum:"waiting,downloading,staged,installing,failed,unsupported"`
+	State    string `json:"state" enum:"waiting,downloading,staged,installing,failed"`
 	Size     int64  `json:"size,omitempty"`     // bytes that the release takes on the state partition
 	Progress int    `json:"progress,omitempty"` // progress in percent
-	Note     string `json:"note,omitempty"`     // why the host is waiting, has failed or cannot stage
+	Note     string `json:"note,omitempty"`     // why the host is waiting or has failed
 }
 
 // StagingOf returns the state of those hosts that have an order to stage a release.
@@ -83,8 +79,6 @@ func (h *Host) staging() HostStaging {
 		out.Size, out.Progress = s.Staged.Size, s.Staged.Progress
 	}
 	switch {
-	case !slices.Contains(h.Supports, Stages):
-		out.State, out.Note = StageUnsupported, "its release cannot stage; it downloads during the update"
 	case s.Wanted != nil && s.Wanted.Digest == s.Stage.Release:
 		out.State = StageInstalling
 	case out.Progress == 100:

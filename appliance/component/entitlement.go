@@ -20,10 +20,10 @@ func HostRequester(tx *store.Tx, h *api.Host) Requester {
 	}
 }
 
-// isEarlierWitness reports whether a host is a witness whose release needs the key of the volumes of pods. A host can
-// report any release, so that counts only while a controller has such a release, too.
+// isEarlierWitness reports whether a host is a witness with release 0.4, which needs the key of the volumes of pods. A
+// host can report any release, so that counts only while a controller has such a release, too.
 func isEarlierWitness(tx *store.Tx, h *api.Host) bool {
-	isEarlier := func(r *api.Release) bool { return r != nil && !r.Has(images.FeatureKeylessWitness) }
+	isEarlier := func(r *api.Release) bool { return r != nil && r.BuiltBy() < images.CurrentLevel }
 	if h.Personality != "witness" || !isEarlier(h.Software.Running) {
 		return false
 	}

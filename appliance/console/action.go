@@ -402,9 +402,5 @@ func rollbackEffect(p *page, force bool) (*effect, error) {
 	lost := e.Lost
 	e.addRestartImpact(h)
 	e.Lost = append(lost, e.Lost...)
-	config, _ := p.hostConfig() // the API checks the request in any case
-	for _, stop := range h.Unserved(config, h.Software.Fallback) {
-		e.addRisk(p, stop, "rollback", force)
-	}
 	return e, e.checkRisk(p, h, "rollback", force)
 }

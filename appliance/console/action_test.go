@@ -84,20 +84,6 @@ func TestRisks(t *testing.T) {
 	}
 }
 
-// TestRollbackWithLocalVolumes names the volumes, and offers to force the rollback.
-func TestRollbackWithLocalVolumes(t *testing.T) {
-	h := healthy()
-	host := h.answers["GET /v1/hosts/worker-0"].(*api.Host)
-	host.LocalVolumes, host.Software.Fallback = 2, &api.Release{Name: "edge", Version: "1"}
-	host.Software.Running = &api.Release{
-		Declaration: &images.Declaration{Features: []string{images.FeatureLocalVolumes}},
-	}
-	page := ask(h, "/hosts/worker-0/rollback").Body.String()
-	if !strings.Contains(page, "local volumes of worker-0 (2)") || !strings.Contains(page, "/rollback/force") {
-		t.Errorf("the page is %s", page)
-	}
-}
-
 // TestBlockers: what cannot be done has no button.
 func TestBlockers(t *testing.T) {
 	h := healthy()

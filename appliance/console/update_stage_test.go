@@ -46,9 +46,9 @@ func TestStaging(t *testing.T) {
 	hosts := h.answers["GET /v1/hosts"].(*api.List[*api.Host]).Items
 	order := &api.StageOrder{ID: "1", Name: "kubernetes-ceph", Version: "2.2.0"}
 	hosts[0].Software.Stage, hosts[1].Software.Stage = order, order
-	hosts[1].Supports, hosts[1].Software.Staged = []string{api.Stages}, &api.StageStatus{ID: "1", Progress: 40}
-	contains(t, ask(h, "/updates").Body.String(), "downloading, 40 %", "cannot stage", `href="/staging/discard"`)
+	hosts[1].Software.Staged = &api.StageStatus{ID: "1", Progress: 40}
+	contains(t, ask(h, "/updates").Body.String(), "downloading, 40 %", `href="/staging/discard"`)
 	h.answers["POST /v1/staging"], h.answers["DELETE /v1/staging"] = api.StagingOf(hosts), api.StagingOf(hosts)
-	confirms(t, h, "/releases/kubernetes-ceph:2.2.0/stage", "cannot stage", `"version":"2.2.0"`)
+	confirms(t, h, "/releases/kubernetes-ceph:2.2.0/stage", "downloads and verifies", `"version":"2.2.0"`)
 	confirms(t, h, "/staging/discard", "copy of kubernetes-ceph 2.2.0", "DELETE /v1/staging")
 }

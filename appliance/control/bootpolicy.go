@@ -151,6 +151,9 @@ func (s *Depot) Offer(ctx context.Context, digest images.Digest) (*pxe.Offer, er
 		return nil, err
 	}
 	d := r.Document
+	if err := d.Declaration.CheckSupported(); err != nil {
+		return nil, fmt.Errorf("cannot boot %s %s: %w", d.Name, d.Version, err)
+	}
 	out := &pxe.Offer{
 		Release: digest, Name: d.Name, Version: d.Version, Architecture: d.Architecture, RootHash: d.RootHash,
 		Created: d.Created,

@@ -16,41 +16,11 @@ func (c *Control) hasKubernetes(tx *store.Tx) bool {
 	return c.configs.Components(tx).Kubernetes != nil || tx.HasKeys(kubernetes.StorePrefix)
 }
 
-// mayEncryptKubernetes returns nil if encrypting the Kubernetes objects prevents no controller from rolling back, or
-// if the configuration accepts that.
-func (c *Control) mayEncryptKubernetes(tx *store.Tx) error {
-	if u := store.Updates().Last(tx); u != nil && u.State != api.Done {
-		return api.Busy.Errorf("waiting for update %s to end before Kubernetes is encrypted", u.ID)
-	}
-	k := c.configs.Components(tx).Kubernetes
-	for _, h := range store.Hosts().Scan(tx) {
-		fallback := h.Software.Fallback
-		switch {
-		case !h.Personality.RunsControlPlane() || h.Phase != api.InService:
-		case h.Software.Trial || h.Software.Rollback != "":
-			return api.Busy.Errorf("waiting for %s, which has a release on trial or rolls back", h.Name)
-		case !slices.Contains(h.Supports, api.EncryptedKubernetes):
-			return api.Conflict.Errorf("the release on %s cannot read encrypted objects of Kubernetes; update it",
-				h.Name)
-		case fallback == nil || k != nil && k.EncryptForWitness:
-		default:
-			if r := store.Releases().Get(tx, string(fallback.Digest)); r == nil || !r.DecryptsKubernetes {
-				return api.Conflict.Errorf("once Kubernetes is encrypted for the witness, %s cannot roll back to "+
-					"%s %s; to accept that, set kubernetes.encryptForWitness to true",
-					h.Name, fallback.Name, fallback.Version)
-			}
-		}
-	}
-	return nil
-}
-
 // encryptAll encrypts the site's records, and its Kubernetes objects if it has any.
 func (c *Control) encryptAll(ctx context.Context, readers recipients) error {
 	cluster := false
 	err := c.store.View(ctx, func(tx *store.Tx) error {
-		if cluster = c.hasKubernetes(tx); cluster && !tx.GuestEncrypted() {
-			return c.mayEncryptKubernetes(tx) // check first: encrypting the records also prevents rollbacks
-		}
+		cluster = c.hasKubernetes(tx)
 		return nil
 	})
 	switch {
@@ -59,13 +29,12 @@ func (c *Control) encryptAll(ctx context.Context, readers recipients) error {
 	case !cluster:
 		return c.store.EnableEncryption(ctx, readers)
 	}
-	return c.store.EnableGuestEncryption(ctx, readers, kubernetes.StorePrefix, c.mayEncryptKubernetes)
+	return c.store.EnableGuestEncryption(ctx, readers, kubernetes.StorePrefix)
 }
 
-// ensureEncryption handles a witness that joined before Kubernetes was encrypted, either under an earlier release or
-// before the site had Kubernetes. As soon as that is allowed, it encrypts the objects. It then removes the witness
-// from the cluster, because its log still holds plaintext. The witness deletes its copy and rejoins. An alarm is
-// active until then.
+// ensureEncryption handles a witness that joined before Kubernetes was encrypted, such as before the site had
+// Kubernetes. It encrypts the objects, and then removes the witness from the cluster, because its log still holds
+// plaintext. The witness deletes its copy and rejoins. An alarm is active until then.
 func (c *Control) ensureEncryption(ctx context.Context) error {
 	exposed, err := c.store.ExposedWitnesses(ctx)
 	if err == nil && len(exposed) > 0 {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -56,8 +55,7 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 	return c, witness, config
 }
 
-// TestEncryptionForExistingWitness updates a site that has Kubernetes and a witness. It raises an alarm, and encrypts
-// nothing while that would end a rollback that nobody gave up. Then the witness loses its plain copy.
+// TestEncryptionForExistingWitness has a witness that joined before Kubernetes was encrypted. It loses its plain copy.
 func TestEncryptionForExistingWitness(t *testing.T) {
 	c, witness, config := witnessed(t)
 	public, err := x509.MarshalPKIXPublicKey(c.config.hostKey.Public())
@@ -66,7 +64,6 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 	}
 	h := api.Host{
 		Schema: 1, ID: "a", Name: "a", Personality: "controller", Phase: api.InService,
-		Software:      api.Software{Fallback: &api.Release{Name: "kubernetes", Version: "1", Digest: "v1"}},
 		HostStatus:    api.HostStatus{PublicKey: public},
 		HostAdmission: api.HostAdmission{Fingerprint: trust.Fingerprint(c.config.hostKey.Public())},
 	}
@@ -97,18 +94,6 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 		}
 		return alarm, encrypted
 	}
-	waits := func(why string) {
-		t.Helper()
-		if alarm, encrypted := reconcile(); encrypted || !strings.Contains(alarm, why) {
-			t.Fatalf("encrypted %v, alarm %q; want to wait with %q", encrypted, alarm, why)
-		}
-	}
-	waits("the release on a cannot read")
-	h.Supports = []string{api.EncryptedKubernetes}
-	waits("a cannot roll back to kubernetes 1; to accept that, set kubernetes.encryptForWitness")
-	k.EncryptForWitness, h.Software.Trial = true, true
-	waits("on trial")
-	h.Software.Trial = false
 	until(t, func() error {
 		if alarm, encrypted := reconcile(); alarm != "" || !encrypted || len(c.store.Members(t.Context())) != 1 {
 			return fmt.Errorf("encrypted %v, alarm %q, members %v", encrypted, alarm, c.store.Members(t.Context()))

@@ -38,7 +38,9 @@ func newStorage(t *testing.T) *storage {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	depot := shelf{api.Release{Digest: "sha256:new", Name: "edge", Version: "2", Architecture: "amd64"}}
+	depot := shelf{api.Release{
+		Digest: "sha256:new", Name: "edge", Version: "2", Architecture: "amd64", Declaration: images.Declare(nil),
+	}}
 	o := &storage{t, s, fault.New(fault.Config{Store: s}), software.New(software.Config{Store: s, Depot: depot})}
 	o.change(func(tx *store.Tx) {
 		for _, name := range []string{"c0", "w1", "w2"} {
@@ -50,7 +52,9 @@ func newStorage(t *testing.T) *storage {
 				h.Personality = "controller"
 			}
 			h.Components = []api.Component{{Name: "ceph", State: api.Ready}}
-			h.Software.Running = &api.Release{Digest: "sha256:old", Name: "edge", Version: "1"}
+			h.Software.Running = &api.Release{
+				Digest: "sha256:old", Name: "edge", Version: "1", Declaration: images.Declare(nil),
+			}
 			store.Hosts().Put(tx, h)
 		}
 	})

@@ -31,6 +31,8 @@ type status struct {
 	Conditions []api.Condition `json:"wrong,omitempty"` // this host's conditions, for the daemon to report
 	Hung       []time.Time     `json:"hung,omitempty"`  // when the watchdog killed it
 
+	SkipsRelease bool `json:"skipsRelease,omitempty"` // see [SkipsRelease]
+
 	root    string
 	mu      sync.Mutex // guards all other fields except root
 	written bool       // the file is up to date

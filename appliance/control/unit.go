@@ -220,6 +220,10 @@ func (u *Unit) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := u.checkTrial(ctx, control); err != nil {
+		control.Close()
+		return err
+	}
 	provisioner, err := newProvisioner(u.root, control, u.Identity.Assignment, u.log)
 	if err != nil {
 		control.Close()

@@ -14,6 +14,7 @@ import (
 	"roost/appliance/api/catalogue"
 	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
+	"roost/images"
 )
 
 const (
@@ -124,7 +125,11 @@ func (h *Hub) siteAlarms(s *site, now time.Time) (out []alarm) {
 		add("site-drifted", s.Drifted, "the site has changed "+strings.Join(s.Report.Drift, ", "))
 	}
 	if r, since := h.missedTarget(s); r != nil {
-		add("site-behind", since, "it is missing the "+r.Title()+" of campaign "+r.ID)
+		text := "it is missing the " + r.Title() + " of campaign " + r.ID
+		if h.skipsRelease(s, r.Releases) {
+			text += "; " + images.ErrSkippedRelease.Error()
+		}
+		add("site-behind", since, text)
 	}
 	if h.warmingUp(now) {
 		return out

@@ -66,7 +66,7 @@ func listBackups(dir string) (out []api.FleetBackup, err error) {
 	for _, e := range slices.Backward(entries) {
 		stamp, rest, _ := strings.Cut(strings.TrimSuffix(e.Name(), ".backup"), "-")
 		_, own, _ := strings.Cut(rest, "-")
-		created, _ := time.Parse(backupFormat, own) // zero for a name of release 0.3
+		created, _ := time.Parse(backupFormat, own) // zero for a stored name without that time
 		at, other := time.Parse(backupFormat, stamp)
 		if info, gone := e.Info(); other == nil && gone == nil {
 			out = append(out, api.FleetBackup{Name: e.Name(), Time: at, Size: info.Size(), Created: created})

@@ -143,9 +143,16 @@ func (h *Hub) startCampaign(c *call, in *api.CampaignRequest) (out api.Campaign,
 	} else if sites, err = h.includeBehind(c, r, in); err != nil {
 		return out, err
 	}
+	sites, outdated := h.splitOutdated(r, sites)
+	if len(sites) == 0 && len(outdated) > 0 {
+		return out, api.Conflict.Errorf("cannot start campaign: %s", describeOutdated(outdated))
+	}
 	next, steps, err := h.plan(r, sites)
+	steps = append(steps, skipOutdated(&next, outdated, h.config.Now())...)
+	out = campaign.Summarize(next, steps)
+	out.Reason = describeOutdated(outdated)
 	if err != nil || in.DryRun {
-		return campaign.Summarize(next, steps), err
+		return out, err
 	}
 	record := h.audit(c, "campaign/"+next.ID, fmt.Sprintf("%s, %d sites %s", next.Title(), len(steps), next.Select))
 	record.Group = groupOf(&next)
@@ -157,7 +164,7 @@ func (h *Hub) startCampaign(c *call, in *api.CampaignRequest) (out api.Campaign,
 		return out, err
 	}
 	h.campaigns = append(h.campaigns, r)
-	return r.show(), nil
+	return out, nil
 }
 
 // verifyOrders checks each order as its site will, and adds it to a campaign. It holds the lock only briefly.

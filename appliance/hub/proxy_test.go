@@ -159,7 +159,7 @@ func testReverseProxy(t *testing.T, heading string, keepalives bool) {
 	if f.config.Keepalive = timeout / 20; scenario.Is("hub-server/proxies") {
 		timeout, rounds, f.config.Keepalive, f.Timing = 0, 4, 0, fleet.Timing{}
 	}
-	if !keepalives { // like a hub of release 0.3
+	if !keepalives {
 		f.config.Keepalive = -1
 	}
 	f.config.Proxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}

@@ -23,6 +23,8 @@ type release struct {
 	Size     int64     `json:"size"`
 	Created  time.Time `json:"created"`
 	Packages []item    `json:"packages,omitempty"` // empty if it has no SBOM
+	// Level is nil if a hub of release 0.4 has stored the record, and the release has left the depot since.
+	Level *images.Level `json:"level,omitempty"`
 
 	inDepot bool
 }
@@ -121,7 +123,7 @@ func (h *Hub) indexReleases(ctx context.Context) error {
 		h.mu.Lock()
 		known := h.releases[e.Digest]
 		h.mu.Unlock()
-		if e.Err != nil || known != nil && len(known.Packages) > 0 {
+		if e.Err != nil || known != nil && len(known.Packages) > 0 && known.Level != nil {
 			continue
 		}
 		r, err := h.describe(ctx, e.Digest)
@@ -153,6 +155,7 @@ func (h *Hub) describe(ctx context.Context, digest images.Digest) (*release, err
 	}
 	described := software.Describe(r)
 	out := &release{ReleaseRef: *described.Ref(), Size: described.Size, Created: described.Created}
+	out.Level = new(described.BuiltBy())
 	out.Packages, err = readItems(ctx, r)
 	if err != nil && !errors.Is(err, depot.ErrNotFound) { // searches name the sites that have it
 		h.config.Log.Warn("cannot read the SBOM of a release", "release", out.String(), "error", err)

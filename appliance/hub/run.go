@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
+	"roost/images"
 )
 
 const (
@@ -191,6 +192,8 @@ func (h *Hub) observe(r *run, id string) campaign.Site {
 	case !r.selector.Matches(s.values) &&
 		(len(s.Report.Releases()) > 0 || !r.selector.Without("version").Matches(s.values)):
 		out.Excluded = deselected
+	case r.Kind == api.CampaignUpdate && h.skipsRelease(s, r.Releases):
+		out.Excluded = images.ErrSkippedRelease.Error()
 	}
 	return out
 }
@@ -275,7 +278,7 @@ func (r *run) isTarget() bool {
 }
 
 // withLatecomers returns the sites of a campaign. A target gains those that it has not included yet, and takes back
-// those that match its selector again.
+// those that match its selector again, or have been updated to release 0.4.
 func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 	if !r.isTarget() {
 		return r.sites
@@ -284,8 +287,7 @@ func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 	selector, _ := api.ParseSelector(r.Select) // validated at the start
 	for _, s := range h.byName {
 		i, included := r.index[s.id]
-		if included && (sites[i].State != api.TaskSkipped || sites[i].Reason != deselected) ||
-			!r.wants(s) || !selector.Matches(s.values) {
+		if included && !h.mayReturn(r, s, sites[i]) || !r.wants(s) || !selector.Matches(s.values) {
 			continue
 		}
 		step := api.CampaignSite{Site: s.id, Name: s.name, Wave: r.Last, State: api.TaskWaiting, Since: now}
@@ -297,6 +299,12 @@ func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 		}
 	}
 	return sites
+}
+
+// mayReturn reports whether a site was skipped for a reason that does not last.
+func (h *Hub) mayReturn(r *run, s *site, step api.CampaignSite) bool {
+	return step.State == api.TaskSkipped && (step.Reason == deselected ||
+		step.Reason == images.ErrSkippedRelease.Error() && s.Report != nil && !h.skipsRelease(s, r.Releases))
 }
 
 // wants reports whether a site is selected by an update, and needs it.

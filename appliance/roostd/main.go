@@ -4,6 +4,7 @@
 //	roostd control        run the site's control plane on a controller, or the store on a witness
 //	roostd control alone  make this controller the only one, after a permanent loss of quorum
 //	roostd guard          send heartbeats, and freeze the guarded workloads when the lease expires
+//	roostd level          roll a trial back if the host comes from a release before 0.4
 //	roostd state          snapshot the components' state for a new release, or restore it after a rollback
 //	roostd render         write the generated part of /etc, before sysinit.target
 //	roostd kernel         load the configured modules and set the sysctls
@@ -43,8 +44,8 @@ import (
 )
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
-	"encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms | directory | " +
-	"release-services"
+	"level | encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms | " +
+	"directory | release-services"
 
 func main() {
 	runtime.MemProfileRate = 0 // etcd links the profiler, whose samples would take megabytes
@@ -99,6 +100,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 		}
 	case "guard":
 		err = daemon.Guard(ctx, log)
+	case "level":
+		err = daemon.CheckLevel(ctx, log)
 	case "state":
 		err = daemon.State("/", log)
 	case "render":

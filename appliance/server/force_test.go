@@ -7,6 +7,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // TestForce interrupts a witness while another voter is offline.
@@ -17,7 +18,7 @@ func TestForce(t *testing.T) {
 		for id, availability := range states {
 			store.Hosts().Put(tx, &api.Host{
 				Schema: 1, ID: id, Name: id, Phase: api.InService,
-				Software:   api.Software{Fallback: &api.Release{Name: "edge", Version: "1"}},
+				Software:   api.Software{Fallback: &api.Release{Declaration: images.Declare(nil)}},
 				HostStatus: api.HostStatus{Availability: availability, Stop: &api.RestartImpact{}},
 			})
 			store.Votes().PutAs(tx, id, &api.Member{Schema: 1, Host: id, State: api.Voter})

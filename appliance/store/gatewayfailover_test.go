@@ -32,7 +32,7 @@ func TestGatewaysAcrossFailover(t *testing.T) {
 	}
 	until(t, func() error {
 		readers := recipients{"a": turned, "b": turned, "c": turned}
-		return all[0].EnableGuestEncryption(ctx, readers, "/kubernetes/", func(*Tx) error { return nil })
+		return all[0].EnableGuestEncryption(ctx, readers, "/kubernetes/")
 	})
 	writer, watcher := guestOf(t, all[1]), guestOf(t, all[2])
 	create := func(key string, how ...clientv3.OpOption) {

@@ -73,19 +73,14 @@ func (tx *Tx) HasKeys(prefix string) bool {
 }
 
 // EnableGuestEncryption is like [Store.EnableEncryption], but also encrypts the values below a gateway's prefix. It
-// cannot be undone. allowed runs in the transaction that starts the encryption, and can veto it.
-func (s *Store) EnableGuestEncryption(
-	ctx context.Context, readers recipients, prefix string, allowed func(*Tx) error,
-) error {
+// cannot be undone.
+func (s *Store) EnableGuestEncryption(ctx context.Context, readers recipients, prefix string) error {
 	if err := s.share(ctx, readers, true); err != nil {
 		return err
 	}
 	_, err := s.Update(ctx, func(tx *Tx) error {
 		if tx.GuestEncrypted() {
 			return nil
-		}
-		if err := allowed(tx); err != nil {
-			return err
 		}
 		l, err := s.vault.read(ctx, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 		if err != nil {

@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -60,11 +59,6 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 	put("event", "hunter-1", clientv3.WithLease(lease.ID))
 	put("pod", "hunter-2")
 	put("pod", "hunter-3")
-	refusal := errors.New("not now")
-	if err := a.EnableGuestEncryption(ctx, readers, "/kubernetes/", func(*Tx) error { return refusal }); !errors.Is(err,
-		refusal) {
-		t.Fatalf("got %v", err)
-	}
 	sealing, sealed := context.WithCancel(ctx)
 	wrote := make(chan struct{})
 	go func() {
@@ -74,7 +68,7 @@ func TestWitnessCannotReadGuest(t *testing.T) {
 		}
 	}()
 	until(t, func() error {
-		return a.EnableGuestEncryption(ctx, readers, "/kubernetes/", func(*Tx) error { return nil })
+		return a.EnableGuestEncryption(ctx, readers, "/kubernetes/")
 	})
 	sealed()
 	<-wrote

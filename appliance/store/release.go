@@ -20,9 +20,8 @@ type Release struct {
 	Architecture string `json:"architecture,omitempty"`
 	// URLs of the controllers that are known to have a copy
 	Controllers []string `json:"controllers,omitempty"`
-	// A controller that ran it reported that it can read encrypted records.
-	Decrypts bool `json:"decrypts,omitempty"`
-	// A controller that ran it reported that it can read encrypted Kubernetes objects.
+	// Only release 0.4 writes and reads these two. It refuses to return a controller to a release without them.
+	Decrypts           bool `json:"decrypts,omitempty"`
 	DecryptsKubernetes bool `json:"decryptsKubernetes,omitempty"`
 }
 

@@ -44,8 +44,7 @@ func slowDisk(t *testing.T, s *Store, first time.Duration) {
 // mustPurge encrypts the leader's copy of the store and purges its log. Other members may not have cleaned theirs yet.
 func mustPurge(ctx context.Context, t *testing.T, leader *Store) {
 	t.Helper()
-	err := leader.EnableGuestEncryption(ctx, recipients{"a": turned, "b": turned}, "/kubernetes/",
-		func(*Tx) error { return nil })
+	err := leader.EnableGuestEncryption(ctx, recipients{"a": turned, "b": turned}, "/kubernetes/")
 	if err != nil && (!api.Busy.In(err) || !strings.Contains(err.Error(), "waiting for b to encrypt")) {
 		t.Fatal(err)
 	}

@@ -17,7 +17,6 @@ import (
 	"roost/builder"
 	"roost/images/depot"
 	"roost/images/depot/policy"
-	"roost/images/disk/medium"
 	"roost/images/keys"
 	"roost/images/release"
 )
@@ -63,10 +62,6 @@ func Image() *cobra.Command {
 					return err
 				}
 				next := "It boots from a USB stick, a disc or a virtual CD. Next: roost site medium"
-				if !r.Document.Declaration.Has(medium.Feature) {
-					next = "A machine that boots it from a disc or virtual CD discovers its site. Next: roost host list\n" +
-						"From a USB stick it only runs this older release, and cannot join a site."
-				}
 				return printMedium(c.ErrOrStderr(), args[1], r, next)
 			})
 		},

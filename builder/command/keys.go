@@ -53,7 +53,7 @@ func keysInit() *cobra.Command {
 func keysAddPolicy() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "add-policy [DIR]",
-		Short: "Add a PCR policy key to a key set of release 0.3 or earlier",
+		Short: "Add a PCR policy key to a key set that has none",
 		Long: "Add a PCR policy key to the key set in DIR. Only releases that are built with one can open an " +
 			"encrypted state partition.",
 		Args: cobra.MaximumNArgs(1),

@@ -97,8 +97,9 @@ func Compare(a, b Release) *Diff {
 		d.Packages = Packages(a.Inventory.Packages, b.Inventory.Packages)
 		d.Modules, d.Files = of(modules), files(a, b)
 	}
-	if both("series of components", "declaration of them", func(r Release) bool { return declaration(r) != nil }) {
-		d.checkSeries(declaration(a), declaration(b), b)
+	declares := func(r Release) bool { return r.Document.Declaration != nil }
+	if both("series of components", "declaration of them", declares) {
+		d.checkSeries(a.Document.Declaration, b.Document.Declaration, b)
 	}
 	d.checkDocuments(a, b)
 	return d

@@ -6,15 +6,6 @@ import (
 	"roost/images"
 )
 
-// declaration returns the declaration of a release. For a release of an earlier builder, it derives the series from
-// the versions of the components.
-func declaration(r Release) *images.Declaration {
-	if r.Document.Declaration != nil || r.Contents == nil {
-		return r.Document.Declaration
-	}
-	return &images.Declaration{Series: images.Declare(r.Contents.Components).Series}
-}
-
 // checkSeries reports the components whose data cannot make the step, or cannot return from it.
 func (d *Diff) checkSeries(from, to *images.Declaration, b Release) {
 	for _, old := range from.Series {
@@ -38,7 +29,7 @@ func (d *Diff) checkSeries(from, to *images.Declaration, b Release) {
 	}
 }
 
-// checkDocuments reports what the architectures, rollback floors and features of two releases prevent.
+// checkDocuments reports what the architectures, rollback floors, levels and features of two releases prevent.
 func (d *Diff) checkDocuments(a, b Release) {
 	from, to := a.Document, b.Document
 	if from.Architecture != to.Architecture {
@@ -58,23 +49,16 @@ func (d *Diff) checkDocuments(a, b Release) {
 	if from.Signers.PolicyID() != "" && to.Signers.PolicyID() == "" {
 		d.Blockers = append(d.Blockers, fmt.Sprintf("an encrypted host refuses %s", b))
 	}
-	for _, f := range []struct{ name, use string }{
-		{images.FeaturePlacement, "runs Kubernetes or Ceph on several controllers"},
-		{images.FeatureNetwork, "configures the section network or IPv6 ranges"},
-		{images.FeatureNetplan, "uses netplan's defaults or the link settings of Roost 0.4"},
-		{images.FeatureSupplicant, "authenticates NICs by 802.1X"},
-		{images.FeatureHypervisors, "runs OpenStack on several hosts"},
-		{images.FeatureCephDisks, "uses Ceph's device classes or singleCopyWrites"},
-		{images.FeatureVMImages, "declares VM images in the formats iso, vmdk or vhdx"},
-		{images.FeatureStoreShare, "sets kubernetes.storeShare above 320MiB"},
-		{images.FeatureAccounts, "has retired its shared credentials"},
-		{images.FeatureSecretRotation, "has rotated the secrets of its components"},
-	} {
-		switch had, has := from.Declaration.Has(f.name), to.Declaration.Has(f.name); {
-		case had && !has:
-			d.Blockers = append(d.Blockers, fmt.Sprintf("a site that %s refuses %s", f.use, b))
-		case has && !had:
-			d.NoReturn = append(d.NoReturn, fmt.Sprintf("once a site %s, it refuses %s", f.use, a))
-		}
+	if err := to.Declaration.CheckSupported(); err != nil {
+		d.Blockers = append(d.Blockers, fmt.Sprintf("%s: %v", b, err))
+	}
+	if from.Declaration.BuiltBy().Skips(to.Declaration.BuiltBy()) {
+		d.Blockers = append(d.Blockers, images.ErrSkippedRelease.Error())
+	}
+	switch had, has := from.Declaration.Has(images.FeatureSupplicant), to.Declaration.Has(images.FeatureSupplicant); {
+	case had && !has:
+		d.Blockers = append(d.Blockers, fmt.Sprintf("a site that authenticates NICs by 802.1X refuses %s", b))
+	case has && !had:
+		d.NoReturn = append(d.NoReturn, fmt.Sprintf("once a site authenticates NICs by 802.1X, it refuses %s", a))
 	}
 }

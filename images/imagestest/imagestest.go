@@ -22,6 +22,8 @@ func Release(name string, version images.Version) *images.Release {
 		Gates: []images.Gate{{Name: "units", Kind: "units"},
 			{Name: "daemon", Kind: "unit", Unit: "roostd.service"}},
 		Units: []string{"roostd.service", "ssh.service"},
+
+		Declaration: images.Declare(nil),
 	}
 	r.UKI, r.Root = part(r, images.KindUKI), part(r, images.KindRoot)
 	r.Verity, r.Loader = part(r, images.KindVerity), part(r, images.KindLoader)

@@ -5,7 +5,7 @@ include: [backup.yaml]
 component: {name: kubernetes, of: kube}
 optionalIncludes: [containerd.yaml]
 packages:
-  - containerd    # only for a lock of release 0.3 or earlier
+  - containerd    # only for a lock without containerd 2
   - runc
 recommends:
   - nfs-common    # mount.nfs, for NFS volumes

@@ -62,6 +62,7 @@ units:
     - roost-control.service
     - roost-guard.path
     - roost-alone.socket
+    - roost-level.service
     - roost-state.service
     - roost-trial.timer
     - roost-render.service
@@ -256,6 +257,23 @@ units:
       SystemCallFilter=@system-service
       SystemCallErrorNumber=EPERM
       SystemCallArchitectures=native
+    # Rolls a trial back if the host comes from a release before 0.4. It precedes every unit that writes stored data.
+    roost-level.service: |
+      [Unit]
+      Description=Check that the update skips no release of Roost
+      DefaultDependencies=no
+      ConditionPathExists=/run/systemd/system/roostd.service.d/trial.conf
+      Before=sysinit.target systemd-tmpfiles-setup.service roost-state.service roost-kernel.service roost-render.service
+      RequiresMountsFor=/var
+      [Service]
+      Type=oneshot
+      RemainAfterExit=yes
+      ExecStart=/usr/bin/roostd level
+      TimeoutStartSec=5min
+      NoNewPrivileges=yes
+      SystemCallArchitectures=native
+      [Install]
+      WantedBy=sysinit.target
     # Snapshots the state that a new release may change before its first start, and restores the snapshot after a
     # rollback. Nothing may use the state earlier, so boot waits for this unit however long it takes.
     roost-state.service: |

@@ -37,7 +37,9 @@ type machine struct {
 type depot struct{}
 
 func (depot) Release(_ context.Context, digest images.Digest) (*api.Release, *images.Needs, error) {
-	return &api.Release{Digest: digest, Name: "edge", Version: "1", Architecture: "amd64"},
+	return &api.Release{
+			Digest: digest, Name: "edge", Version: "1", Architecture: "amd64", Declaration: images.Declare(nil),
+		},
 		&images.Needs{Disk: 19 << 30}, nil
 }
 

@@ -21,9 +21,9 @@ type Installed struct {
 	UKI      images.Part    `json:"uki"`
 	File     string         `json:"file"` // name of the UKI without counters and ".efi"
 
-	// Declaration is nil if the release has none, or an earlier release wrote the record.
+	// Declaration is nil if the installer wrote the record. It has no level if release 0.4 did.
 	Declaration *images.Declaration `json:"declaration,omitempty"`
-	// Signers is nil if the release has none, or an earlier release wrote the record and it has not run since.
+	// Signers is nil if they are unknown.
 	Signers *images.Signers `json:"signers,omitempty"`
 }
 

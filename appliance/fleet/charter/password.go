@@ -108,8 +108,8 @@ func Seal(
 	o *api.SiteOrder, config patch.Object, to *api.SealingKey, site *api.Admission, retired []images.Digest,
 ) error {
 	if to == nil {
-		return errors.New("cannot seal its passwords: it has reported no key for them; the site and the hub need " +
-			"Roost 0.4 or later, or set them with roost site config and omit them from the files")
+		return errors.New("cannot seal its passwords: it has reported no key for them; wait for its next " +
+			"report, update it to Roost 0.4 or later, or omit them from the files")
 	}
 	public, err := verifySealingKey(to, site.Root, slices.Concat(site.Retired, retired))
 	if err != nil {

@@ -32,7 +32,7 @@ func bareKeys(n *yaml.Node, prefix string) map[string]int {
 }
 
 // CheckBareKeys warns of each key without a value that changes a site's order; before is the patch of its last one.
-// Such a key means null, as in release 0.3. It is an error if the last order has fields below it, because deleting the
+// Such a key means null. It is an error if the last order has fields below it, because deleting the
 // last of those leaves it behind.
 func (t Tree) CheckBareKeys(group, site string, before patch.Object) (warnings []string, err error) {
 	was, is := patch.Flatten(before), patch.Flatten(t.For(group, site))

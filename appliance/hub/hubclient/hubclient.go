@@ -188,7 +188,7 @@ func (c *Client) refresh(ctx context.Context, route link.Route, unlisted bool) e
 		return err
 	}
 	if own := c.Fleet.Documents.Charter; offered.Charter.Version().Compare(own.Version()) < 0 {
-		// The hub was restored, and refuses what is signed under this charter. A hub of 0.3 takes it only from a site.
+		// The hub was restored, and refuses what is signed under this charter.
 		_ = c.Do(ctx, http.MethodPut, "/charter", own, nil)
 	}
 	c.Stored = offered.People.Version()

@@ -40,9 +40,6 @@ func TestCloudSpreads(t *testing.T) {
 	expect(&api.Cloud{Ceph: true, Volume: api.Moving, Address: "10.0.0.10"}, "a")
 	f.host("a").OpenStack.Moved = true
 	expect(&api.Cloud{Ceph: true, Volume: api.Moved, Address: "10.0.0.10"}, "b")
-	if why := (api.SiteData{Cloud: p.Cloud}).Check(&api.Release{}, nil); why == nil {
-		t.Error("a release for one host is accepted")
-	}
 }
 
 func TestMemoryOverheadOnlyOnNewSites(t *testing.T) {

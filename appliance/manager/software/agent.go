@@ -107,7 +107,6 @@ func (a *Agent) save() error {
 
 // Report adds the releases on this host and the progress of its update.
 func (a *Agent) Report(_ context.Context, r *api.Report) (err error) {
-	r.Supports = append(r.Supports, api.RecipeChanges, api.EncryptedKubernetes, api.Rollouts)
 	r.Software, err = a.status()
 	a.armed.Store(r.Software.Phase == api.UpdateArmed)
 	a.reportStage(r)
@@ -291,9 +290,6 @@ func (a *Agent) installed(state *updater.State, records []slot.Installed) (runni
 		if running == nil && r.RootHash == a.RootHash {
 			running = describe(r)
 			running.Declaration = a.Declaration
-		}
-		if r.RootHash == a.RootHash && running.Signers == nil { // the journal of an earlier updater has none
-			running.Signers = api.SignersOf(r.Signers)
 		}
 	}
 	withFallback := []updater.Phase{updater.Trial, updater.Healthy, updater.Committed}

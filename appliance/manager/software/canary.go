@@ -176,21 +176,11 @@ func outdated(u *api.Update, hosts []*api.Host) (controllers, others int) {
 	return controllers, others
 }
 
-// scheduleNotes returns the risks of an update's window and canaries.
-func scheduleNotes(u *api.Update, hosts []*api.Host, site siteState) (list []string) {
+// canaryNotes returns the risks of an update's canaries.
+func canaryNotes(u *api.Update, hosts []*api.Host) (list []string) {
 	if controllers, others := outdated(u, hosts); !u.ControllersFirst && u.Canary > others && controllers > 1 {
 		list = append(list, "a controller is a canary, so the controllers run different releases until after the soak")
 	}
-	if u.Canary == 0 && (site.window == nil || u.Now) {
-		return list
-	}
-	for _, h := range site.hosts {
-		if h.Phase == api.InService && h.Personality.RunsControlPlane() && !slices.Contains(h.Supports, api.Rollouts) {
-			list = append(list, "the release on controller "+h.Name+" has no update windows and canaries; if it "+
-				"becomes active, the update continues at once")
-		}
-	}
-	slices.Sort(list)
 	return list
 }
 

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"roost/appliance/api"
-	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -30,15 +29,7 @@ func seriesRecords() store.Table[dataSeries] { return store.PerHost[dataSeries](
 // caller may modify it.
 func siteData(tx *store.Tx) api.SiteData {
 	p := store.Placement(tx)
-	data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: map[string]images.Version{}}
-	data.Network = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetworkSupport)
-	data.Netplan = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsNetplanSupport)
-	data.LargeStore, data.Retired = tx.RaisedShare() > 0, p.Accounts.IsRetired()
-	data.RotatedSecrets = p.Secrets.Rotated()
-	data.VMImages = slices.ContainsFunc(store.Configs().Scan(tx), (*spec.Config).NeedsImageSupport)
-	if last := store.SiteRevisions().Last(tx); last != nil {
-		data.CephDisks = last.Config.Ceph.NeedsDiskSupport()
-	}
+	data := api.SiteData{Series: map[string]images.Version{}}
 	if stored := seriesRecords().Get(tx, "site"); stored != nil {
 		maps.Copy(data.Series, stored.Series)
 	}
@@ -87,6 +78,22 @@ func direction(h *api.Host, release *api.Release, component string) int {
 		return 0
 	}
 	return to.Name.Compare(from)
+}
+
+// checkLevel rejects a release that is no longer supported, or that any host of the site cannot be updated to
+// directly. That includes the hosts which an update leaves out, because they must run beside the others.
+func checkLevel(tx *store.Tx, release *api.Release) *api.Problem {
+	if err := release.Declaration.CheckSupported(); err != nil {
+		return api.Conflict.Errorf("cannot start update to %s %s: %v", release.Name, release.Version, err)
+	}
+	for _, h := range store.Hosts().Scan(tx) {
+		if why := api.CheckUpdateFrom(h.Software.Running, release); why != nil && h.Phase == api.InService {
+			why.Detail = fmt.Sprintf("cannot start update while host %s runs %s: %s",
+				h.Name, h.Software.Running.Ref(), why.Detail)
+			return why
+		}
+	}
+	return nil
 }
 
 // checkSeries rejects a release that the site's data or the hosts' components cannot change to. depot lists the site's
@@ -210,29 +217,15 @@ func skew(h *api.Host, release *api.Release, others iter.Seq[*api.Host]) (why st
 
 // notes returns what an operator must know before an update starts, the most important first.
 func notes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
-	list = append(cephNotes(tx, u, hosts), unserved(tx, &u.Release, hosts...)...)
+	list = cephNotes(tx, u, hosts)
 	if slices.ContainsFunc(hosts, func(h *api.Host) bool { return direction(h, &u.Release, images.OpenStack) > 0 }) {
 		list = append(list, "the new series of OpenStack migrates its databases; roost update undo returns them to "+
 			"their state before the update, and loses all later changes, such as new VMs, volumes and networks")
-	}
-	if note := api.SpreadNote(store.Hosts().Scan(tx)); note != "" && u.Release.Declaration.Has(api.Placements) {
-		list = append(list, note)
-	}
-	if u.Release.Declaration == nil && len(siteData(tx).Series) > 0 {
-		list = append(list, "the release does not declare the versions of its components, so they are not checked")
 	}
 	if u.ControllersFirst {
 		list = append(list, "controllers go first, because a component changes to a newer series")
 	}
 	return slices.Concat(list, keyNotes(&u.Release, hosts), outages(u, hosts))
-}
-
-// unserved returns what stops working if hosts change to a release.
-func unserved(tx *store.Tx, to *api.Release, hosts ...*api.Host) (list []string) {
-	for _, h := range hosts {
-		list = append(list, h.Unserved(store.Configs().Peek(tx, h.ID), to)...)
-	}
-	return list
 }
 
 // outages returns a note for each host whose restart makes a service unavailable.
@@ -253,9 +246,7 @@ func Accept(
 ) func(d *images.Declaration, rollback bool) error {
 	return func(d *images.Declaration, rollback bool) error {
 		h := api.Host{Components: components(), Software: api.Software{Running: &api.Release{Declaration: own}}}
-		p := placement()
-		data := api.SiteData{Clustered: p.Clustered, Cloud: p.Cloud, Series: p.DataSeries(&h)}
-		data.RotatedSecrets = p.Secrets.Rotated()
+		data := api.SiteData{Series: placement().DataSeries(&h)}
 		if rollback {
 			delete(data.Series, images.OpenStack) // the snapshot is restored
 		}

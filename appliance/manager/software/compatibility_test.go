@@ -2,7 +2,6 @@ package software
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -50,7 +49,7 @@ func cloudSite(t *testing.T) (*Manager, *store.Store, map[images.Version]*api.Re
 		store.Sites().Put(tx, &api.Site{})
 		for _, name := range []string{"c0", "c1", "w0"} {
 			h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker"}
-			h.Availability, h.Supports, h.Software.Running = api.Available, []string{api.Placements}, releases["10"]
+			h.Availability, h.Software.Running = api.Available, releases["10"]
 			h.Components = []api.Component{{Name: "kubernetes"}, {Name: "ceph"}}
 			if name[0] == 'c' {
 				h.Personality = "controller"
@@ -120,7 +119,7 @@ func wantText(t *testing.T, got any, want string) {
 func TestPlanBySeries(t *testing.T) {
 	m, _, _ := cloudSite(t)
 	for version, want := range map[images.Version]string{
-		"1":  "[w0 c1 c0] [the release does not declare",
+		"1":  images.ErrUnsupportedRelease.Error(),
 		"7":  "kubernetes 1.35 cannot go back from 1.37 (use a release with kubernetes 1.37)",
 		"8":  "[w0 c1 c0] []",
 		"9":  "ceph 17 cannot go back from 18",
@@ -165,32 +164,40 @@ func TestStoredSeriesOutlastsRollback(t *testing.T) {
 	wantText(t, planOf(t, m, "13"), "kubernetes 1.39 cannot directly follow 1.37, which host w0 runs")
 }
 
-// TestClusteredSiteNeedsPlacements follows a site from the release before placements until its components spread.
-func TestClusteredSiteNeedsPlacements(t *testing.T) {
+// TestUnsupportedRelease offers a release before 0.4 for a rollback, for staging and for new machines.
+func TestUnsupportedRelease(t *testing.T) {
 	m, s, releases := cloudSite(t)
-	changeHosts(t, s, func(h *api.Host) { h.Supports, h.Software.Running = nil, releases["1"] }, "w0")
-	wantText(t, planOf(t, m, "10"), "[once all hosts have committed this release, Kubernetes and Ceph spread")
-	changeHosts(t, s, func(h *api.Host) {
-		h.Supports, h.Software.Running, h.Software.Fallback = []string{api.Placements}, releases["10"], releases["1"]
-	}, "w0")
-	write(t, s, func(tx *store.Tx) {
-		wantText(t, api.ApprovalNote(store.Hosts().Scan(tx)), "no host can go back to cloud 1")
-		store.Placements().Put(tx, &api.Placement{Schema: 1, Clustered: true})
-	})
-	const refusal = "it supports components on only one controller"
-	wantText(t, planOf(t, m, "1"), refusal)
+	changeHosts(t, s, func(h *api.Host) { h.Software.Fallback = releases["1"] }, "w0")
+	refusal := images.ErrUnsupportedRelease.Error()
 	_, err := m.Rollback(t.Context(), store.Actor{}, "w0", true)
+	wantText(t, err, refusal)
+	_, err = m.Stage(t.Context(), store.Actor{}, &api.StageRequest{Release: api.Release{Version: "1"}, Force: true})
 	wantText(t, err, refusal)
 	_, err = m.SetCurrent(t.Context(), store.Actor{}, "v1")
 	wantText(t, err, refusal)
 	write(t, s, func(tx *store.Tx) {
-		p, hosts := store.Placement(tx), store.Hosts().Scan(tx)
-		wantText(t, api.CheckInstall(releases["1"], p, hosts), refusal)
-		wantText(t, api.CheckInstall(releases["12"], p, hosts), "it has kubernetes 1.38, and the controllers run 1.37")
-		if why := api.CheckInstall(releases["11"], p, hosts); why != nil {
+		hosts := store.Hosts().Scan(tx)
+		wantText(t, api.CheckInstall(releases["1"], hosts), refusal)
+		wantText(t, api.CheckInstall(releases["12"], hosts), "it has kubernetes 1.38, and the controllers run 1.37")
+		if why := api.CheckInstall(releases["11"], hosts); why != nil {
 			t.Error(why)
 		}
 	})
+}
+
+// TestOutdatedHost has a host with a release before 0.4. It gets an image of 0.4 before any host gets a later one.
+func TestOutdatedHost(t *testing.T) {
+	m, s, releases := cloudSite(t)
+	releases["8"].Declaration.Level = 0 // as release 0.4 builds it
+	changeHosts(t, s, func(h *api.Host) { h.Software.Running = releases["1"] }, "w0")
+	refusal := "while host w0 runs cloud 1: " + images.ErrSkippedRelease.Error()
+	wantText(t, planOf(t, m, "11"), refusal)
+	wantText(t, planOf(t, m, "11", "c1"), refusal)
+	_, err := m.Stage(t.Context(), store.Actor{}, &api.StageRequest{Release: api.Release{Version: "11"}})
+	wantText(t, err, refusal)
+	wantText(t, planOf(t, m, "8", "w0"), "[w0]")
+	changeHosts(t, s, func(h *api.Host) { h.Software.Running = releases["8"] }, "w0")
+	wantText(t, planOf(t, m, "11"), "[c1 c0 w0]")
 }
 
 func TestHostChecksReleases(t *testing.T) {
@@ -199,11 +206,10 @@ func TestHostChecksReleases(t *testing.T) {
 		func() []api.Component { return []api.Component{{Name: "kubernetes"}, {Name: "openstack-compute"}} },
 		func() *api.Placement { return placement })
 	older := releaseWith("1", "kubernetes=1.36.0", "ceph=17.2.9", "openstack-compute=31.0.0").Declaration
-	if err := errors.Join(accept(nil, false), accept(older, true)); err != nil {
+	if err := accept(older, true); err != nil {
 		t.Error(err)
 	}
 	wantText(t, accept(older, false), "openstack 2025.1 cannot go back from 2026.1")
 	wantText(t, accept(releaseWith("3", "kubernetes=1.39.0").Declaration, false), "cannot directly follow")
-	placement.Clustered = true
-	wantText(t, accept(nil, true), "only one controller")
+	wantText(t, accept(nil, true), images.ErrUnsupportedRelease.Error())
 }

@@ -70,7 +70,8 @@ func BenchmarkRound(b *testing.B) {
 // TestOldUpdatesAreForgotten starts an update after many that an earlier release kept.
 func TestOldUpdatesAreForgotten(t *testing.T) {
 	s := past(t, 70)
-	m := New(Config{Store: s, Depot: &memoryDepot{releases: []api.Release{{Name: "edge", Version: "2", Digest: "v2"}}}})
+	release := api.Release{Name: "edge", Version: "2", Digest: "v2", Declaration: images.Declare(nil)}
+	m := New(Config{Store: s, Depot: &memoryDepot{releases: []api.Release{release}}})
 	u, err := m.Start(t.Context(), store.Actor{Name: "operator/ann"}, &api.Update{Release: api.Release{Version: "2"}})
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 // loaderDuration is the expected duration of the restart that tries a boot loader.
 const loaderDuration = 5 * time.Minute
 
-// changesLoader reports whether an update may restart a host a second time, for the boot loader of its release. A host
-// of release 0.3 does not report its loader.
+// changesLoader reports whether an update may restart a host a second time, for the boot loader of its release. That is
+// assumed for a host with a disk that reports no loader.
 func changesLoader(u *api.Update, h *api.Host) bool {
 	want, have := u.Release.Declaration.LoaderDigest(), h.Software.Loader
 	switch {

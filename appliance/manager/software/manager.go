@@ -208,9 +208,7 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target, dis
 		t := released(h, update)
 		switch {
 		case next.update && update.Undoes != "":
-			// With the attempt, a controller whose release has no undo also waits for the host.
 			t.Rollback, t.Attempt = cmp.Or(h.Software.Rollback, tx.NextID()), tx.NextID()
-			t.Stage = nil // an earlier release would never delete the files
 		case next.update:
 			release := update.Release
 			t.Wanted, t.Force, t.Attempt = &release, update.Force, tx.NextID()

@@ -175,7 +175,7 @@ func spare(releases []api.Release, used map[images.Digest]string, keep int) (out
 
 // Tidy deletes old updates, updates the release records, and prunes the site's depot once a day.
 func (m *Manager) Tidy(ctx context.Context) error {
-	err := errors.Join(m.trimUpdates(ctx), m.syncRecords(ctx), m.recordArchitectures(ctx), m.recordDecryption(ctx),
+	err := errors.Join(m.trimUpdates(ctx), m.syncRecords(ctx), m.recordArchitectures(ctx),
 		m.recordSeries(ctx), m.releaseKeptState(ctx))
 	if _, ok := m.config.Depot.(Prunable); !ok || !m.pruneDue(m.config.Now()) {
 		return err

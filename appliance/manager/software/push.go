@@ -169,8 +169,7 @@ func (m *Manager) syncRecords(ctx context.Context) error {
 	return err
 }
 
-// recordArchitectures completes the records that an earlier version of Roost has written or rewritten. They have no
-// architecture, and would count as amd64.
+// recordArchitectures completes the stored records that have no architecture, which would count as amd64.
 func (m *Manager) recordArchitectures(ctx context.Context) error {
 	var known []*store.Release
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {

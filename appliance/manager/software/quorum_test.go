@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // TestRollbackKeepsQuorum rolls back two of three voters, one right after the other.
@@ -19,7 +20,7 @@ func TestRollbackKeepsQuorum(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
 			store.Hosts().Put(tx, &api.Host{
 				ID: id, Name: id, Phase: api.InService, Personality: "controller",
-				Software: api.Software{Fallback: &api.Release{Name: "edge", Version: "1"}},
+				Software: api.Software{Fallback: &api.Release{Declaration: images.Declare(nil)}},
 			})
 			store.Votes().PutAs(tx, id, &api.Member{Schema: 1, Host: id, State: api.Voter})
 		}

@@ -47,18 +47,8 @@ func errRecipeChange(why string, release *api.Release) error {
 	}
 }
 
-// checkRecipeChange rejects a recipe change that a host does not support, or that would remove a component that it
-// runs.
+// checkRecipeChange rejects a recipe change that would remove a component that a host runs.
 func checkRecipeChange(h *api.Host, release *api.Release) error {
-	running := h.Software.Running
-	if !slices.Contains(h.Supports, api.RecipeChanges) {
-		return &api.Problem{
-			Kind: api.Conflict,
-			Detail: fmt.Sprintf("cannot start update: host %s runs %s %s, which cannot change its recipe",
-				h.Name, running.Name, running.Version),
-			Hint: "build " + running.Name + " with this version of roost, and update the host to that first",
-		}
-	}
 	for _, c := range h.Components {
 		if !slices.Contains(release.Components, c.Name) {
 			return &api.Problem{

@@ -24,7 +24,7 @@ func mixedSite(t *testing.T, change func(*api.Host)) (*Manager, *store.Store) {
 		store.Releases().Put(tx, &store.Release{Digest: "edge-1", Name: "edge", Version: "1"})
 		for _, name := range []string{"c0", "c1", "c2", "g0", "w0"} {
 			h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker"}
-			h.Availability, h.Supports = api.Available, []string{api.RecipeChanges}
+			h.Availability = api.Available
 			h.Software.Running = &api.Release{Digest: "edge-1", Name: "edge", Version: "1"}
 			switch name[0] {
 			case 'c':
@@ -33,6 +33,7 @@ func mixedSite(t *testing.T, change func(*api.Host)) (*Manager, *store.Store) {
 				h.Software.Running = &api.Release{Digest: "gateway-5", Name: "gateway", Version: "5"}
 				change(h)
 			}
+			h.Software.Running.Declaration = images.Declare(nil)
 			store.Hosts().Put(tx, h)
 		}
 	})
@@ -41,6 +42,9 @@ func mixedSite(t *testing.T, change func(*api.Host)) (*Manager, *store.Store) {
 		{Digest: "gateway-6", Name: "gateway", Version: "6"},
 		{Digest: "ceph-3", Name: "ceph", Version: "3", Components: []string{"ceph"}},
 	}}
+	for i := range depot.releases {
+		depot.releases[i].Declaration = images.Declare(nil)
+	}
 	active := func(context.Context) Controllers { return Controllers{Active: "c1"} }
 	return New(Config{Store: s, Depot: depot, Controllers: active}), s
 }
@@ -68,7 +72,6 @@ func TestPlanByRecipe(t *testing.T) {
 		{"2", "g0", true, func(h *api.Host) { h.Components = []api.Component{{Name: "ceph"}} },
 			"host g0 runs the component ceph, which edge 2 does not have"},
 		{"3", "g0", true, nil, "g0(changes its recipe from gateway) without []"},
-		{"3", "g0", true, func(h *api.Host) { h.Supports = nil }, "gateway 5, which cannot change its recipe"},
 	} {
 		if c.g0 != nil {
 			write(t, s, func(tx *store.Tx) {

@@ -196,10 +196,6 @@ func propose(
 	if err != nil {
 		return nil, err
 	}
-	if stops := unserved(tx, release, hosts...); len(stops) > 0 && !want.Force {
-		return nil, conflict(fmt.Sprintf("cannot start update to %s %s: %s", release.Name, release.Version,
-			strings.Join(stops, "; ")), "--force overrides this")
-	}
 	if err := checkRelease(tx, hosts, release, want.Force); err != nil {
 		return nil, err
 	}
@@ -220,7 +216,7 @@ func propose(
 		return nil, why
 	}
 	site := readSite(tx, update)
-	update.Notes = slices.Concat(notes(tx, update, hosts), scheduleNotes(update, hosts, site),
+	update.Notes = slices.Concat(notes(tx, update, hosts), canaryNotes(update, hosts),
 		rateNotes(update, hosts, site.rate))
 	for _, h := range hosts {
 		update.Hosts = append(update.Hosts, api.HostUpdate{Host: h.ID, Name: h.Name, State: waiting})
@@ -328,6 +324,9 @@ func choose(tx *store.Tx, only []string, active string) (hosts []*api.Host, err 
 
 // checkRelease rejects a release that any of the hosts could not run, before any of them is changed.
 func checkRelease(tx *store.Tx, hosts []*api.Host, release *api.Release, force bool) error {
+	if why := checkLevel(tx, release); why != nil {
+		return why
+	}
 	same := 0
 	for _, h := range hosts {
 		running, hardware := h.Software.Running, store.Inventories().Get(tx, h.ID)
@@ -346,11 +345,6 @@ func checkRelease(tx *store.Tx, hosts []*api.Host, release *api.Release, force b
 			continue
 		case running.Digest == release.Digest:
 			same++
-		case force && running.Name == release.Name && release.Version.Compare(running.Version) < 0:
-			if why := unreadable(tx, h, release); why != nil {
-				why.Detail = fmt.Sprintf("cannot start update of host %s: %s", h.Name, why.Detail)
-				return why
-			}
 		case force:
 		case running.Name == release.Name && release.Version.Compare(running.Version) < 0:
 			return &api.Problem{

@@ -117,7 +117,6 @@ func (a *Agent) reportStage(r *api.Report) {
 	if a.Stage == nil {
 		return
 	}
-	r.Supports = append(r.Supports, api.Stages)
 	s := a.Stage.Status()
 	if s.ID == "" {
 		return

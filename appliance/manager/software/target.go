@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -33,24 +32,16 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 				h.Name, u.ID)
 		}
 		to, all := h.Software.Fallback, store.Hosts().Scan(tx)
-		if why := cmp.Or(unreadable(tx, h, to), checkDatabases(tx, h, to), checkRollback(tx, h, all)); why != nil {
+		if why := cmp.Or(checkDatabases(tx, h, to), checkRollback(tx, h, all)); why != nil {
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)
 			return t, why
 		}
-		votes := store.Votes().Scan(tx)
-		err = cmp.Or(h.CheckQuorum("roll back", all, votes), h.CheckTurn("roll back", all))
-		if stops := unserved(tx, to, h); len(stops) > 0 {
-			if err != nil { // force overrides both
-				stops = append(stops, cmp.Or(h.QuorumRisk(all, votes), h.DataRisk(all)))
-			}
-			err = conflict("cannot roll back host "+h.Name+": "+strings.Join(stops, "; "), "--force overrides this")
-		}
+		err = cmp.Or(h.CheckQuorum("roll back", all, store.Votes().Scan(tx)), h.CheckTurn("roll back", all))
 		if err != nil && !force {
 			return t, err
 		}
 		t = withdrawn(h)
 		t.Rollback, t.Disrupt = tx.NextID(), force
-		t.Stage = nil // an earlier release would never delete the files
 		return t, nil
 	})
 }

@@ -103,8 +103,7 @@ func proposeUndo(tx *store.Tx, id string, despite []string, active string) (*api
 		Schema: 1, Release: *previous, Parallelism: undone.Parallelism, Only: undone.Only, Force: true,
 		Despite: despite, State: api.Running, Started: tx.Now(),
 		Undoes: undone.ID, Undone: api.UndoState{Release: undone.Release.Digest},
-		// The previous release finishes the undo. One without placements requires the controllers to be last.
-		ControllersFirst: !undone.ControllersFirst && previous.Declaration.Has(api.Placements),
+		ControllersFirst: !undone.ControllersFirst,
 	}
 	if restore := store.Placement(tx).Databases.Restore; restore.Error != "" {
 		u.Undone.FailedRestore = restore.ID
@@ -131,9 +130,6 @@ func proposeUndo(tx *store.Tx, id string, despite []string, active string) (*api
 		u.Notes = []string{"OpenStack's databases return to their state before update " + undone.ID +
 			", with the passwords, roles and security groups of that time; its APIs are unavailable meanwhile",
 			"most VMs restart: an earlier Nova accepts no VMs until then, and each VM returns to its host of that time"}
-	}
-	for _, h := range hosts {
-		u.Notes = append(u.Notes, unserved(tx, h.Software.Fallback, h)...)
 	}
 	u.Notes = append(u.Notes, "each host then refuses "+undone.Title()+" until you run roost host clear")
 	u.Notes = append(u.Notes, outages(u, hosts)...)
@@ -242,7 +238,7 @@ func checkFallback(tx *store.Tx, h *api.Host, others []*api.Host) *api.Problem {
 		return conflict("host "+h.Name+" no longer has the snapshot of OpenStack's databases",
 			"update to a later release instead")
 	}
-	return cmp.Or(unreadable(tx, h, to), checkRollback(tx, h, others))
+	return checkRollback(tx, h, others)
 }
 
 func conflict(detail, hint string) *api.Problem {

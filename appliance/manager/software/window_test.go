@@ -223,7 +223,6 @@ func TestRateNote(t *testing.T) {
 	if note(0) != "" || !strings.Contains(note(8000), "100 MB take 3h28m20s; roost update stage") {
 		t.Errorf("without a limit: %q; with 64kbit: %q", note(0), note(8000))
 	}
-	h.Supports = []string{api.Stages}
 	h.Software.Stage = &api.StageOrder{ID: "a", Release: s.u.Release.Digest}
 	for _, progress := range []int{99, 100} {
 		h.Software.Staged = &api.StageStatus{ID: "a", Progress: progress}

@@ -3,13 +3,11 @@ package daemon
 import (
 	"cmp"
 	"context"
-	"errors"
 	"io"
 	"path/filepath"
 	"strconv"
 	"time"
 
-	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/control"
@@ -76,8 +74,8 @@ func (d *daemon) checkUplink(ctx context.Context, trial bool) (checked bool, err
 	return control.CheckUplink(ctx, filepath.Join("/", d.root, linux.ControlDir), policy, trial)
 }
 
-// restrictReleases makes the update engine refuse and retire releases that cannot run with the site's placement or the
-// components' data.
+// restrictReleases makes the update engine refuse and retire releases that are no longer supported, or cannot run with
+// the components' data.
 func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 	image, err := linux.ImageComponents(d.root)
 	if err != nil {
@@ -87,9 +85,6 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 	p.engine.Declaration, p.updates.Declaration = own, own
 	accept := software.Accept(own, components.Status, d.services.Placement)
 	p.engine.Accept = func(release *images.Declaration, rollback bool) error {
-		if !release.Has(api.Networks) && config.HasConfirmedNetwork(d.state.Read) {
-			return errors.New("it does not support this host's network")
-		}
 		for _, c := range components.Components {
 			if storage, ok := c.(*ceph.Host); ok {
 				return cmp.Or(accept(release, rollback), storage.CheckRelease(release))
@@ -97,6 +92,7 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 		}
 		return accept(release, rollback)
 	}
+	p.engine.SkipsRelease = func() bool { return control.SkipsRelease(d.root) }
 	p.updates.Retire = func(ctx context.Context) error { return p.engine.Retire(ctx, d.boot.RootHash) }
 	return nil
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/linux"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/software"
 	"roost/images"
@@ -24,7 +23,7 @@ func (d *daemon) openLoaders(engine *updater.Updater) error {
 	slots, hasDisk := engine.Slots.(*slot.Disk)
 	primary, hasESP := engine.Boot.(*boot.Partition)
 	program := filepath.Join("/", d.root, images.LoaderPath)
-	if !hasDisk || !hasESP || !linux.Exists(program) { // an earlier builder does not add the file
+	if !hasDisk || !hasESP {
 		return nil
 	}
 	table, err := disk.Read(slots.Device, slots.Device.Size())

@@ -11,7 +11,6 @@ import (
 	"roost/appliance/manager/host"
 	"roost/images/sleep"
 	"roost/updater"
-	"roost/updater/slot"
 )
 
 // announceLimit is how long an armed host waits for an unreachable site before it restarts: three heartbeats.
@@ -21,14 +20,6 @@ const announceLimit = 15 * time.Second
 func planned(s updater.State) bool {
 	return s.Phase == updater.Armed ||
 		s.Phase == updater.RollingBack && s.Left != nil && s.Left.Cause == updater.CauseRequested
-}
-
-// destination returns the release that the update engine's restart boots.
-func destination(s updater.State) *slot.Installed {
-	if s.Phase == updater.Armed {
-		return &s.Target.Installed
-	}
-	return s.From
 }
 
 // restarts returns the part that restarts this host, and makes the update engine wait for it. It also sets
@@ -89,8 +80,7 @@ func (d *daemon) restarts(agent *component.Agent, a *api.Assignment, p *parts) (
 			updates(linux.UpdateLimit)
 		}
 		err = cmp.Or(err, ctx.Err())
-		// A release without a declaration may be too old to remove the cordon.
-		if err != nil || destination(state).Declaration == nil {
+		if err != nil {
 			if err := d.locks.EndMove(ctx); err != nil {
 				d.log.Warn("cannot uncordon the host", "error", err)
 			}

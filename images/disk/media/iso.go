@@ -24,10 +24,7 @@ import (
 
 // Names of the files on an ISO image. ECMA-119 level 1 has 8.3 characters; Linux shows them in lower case.
 const (
-	isoESP    = "EFI.IMG"
-	isoRoot   = "ROOT.IMG"
-	isoVerity = "VERITY.IMG"
-
+	isoESP      = "EFI.IMG"
 	isoBIOS     = "BIOS.IMG"
 	isoBoot     = "ESP.IMG"
 	isoArchive  = "RELEASE.TAR"
@@ -39,43 +36,6 @@ const (
 	isoPrimary = 16 * isoSector // primary volume descriptor (ECMA-119, 8.4)
 	isoMaxFile = 1<<32 - isoSector
 )
-
-// WriteISO truncates f and writes an image that boots by UEFI from an optical drive or, copied verbatim, from a USB
-// stick. The image has an EFI system partition with the UKI as its only binary. The root image and the verity data
-// appear both as files (root.img, verity.img) and as partitions with GUIDs derived from the root hash.
-// The initrds of releases without medium.Feature need this layout.
-func WriteISO(f *os.File, p Parts) error {
-	if err := writeISO(f, p); err != nil {
-		return fmt.Errorf("cannot create ISO image: %w", err)
-	}
-	return nil
-}
-
-func writeISO(f *os.File, p Parts) error {
-	root, verity, err := disk.SlotGUIDs(p.RootHash)
-	if err != nil {
-		return err
-	}
-	if p.Root.Size > isoMaxFile || p.Root.Size%4096 != 0 || p.Verity.Size%4096 != 0 {
-		return fmt.Errorf("root image of %d bytes and verity data of %d are too large, or not block-aligned",
-			p.Root.Size, p.Verity.Size)
-	}
-	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.mediumSize())
-	i.architecture = p.Architecture
-	i.files = append(i.files, isoFile{isoRoot, "iso-root", disk.RootA, root, p.Root.Size},
-		isoFile{isoVerity, "iso-verity", disk.VerityA, verity, p.Verity.Size})
-	at, err := i.write(f, esp.MediumFiles(p.Architecture, p.Loader, p.UKI.Content))
-	if err != nil {
-		return err
-	}
-	if err := copySparse(f, at[isoRoot], p.Root); err != nil {
-		return fmt.Errorf("cannot fill %s: %w", isoRoot, err)
-	}
-	if err := copySparse(f, at[isoVerity], p.Verity); err != nil {
-		return fmt.Errorf("cannot fill %s: %w", isoVerity, err)
-	}
-	return f.Sync()
-}
 
 // Enrollment is the content of a medium that enrolls Secure Boot keys into a machine in Setup Mode.
 type Enrollment struct {
@@ -89,8 +49,9 @@ type Enrollment struct {
 // enrollConfig makes systemd-boot enroll the keys after its countdown, without a prompt.
 const enrollConfig = "timeout 0\neditor no\nsecure-boot-enroll force\n"
 
-// WriteEnrollment truncates f and writes an image that boots like one from WriteISO. If the firmware is in Setup Mode,
-// the image enrolls the keys and reboots. Otherwise it changes nothing, or offers MokManager if the loader has a shim.
+// WriteEnrollment truncates f and writes an image that boots like one from [WriteInstaller]. If the firmware is in
+// Setup Mode, the image enrolls the keys and reboots. Otherwise it changes nothing, or offers MokManager if the loader
+// has a shim.
 func WriteEnrollment(f *os.File, e Enrollment) error {
 	files := esp.LoaderFiles(e.Architecture, e.Loader, uki.ShimOf(e.Loader), esp.FallbackLoader(e.Architecture))
 	files = append(files, esp.File{Path: esp.LoaderConf, Content: strings.NewReader(enrollConfig)})
@@ -125,7 +86,7 @@ type isoFile struct {
 }
 
 // newISO returns an image whose EFI system partition fits size bytes of binaries. The partition is one sector longer
-// than its file system, which aligns the following files to the 4096-byte blocks of dm-verity.
+// than its file system, which aligns the following files to blocks of 4096 bytes.
 func newISO(name, seed string, created time.Time, size int64) *iso {
 	espSize := roundUp(max(esp.MinSize, size+size/32+2<<20), 1<<20)
 	return &iso{name: name, seed: seed, created: created,
@@ -159,9 +120,6 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 	end := int64(0)
 	for number, file := range i.files {
 		offset := at[file.name]
-		if (file.name == isoRoot || file.name == isoVerity) && offset%4096 != 0 {
-			return nil, fmt.Errorf("%s starts at byte %d, which is not block-aligned", file.name, offset)
-		}
 		table.Partitions = append(table.Partitions, disk.Partition{
 			Number: number + 1, Name: file.partition, Type: disk.Types(i.architecture)[file.kind],
 			UUID:   file.uuid,

@@ -21,6 +21,7 @@ import (
 	"roost/images/disk"
 	"roost/images/disk/esp"
 	"roost/images/disk/media"
+	"roost/images/disk/medium"
 	"roost/images/rootfs"
 )
 
@@ -154,7 +155,7 @@ func TestSameInputSameBytes(t *testing.T) {
 	c := newContent(t)
 	for name, write := range map[string]func(*os.File) error{
 		"disk": func(f *os.File) error { return media.WriteDisk(f, layout.MinSize(), layout, c.parts()) },
-		"iso":  func(f *os.File) error { return media.WriteISO(f, c.parts()) },
+		"iso":  c.writeInstaller,
 	} {
 		a, b := create(t, "a"), create(t, "b")
 		if _, err := b.Write(bytes.Repeat([]byte{0xa5}, 30<<20)); err != nil { // what was there before must not matter
@@ -227,21 +228,27 @@ func TestLargeDisk(t *testing.T) {
 	}
 }
 
+// archive is a tar file without members.
+func archive() []byte { return make([]byte, 1024) }
+
+func (c content) writeInstaller(f *os.File) error {
+	part := media.Part{Content: bytes.NewReader(archive()), Size: int64(len(archive()))}
+	return media.WriteInstaller(f, c.parts(), part, medium.Header{})
+}
+
 // TestISO lets go-diskfs and xorriso read the image, and looks at it as a USB stick.
 func TestISO(t *testing.T) {
 	c := newContent(t)
 	f := create(t, "edge.iso")
-	if err := media.WriteISO(f, c.parts()); err != nil {
+	if err := c.writeInstaller(f); err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
 	run(t, "xorriso", "-osirrox", "on", "-indev", "stdio:"+f.Name(), "-extract", "/", dir)
-	for name, want := range map[string][]byte{"ROOT.IMG": c.root, "VERITY.IMG": c.verity} {
-		if got, err := os.ReadFile(filepath.Join(dir, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("xorriso reads %d bytes of %s, want %d, %v", len(got), name, len(want), err)
-		}
+	if got, err := os.ReadFile(filepath.Join(dir, "RELEASE.TAR")); err != nil || !bytes.Equal(got, archive()) {
+		t.Errorf("xorriso reads %d bytes of the archive, %v", len(got), err)
 	}
-	image := filepath.Join(dir, "EFI.IMG")
+	image := filepath.Join(dir, "ESP.IMG")
 	run(t, "fsck.fat", "-n", image)
 	if got := run(t, "mtype", "-i", image, "::EFI/BOOT/BOOTX64.EFI"); got != string(c.uki) {
 		t.Error("the EFI system partition holds another program than the UKI")
@@ -252,11 +259,11 @@ func TestISO(t *testing.T) {
 	}
 	if peer, err := iso9660.Read(file.New(f, true), info.Size(), 0, 2048); err != nil {
 		t.Errorf("go-diskfs: %v", err)
-	} else if entries, err := peer.ReadDir("."); err != nil || len(entries) != 3 {
+	} else if entries, err := peer.ReadDir("."); err != nil || len(entries) != 4 {
 		t.Errorf("go-diskfs sees %v, %v", entries, err)
 	}
 	out := run(t, "xorriso", "-indev", "stdio:"+f.Name(), "-report_el_torito", "plain", "-pvd_info")
-	for _, want := range []string{"El Torito boot img :   1  UEFI  y", "Volume Id    : EDGE_2026_11_1"} {
+	for _, want := range []string{"El Torito boot img :   2  UEFI  y", "Volume Id    : EDGE_2026_11_1"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("xorriso does not report %q:\n%s", want, out)
 		}
@@ -265,8 +272,8 @@ func TestISO(t *testing.T) {
 	if n := bytes.Count(read(t, f, 40<<10), []byte("2026110110000000\x00")); n != 2 {
 		t.Errorf("the time asked for is %d times in the volume descriptor, want 2", n)
 	}
-	if stamps := bytes.Count(read(t, f, 64<<10), []byte{126, 11, 1, 10, 0, 0, 0}); stamps != 6 {
-		t.Errorf("%d directory records bear the time asked for, want 6", stamps)
+	if stamps := bytes.Count(read(t, f, 64<<10), []byte{126, 11, 1, 10, 0, 0, 0}); stamps != 7 {
+		t.Errorf("%d directory records bear the time asked for, want 7", stamps)
 	}
 	if used := info.Sys().(*syscall.Stat_t).Blocks * 512; used > 8<<20 {
 		t.Errorf("the image takes %d bytes, want a sparse file", used)
@@ -274,23 +281,6 @@ func TestISO(t *testing.T) {
 
 	if out := run(t, "sgdisk", "-v", f.Name()); !strings.Contains(out, "No problems found") {
 		t.Errorf("sgdisk -v: %s", out)
-	}
-	table, err := disk.Read(f, info.Size())
-	if err != nil {
-		t.Fatal(err)
-	}
-	root, verity, err := disk.SlotGUIDs(c.hash)
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, okA := table.FindUUID(root)
-	b, okB := table.FindUUID(verity)
-	if !okA || !okB {
-		t.Fatal("no partitions named by the root hash")
-	}
-	if err := rootfs.Verify(context.Background(), io.NewSectionReader(f, a.Offset, a.Size),
-		io.NewSectionReader(f, b.Offset, b.Size), c.hash); err != nil {
-		t.Error(err)
 	}
 }
 

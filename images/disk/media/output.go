@@ -23,7 +23,7 @@ func DiskOutput() output.Kind {
 	}}
 }
 
-// ISOOutput returns the kind of file that [WriteISO], [WriteInstaller] and [WriteEnrollment] write.
+// ISOOutput returns the kind of file that [WriteInstaller] and [WriteEnrollment] write.
 func ISOOutput() output.Kind {
 	return output.Kind{Name: "an ISO image of Roost", Is: func(content *io.SectionReader) bool {
 		publisher := make([]byte, 128) // in the primary volume descriptor (ECMA-119, 8.4.20)

@@ -26,8 +26,6 @@ import (
 const (
 	// Dir is the directory, relative to the root, into which the initrd unpacks the medium that it booted from.
 	Dir = "run/roost/medium"
-	// Feature is declared by the releases whose initrd reads this layout.
-	Feature = "medium"
 	// SettingsSize is the size of the settings area in bytes.
 	SettingsSize = 256 << 10
 )

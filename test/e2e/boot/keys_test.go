@@ -1,7 +1,6 @@
 package boot
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -87,9 +86,6 @@ func (s *site) keyMedium(ctx context.Context, name, dir string, updates ...image
 	if err != nil {
 		return err
 	}
-	part := func(b []byte) media.Part { return media.Part{Content: bytes.NewReader(b), Size: int64(len(b))} }
-	return errors.Join(media.WriteISO(f, media.Parts{
-		Name: "keys", Version: "1", RootHash: images.DigestOf(nil).Hex(), Created: time.Now(),
-		UKI: part(image), Root: part(make([]byte, 4096)), Verity: part(make([]byte, 4096)),
-	}), f.Close())
+	medium := media.Enrollment{Name: "keys", Created: time.Now(), Loader: image}
+	return errors.Join(media.WriteEnrollment(f, medium), f.Close())
 }

@@ -277,6 +277,5 @@
       means: The witness has a replica of the Kubernetes objects in which only Secrets are encrypted.
       effect: Everything works. Root on the witness can read ConfigMaps, pod environments and custom resources.
       remedy:
-        - do: Set kubernetes.encryptForWitness to true, after which controllers cannot roll back to older releases.
-          run: roost site config --edit
-        - do: Or wait for the next update, after which the site encrypts the objects automatically.
+        - do: Restore the controllers and the witness that do not respond. The site then replaces the witness's copy.
+          run: roost site status

@@ -8,7 +8,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
-	"roost/images"
 )
 
 // A new controller does not keep an address that is configured elsewhere.
@@ -36,36 +35,6 @@ func TestApprovalChecksAddresses(t *testing.T) {
 	})
 	if err != nil {
 		t.Fatal(err)
-	}
-}
-
-// A machine is not installed with a release that would set its links up differently.
-func TestApprovalChecksLinkSupport(t *testing.T) {
-	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer s.Close()
-	m, h := &Manager{}, &api.Host{}
-	h.Approval = &api.Approval{}
-	m.config.Connect = func(*store.Tx, *api.Host, *spec.Config, *spec.HostNetwork) error { return nil }
-	earlier := &api.Release{Declaration: &images.Declaration{Features: []string{api.Networks}}}
-	for _, test := range []struct {
-		defaults string
-		release  *api.Release
-		refused  bool
-	}{
-		{spec.NetplanDefaults, earlier, true},
-		{spec.NetplanDefaults, &api.Release{Declaration: images.Declare(nil)}, false},
-		{"", earlier, false},
-	} {
-		c := &spec.Config{Shared: spec.Shared{NetworkDefaults: test.defaults, Network: &spec.Network{
-			Bridges: map[string]spec.Bridge{"br0": {Parameters: spec.BridgeParameters{ForwardDelay: 4}}},
-		}}}
-		err := s.View(t.Context(), func(tx *store.Tx) error { return m.connect(tx, h, c, test.release) })
-		if (err != nil) != test.refused {
-			t.Errorf("defaults %q, %+v: %v", test.defaults, test.release.Declaration, err)
-		}
 	}
 }
 

@@ -112,7 +112,7 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 			return err
 		}
 		h := found.host
-		if why := api.CheckInstall(release, store.Placement(tx), found.others); why != nil {
+		if why := api.CheckInstall(release, found.others); why != nil {
 			why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s",
 				h.Name, release.Name, release.Version, why.Detail)
 			return why

@@ -58,6 +58,8 @@ func (depot) Release(_ context.Context, d images.Digest) (*api.Release, *images.
 		return nil, nil, api.NotFound.Errorf("cannot find release %s", d)
 	}
 	return &api.Release{
+		Declaration: images.Declare(nil),
+
 		Digest: d, Name: "edge", Version: "1", Architecture: "amd64",
 	}, &images.Needs{Disk: 10, Memory: 2 << 30}, nil
 }
