@@ -48,20 +48,6 @@ const (
 	FeatureCephUpgrade = "ceph-upgrade"
 )
 
-// Some of [release04Features].
-const (
-	FeaturePlacement      = "placement"
-	FeatureNetwork        = "network"
-	FeatureNetplan        = "netplan"
-	FeatureHypervisors    = "hypervisors"
-	FeatureCephDisks      = "ceph-disks"
-	FeatureStoreShare     = "store-share"
-	FeatureLocalVolumes   = "local-volumes"
-	FeatureAddressPool    = "address-pool"
-	FeatureAccounts       = "accounts"
-	FeatureSecretRotation = "secret-rotation"
-)
-
 // Components with a series.
 const (
 	Kubernetes = "kubernetes"

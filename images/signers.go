@@ -17,8 +17,8 @@ type Signers struct {
 	Trusts  []Digest `json:"trusts,omitempty"`  // release keys that the image accepts for updates
 }
 
-// SignersPath is the file in an image that repeats its signers as JSON, because updaters before release 0.4 do not
-// record them. Its Policy does not depend on the EncryptionPrograms.
+// SignersPath is the file in an image that repeats its signers as JSON, for a host that has no record of them.
+// Its Policy does not depend on the EncryptionPrograms.
 const SignersPath = "/usr/lib/roost/trust/signers.json"
 
 // EncryptionPrograms returns the programs that an image needs for an encrypted state partition.

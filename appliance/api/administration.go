@@ -4,15 +4,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"roost/images"
-)
-
-// Features of release 0.4.
-const (
-	RecipeChanges       = "change-recipe"
-	Placements          = images.FeaturePlacement
-	EncryptedKubernetes = "encrypted-kubernetes"
 )
 
 // AdminRequest is a request to lock, unlock or shut down a host.

@@ -3,13 +3,7 @@ package api
 import (
 	"strings"
 	"time"
-
-	"roost/images"
 )
-
-// CephDisks is the feature of a release that runs a [CephRepair], and applies Ceph's device classes, memory target
-// and singleCopyWrites. See [Report.Supports].
-const CephDisks = images.FeatureCephDisks
 
 // CephRepairPeriod is how long a host may take to complete a repair.
 const CephRepairPeriod = 15 * time.Minute

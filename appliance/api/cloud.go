@@ -33,9 +33,6 @@ type CloudPeer struct {
 	Reused  bool `json:"reused,omitempty"` // a forgotten host had the same name
 }
 
-// Hypervisors is the feature of a release that can run OpenStack on several hosts.
-const Hypervisors = images.FeatureHypervisors
-
 // States of the control plane's databases.
 const (
 	Moving State = "moving" // only the host with the local files may mount the volume

@@ -10,12 +10,6 @@ import (
 	"roost/images"
 )
 
-// Networks is the feature of releases that support the network section of a configuration.
-const Networks = images.FeatureNetwork
-
-// Netplan is the feature of releases that support netplan's defaults, and the link settings of release 0.4.
-const Netplan = images.FeatureNetplan
-
 // Supplicants is the feature of releases that can authenticate NICs by IEEE 802.1X.
 const Supplicants = images.FeatureSupplicant
 

@@ -33,9 +33,6 @@ func (r *Release) SeriesOf(component string) images.Version {
 	return r.Declaration.Of(component).Name
 }
 
-// Has reports whether the release declares a feature. r may be nil.
-func (r *Release) Has(feature string) bool { return r != nil && r.Declaration.Has(feature) }
-
 // SiteData is the state of a site that restricts which releases can run in it.
 type SiteData struct {
 	Auth   bool                      // a NIC uses 802.1X

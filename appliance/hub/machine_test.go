@@ -215,7 +215,7 @@ func TestRootKeys(t *testing.T) {
 	a.Plan = nil
 	a.Version = must(f.connect(f.Admin).Admit(t.Context(), a, a.Version)).Version()
 	f.roost("fleet apply fleet --yes", "no passwords before roost fleet confirm")
-	a.Escrow = nil // as a client of 0.3 would sign it
+	a.Escrow = nil
 	if _, err := f.connect(f.Admin).Admit(t.Context(), a, a.Version); !api.Conflict.In(err) {
 		t.Errorf("the hub discards a root key: %v", err)
 	}

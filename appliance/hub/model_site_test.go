@@ -59,7 +59,7 @@ func (s *shop) store(next spec.SiteConfig) {
 }
 
 // serveAPI serves the routes that roost site config and roost site join use, until the result is closed. It has no
-// guards, like the API of release 0.3.
+// guards.
 func (s *shop) serveAPI() io.Closer {
 	mux := http.NewServeMux()
 	on := func(pattern string, handle func(*http.Request) (any, error)) {

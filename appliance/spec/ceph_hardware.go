@@ -49,9 +49,3 @@ func (c Ceph) validateHardware() error {
 	}
 	return nil
 }
-
-// NeedsDiskSupport reports whether release 0.3 would mishandle the pools. c may be nil.
-func (c *Ceph) NeedsDiskSupport() bool {
-	return c != nil &&
-		(c.SingleCopyWrites || c.DeviceClass != "" && c.DeviceClass != AnyClass || len(c.PoolClasses) > 0)
-}

@@ -31,16 +31,3 @@ func (i cloudImage) validate() error {
 	}
 	return nil
 }
-
-// NeedsImageSupport reports whether an image has a format for which release 0.3 rejects the entire configuration.
-func (c *Config) NeedsImageSupport() bool {
-	if c.OpenStack == nil {
-		return false
-	}
-	for _, i := range c.OpenStack.Images {
-		if i.Format != "" && i.Format != "qcow2" && i.Format != "raw" {
-			return true
-		}
-	}
-	return false
-}

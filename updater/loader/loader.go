@@ -39,8 +39,8 @@ func (l *Loader) Version() string {
 	return uki.LoaderVersion(l.Program)
 }
 
-// Equal reports whether both have the same files. other may be nil. Releases up to 0.3 install a loader without the
-// shim that it carries.
+// Equal reports whether both have the same files. other may be nil. An installed loader can be without the shim
+// that it carries.
 func (l *Loader) Equal(other *Loader) bool {
 	return other != nil && bytes.Equal(l.Program, other.Program) && (l.Shim == nil) == (other.Shim == nil)
 }

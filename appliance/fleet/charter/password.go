@@ -24,8 +24,8 @@ import (
 
 const orderPurpose = "order"
 
-// sealedMarker is a field in the readable patch of a sealed order. Release 0.3 ignores the sealed part, and would
-// report the order as done without its passwords. It refuses a patch with an unknown field, and names that field.
+// sealedMarker is a field in the readable patch of a sealed order. A site of release 0.3, which still reaches the hub,
+// would report the order as done without its passwords. It refuses a patch with an unknown field instead.
 const sealedMarker = "sealedPasswords"
 
 // Readable returns the patch of an order without its passwords.

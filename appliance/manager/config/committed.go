@@ -92,10 +92,3 @@ func load(read func(name string) ([]byte, error), name string) (*spec.Config, er
 	}
 	return &c.Config, nil
 }
-
-// HasConfirmedNetwork reports whether this machine uses a network section that has passed its trial.
-func HasConfirmedNetwork(read func(name string) ([]byte, error)) bool {
-	var last committed
-	_, err := durable.ReadJSON(read, lastFile, &last)
-	return err == nil && last.NeedsNetworkSupport() && !last.Trial
-}

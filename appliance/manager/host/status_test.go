@@ -224,15 +224,3 @@ func TestControllerOnTrialIsStarting(t *testing.T) {
 		}
 	}
 }
-
-// TestLocalVolumesOutlastRollback keeps the count that prevents a reinstallation, while the release reports none.
-func TestLocalVolumesOutlastRollback(t *testing.T) {
-	for feature, want := range map[string]int{images.FeaturePlacement: 2, images.FeatureLocalVolumes: 0} {
-		h, r := joined(), &api.Report{}
-		h.LocalVolumes = 2
-		r.Software.Running = &api.Release{Declaration: &images.Declaration{Features: []string{feature}}}
-		if got := applyReport(h, r, noon).LocalVolumes; got != want {
-			t.Errorf("with %s, the host has %d volumes", feature, got)
-		}
-	}
-}

@@ -29,7 +29,7 @@ type networkDepot struct{ depot }
 func (d networkDepot) Release(ctx context.Context, digest images.Digest) (*api.Release, *images.Needs, error) {
 	release, needs, err := d.depot.Release(ctx, digest)
 	if err == nil {
-		release.Declaration = &images.Declaration{Features: []string{api.Networks, api.Netplan}}
+		release.Declaration = images.Declare(nil)
 	}
 	return release, needs, err
 }
