@@ -21,7 +21,8 @@ type ConfigPlan struct {
 	// Update that waits for its window and that the change releases. The change then needs confirmUpdate.
 	Releases *ReleasedUpdate `json:"releases,omitempty"`
 	// What the site or a host loses: a component, a backup target, the last SSH key, or some or all of the protection
-	// by the firewall or by disk encryption. The change then needs confirmRemoval.
+	// by the firewall or by disk encryption; or a setting of Kubernetes that the request omits. The change then needs
+	// confirmRemoval.
 	Removes []string `json:"removes,omitempty"`
 	// Why the site would refuse the change from this caller, such as for its role. A reader's plan never has it.
 	Refusal string `json:"refusal,omitempty"`
@@ -36,6 +37,9 @@ func (p *ConfigPlan) DescribeRemovals() string {
 		"firewall.enforce":        "the enforcement of the firewall",
 		"diskEncryption":          "the encryption of new disks",
 		"diskEncryption.required": "the requirement to encrypt new disks",
+
+		"kubernetes.podSecurity":       "the admission of privileged pods (kubernetes.podSecurity)",
+		"kubernetes.nodePortAddresses": "the limit on the addresses of NodePorts (kubernetes.nodePortAddresses)",
 	}
 	var text string
 	for i, name := range p.Removes {

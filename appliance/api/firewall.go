@@ -1,8 +1,5 @@
 package api
 
-// HostFirewall is the feature in [Report].Supports of a release that applies the section firewall.
-const HostFirewall = "firewall"
-
 // FirewallStatus is the state of a host's firewall.
 type FirewallStatus struct {
 	// Mode of the loaded rules.

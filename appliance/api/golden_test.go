@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"testing"
 	"time"
 
@@ -156,6 +157,8 @@ func TestRecordsWithoutSections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		retired := regexp.MustCompile(`,\s*"encryptForWitness": true`)
+		old = retired.ReplaceAll(old, nil)
 		var got, want any
 		if err := errors.Join(json.Unmarshal(encoded, &got), json.Unmarshal(old, &want)); err != nil {
 			t.Fatal(err)

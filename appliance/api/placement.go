@@ -241,6 +241,8 @@ type ServiceStatus struct {
 	CephRepair *CephRepairResult `json:"cephRepair,omitempty"`
 	// Number of Kubernetes volumes whose only copy is on the host's system disk.
 	LocalVolumes int `json:"localVolumes,omitempty"`
+	// Why kubernetes.protectHosts could disturb the host's pods; absent if it would not, or if it is on.
+	ProtectionBlocker ProtectionBlocker `json:"protectionBlocker,omitempty" enum:"unchecked,requests,usage,processes,ports"`
 	// The host accepts no workloads because of a lock or a planned restart, or has yet to resume after one.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Last step of a rotation of secrets that all components of the host have completed; absent unless one is active.

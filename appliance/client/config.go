@@ -32,7 +32,7 @@ func (c *Client) SiteRevisions(ctx context.Context) ([]spec.SiteRevision, error)
 // PlanSite returns what [Client.ConfigureSite] would change.
 func (c *Client) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
 	out := &api.ConfigPlan{}
-	_, err := c.call(ctx, http.MethodPost, siteConfig+"/plan", want, out)
+	_, err := c.call(ctx, http.MethodPost, siteConfig+"/plan"+withKeepAudit("", want), want, out)
 	return out, err
 }
 
@@ -59,8 +59,19 @@ func (c *Client) ConfigureSiteConfirmed(
 // ApplySite is [Client.ConfigureSite], and confirms the result of [Client.PlanSite].
 func (c *Client) ApplySite(ctx context.Context, want *spec.SiteConfig, plan *api.ConfigPlan) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
-	_, err := c.call(ctx, http.MethodPut, siteConfig+plan.Query(), want, out)
+	_, err := c.call(ctx, http.MethodPut, siteConfig+withKeepAudit(plan.Query(), want), want, out)
 	return out, err
+}
+
+// withKeepAudit adds [spec.Firewall.ModeNamed] to a query, which may be empty.
+func withKeepAudit(query string, want *spec.SiteConfig) string {
+	switch f := want.Firewall; {
+	case f == nil || !f.ModeNamed || f.Mode != spec.FirewallAudit:
+		return query
+	case query == "":
+		return "?keepAudit=true"
+	}
+	return query + "&keepAudit=true"
 }
 
 // RestoreSite restores an earlier revision of the site configuration. The site refuses a change that releases a

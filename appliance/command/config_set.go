@@ -27,6 +27,8 @@ type settingEdit struct {
 	unset bool
 	files []string // PATH=FILE
 	steps []func(config any) error
+
+	setsMode bool // it sets firewall.mode, or the entire section
 }
 
 func (e *settingEdit) define(c *cobra.Command) {
@@ -66,6 +68,7 @@ func (e *settingEdit) parse(c *cobra.Command, args []string) error {
 			stdin = stdin || value == "-"
 			change = func(config any) error { return document.SetFromFile(config, path, text) }
 		}
+		e.setsMode = e.setsMode || slices.Contains([]string{"firewall", "firewall.mode"}, strings.ToLower(path))
 		e.steps = append(e.steps, func(config any) error {
 			err := change(config)
 			if errors.Is(err, document.ErrSecret) {

@@ -47,6 +47,9 @@ func editSiteSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if edit.setsMode {
+			want.Firewall.NameMode()
+		}
 		return change.apply(want.AsEditOf(have))
 	}
 	return c

@@ -94,6 +94,14 @@ func secrets() store.Table[Secrets] { return store.PerHost[Secrets]("secret") }
 // HasSecrets reports whether the site has generated the secrets of a component, which it does at the first request.
 func HasSecrets(tx *store.Tx, component string) bool { return secrets().Get(tx, component) != nil }
 
+// FirstSecrets returns the secrets that the site has generated for a component before any rotation, or nil.
+func FirstSecrets(tx *store.Tx, component string) Secrets {
+	if stored := secrets().Get(tx, component); stored != nil {
+		return *stored
+	}
+	return nil
+}
+
 // Secrets returns the secrets of a component. It generates missing ones: on the first call, and when a newer release
 // needs more.
 func (m *Manager) Secrets(ctx context.Context, component string) (have Secrets, err error) {

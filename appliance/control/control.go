@@ -36,6 +36,7 @@ import (
 	"roost/appliance/backup/data"
 	"roost/appliance/backup/dump"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/registry"
@@ -317,6 +318,7 @@ func (c *Control) assemble(ctx context.Context) (err error) {
 	c.addGroups()
 	c.addFencing()
 	c.addFirewall()
+	c.addMigration()
 	c.addWorkloads()
 	c.addVMs()
 	c.addRegistry()
@@ -383,7 +385,7 @@ func (c *Control) listManagers() {
 
 func (c *Control) newConfigs() *config.Manager {
 	out := config.Config{Store: c.store, Initial: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
-	out.Allow = c.config.Allow
+	out.Allow, out.FormerDefaults = c.config.Allow, kubernetes.FormerDefaults
 	out.Released, out.Trial = software.Released, trialWarnings
 	if c.config.Self != nil {
 		out.Host, out.Root = c.config.Self.ID, c.config.root

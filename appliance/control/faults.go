@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/config"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/notify"
 	"roost/appliance/manager/host/bmc"
@@ -14,7 +15,7 @@ import (
 )
 
 func (c *Control) newFaults() *fault.Manager {
-	config := fault.Config{Store: c.store, Log: c.config.Log, BMC: bmc.Of,
+	config := fault.Config{Store: c.store, Log: c.config.Log, BMC: bmc.Of, FirewallAudit: config.FirewallAudit,
 		Delivered: func(tx *store.Tx) string { return c.messages.Delivered(tx) }}
 	if c.config.ownsDepot {
 		config.Votes = func(ctx context.Context) (*api.StoreStatus, error) { return c.quorum.Status(ctx) }

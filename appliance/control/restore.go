@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/data"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/notify"
@@ -64,6 +65,7 @@ func (c *Config) merge(
 		}
 		configs := config.New(config.Config{
 			Store: restored, Host: first, Initial: c.Config, Log: c.Log, Trial: trialWarnings,
+			FormerDefaults: kubernetes.FormerDefaults,
 		})
 		settings, err := configs.Merge(ctx, now, by)
 		changes = append(changes, settings...)

@@ -47,7 +47,7 @@ func (c *Control) watchRevocations() manager {
 		name: "revocations", pause: 100 * time.Millisecond, every: time.Minute,
 		watches: []string{
 			"site", "operator", enroll.RemovalKind, "vote", "siteconfig", "config", "signing-key", membershipKind,
-			trust.CertificateKind,
+			trust.CertificateKind, config.MigrationKind,
 		},
 		reconcile: func(ctx context.Context) (err error) {
 			saved, err = c.saveRevocations(ctx, saved)

@@ -5,6 +5,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/manager/config"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
 	"roost/appliance/spec"
@@ -34,5 +35,5 @@ func (c *Control) operations(tx *store.Tx) []api.Operation {
 	if c.services == nil {
 		return nil
 	}
-	return c.services.Operations(tx)
+	return append(c.services.Operations(tx), config.PendingDefaults(tx)...)
 }

@@ -53,6 +53,7 @@ func meaningOf(config *spec.SiteConfig) patch.Object {
 	c := *config
 	c.NetworkDefaults = ""
 	c.Network = c.Network.WithoutIdleFields()
+	c.Kubernetes = c.Kubernetes.WithSafeguards(spec.Kubernetes{}.Defaults()) // an old cluster stores its defaults
 	return objectOf(&c)
 }
 

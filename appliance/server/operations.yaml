@@ -68,6 +68,11 @@ parameters:
     description: >-
       The entries of `removes` in the plan of the change, separated by commas. Without them, a change whose plan has
       that field gets the response 409.
+  keepAudit:
+    type: boolean
+    description: >-
+      The value `audit` of `firewall.mode` is the caller's choice. It cancels the enforcement that the alarm
+      `firewall-audit` announces.
   wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
   Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
   Roost-Backup-Key:

@@ -18,9 +18,9 @@ func (s *Server) siteConfigRoutes() []route {
 	return []route{
 		on(get, "/v1/site/config", reader, "showConfigurationOfSite", s.siteConfig),
 		on(put, "/v1/site/config", operator, "configureSite", s.configureSite).
-			audited("configure site").reads("confirmUpdate", "confirmRemoval").maxBody(siteConfigLimit),
+			audited("configure site").reads("confirmUpdate", "confirmRemoval", "keepAudit").maxBody(siteConfigLimit),
 		on(post, "/v1/site/config/plan", reader, "planConfigurationOfSite", s.planSite).
-			audited("plan configuration of site").maxBody(siteConfigLimit).plan(),
+			audited("plan configuration of site").reads("keepAudit").maxBody(siteConfigLimit).plan(),
 		on(get, "/v1/site/config/revisions", reader, "listRevisionsOfSite'sConfiguration", list(configs.History)),
 		on(get, "/v1/site/config/revisions/{revision}", reader, "showEarlierConfigurationOfSite", s.siteConfig),
 		on(post, "/v1/site/config/revisions/{revision}/plan", reader, "planReturnToConfigurationOfSite", s.planReturn).
@@ -71,7 +71,15 @@ func (c *call) confirmedRemovals() config.Precondition {
 	return config.ConfirmedRemovals(c.request.URL.Query().Get("confirmRemoval"))
 }
 
+// readKeepAudit marks the firewall's mode in a request as its author's choice, if the query states that.
+func (c *call) readKeepAudit(want *spec.SiteConfig) {
+	if c.request.URL.Query().Get("keepAudit") == "true" {
+		want.Firewall.NameMode()
+	}
+}
+
 func (s *Server) configureSite(c *call, in *spec.SiteConfig) (*spec.SiteConfig, error) {
+	c.readKeepAudit(in)
 	return s.config.Configs.ChangeSite(c.ctx, c.by, in, c.confirmedUpdate(), c.confirmedRemovals())
 }
 
@@ -80,6 +88,7 @@ func (s *Server) planSite(c *call, in *spec.SiteConfig) (*api.ConfigPlan, error)
 	if err != nil {
 		return nil, err
 	}
+	c.readKeepAudit(want)
 	return s.config.Configs.PlanningFor(c.by).PlanSite(c.ctx, want)
 }
 

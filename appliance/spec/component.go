@@ -54,9 +54,8 @@ type Kubernetes struct {
 	// address instead of on loopback. Those of kube-proxy need no authentication.
 	ExposeMetrics bool `json:"exposeMetrics,omitempty"`
 	// ProtectHosts reserves memory for the platform, limits the PIDs of each pod, refuses services and pods that take
-	// a port of the hosts, and exempts the upkeep of nodes from admission webhooks. If unset, it is true, except in a
-	// cluster created by a release without this setting.
-	ProtectHosts *bool `json:"protectHosts,omitempty" example:"true"`
+	// a port of the hosts, and exempts the upkeep of nodes from admission webhooks.
+	ProtectHosts *bool `json:"protectHosts,omitempty" default:"true" example:"false"`
 	// SiteRegistry configures the registry on the controllers, from which nodes pull first.
 	SiteRegistry *SiteRegistry `json:"siteRegistry,omitempty"`
 	// Kubelet overrides settings of the kubelet. Names and units are those of kubelet.config.k8s.io/v1beta1.
@@ -66,24 +65,20 @@ type Kubernetes struct {
 	OIDC *OIDC `json:"oidc,omitempty"`
 	// Audit is the audit policy of the API server, which logs to the journal.
 	Audit *ClusterAudit `json:"audit,omitempty"`
-	// PodSecurity is the Pod Security Standards level for namespaces without a label of their own. If empty, it is
-	// baseline, except in a cluster created by a release without this setting: that enforces none and raises an alarm.
-	PodSecurity string `json:"podSecurity,omitempty" enum:"baseline,restricted,privileged"`
-	// EncryptForWitness allows encrypting all objects for a witness, even if controllers then cannot roll back to a
-	// release that is unable to read them.
-	EncryptForWitness bool `json:"encryptForWitness,omitempty"`
+	// PodSecurity is the Pod Security Standards level for namespaces without a label of their own.
+	PodSecurity string `json:"podSecurity,omitempty" enum:"baseline,restricted,privileged" default:"baseline"`
 	// StoreShare is the size of the site's store above which Kubernetes cannot create objects, from 320MiB to 2GiB. If
-	// empty, it is 320MiB. A larger share prevents a rollback to release 0.3.
+	// empty, it is 320MiB.
 	StoreShare string `json:"storeShare,omitempty" example:"1GiB"`
 	// LoadBalancerPool is a range FIRST-LAST of at most 32 unused IPv4 addresses in a subnet of the controllers. Each
 	// new LoadBalancer service gets one. If empty, services share the addresses of the nodes and of the site.
 	LoadBalancerPool string `json:"loadBalancerPool,omitempty" example:"10.77.0.40-10.77.0.49"`
 	// NodePortAddresses selects where NodePorts answer: at all addresses of a host, including the site's, or only at
-	// that of its node. If empty, it is all, except in a cluster created by a release without this setting.
-	NodePortAddresses string `json:"nodePortAddresses,omitempty" enum:"all,primary"`
+	// that of its node.
+	NodePortAddresses string `json:"nodePortAddresses,omitempty" enum:"all,primary" default:"all"`
 	// StrictIngress answers 503 for the parts of an Ingress that cannot be served as written, such as those with
-	// access control in annotations. If unset, it is true, except in a cluster created by a release without it.
-	StrictIngress *bool `json:"strictIngress,omitempty" example:"true"`
+	// access control in annotations.
+	StrictIngress *bool `json:"strictIngress,omitempty" default:"true" example:"false"`
 }
 
 // Defaults returns the settings with empty fields filled in.
@@ -96,7 +91,9 @@ func (k Kubernetes) Defaults() Kubernetes {
 			*d.field = d.value
 		}
 	}
-	return k
+	return *k.WithSafeguards(Kubernetes{
+		PodSecurity: Baseline, NodePortAddresses: AllAddresses, ProtectHosts: new(true), StrictIngress: new(true),
+	})
 }
 
 // Validate checks the settings. The networks must be large enough and must not overlap each other or the host's

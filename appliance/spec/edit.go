@@ -29,6 +29,9 @@ func (s *SiteConfig) Patched(changes []byte) (*SiteConfig, error) {
 	want.Revision = cmp.Or(want.Revision, s.Revision)
 	want.keepFirewallOn(&s.Shared)
 	want.ClearSections(s)
+	if named, _ := patch.Parse(changes); section(named, "firewall")["mode"] != nil { // it has been parsed before
+		want.Firewall.NameMode()
+	}
 	return want, nil
 }
 
@@ -105,8 +108,8 @@ func (c *Config) AsEditOf(have *Config) *Config {
 	return &want
 }
 
-// keepFirewallOn makes the default mode explicit in a section that has lost its last field. It would otherwise be
-// empty, which turns the firewall off.
+// keepFirewallOn makes the default mode explicit in a section that has lost its last field. Release 0.4 would
+// otherwise turn the firewall off.
 func (s *Shared) keepFirewallOn(have *Shared) {
 	if s.Firewall != nil && s.Firewall.IsEmpty() && !have.Firewall.IsEmpty() {
 		s.Firewall = &Firewall{Mode: FirewallEnforce}
@@ -180,9 +183,12 @@ func (s *Shared) clearSections(have *Shared) {
 		s.Network = &Network{}
 	}
 	if s.Firewall == nil && have.Firewall != nil {
-		s.Firewall = &Firewall{}
+		s.Firewall = &Firewall{Mode: FirewallEnforce} // release 0.4 would turn an empty one off
+		if have.Firewall.EffectiveMode() == FirewallAudit {
+			s.Firewall.Mode = "" // the site enforces it, unless its migration is auditing
+		}
 	}
 	if s.DiskEncryption == "" && have.DiskEncryption != "" {
-		s.DiskEncryption = EncryptionOff
+		s.DiskEncryption = EncryptionAuto
 	}
 }

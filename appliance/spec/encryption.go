@@ -9,7 +9,8 @@ const (
 	EncryptionOff      = "off"
 )
 
-// EncryptsDisks reports whether new hosts and OSDs are encrypted where that is possible.
+// EncryptsDisks reports whether new hosts and OSDs are encrypted where that is possible. A stored configuration has no
+// value only until its site has been migrated to the defaults of release 0.5, and does not encrypt until then.
 func (s *Shared) EncryptsDisks() bool {
 	return s.DiskEncryption == EncryptionAuto || s.DiskEncryption == EncryptionRequired
 }

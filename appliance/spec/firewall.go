@@ -13,7 +13,7 @@ import (
 // Firewall filters the packets that are addressed to a host. A source is an address, a network with prefix length,
 // subnet/NAME for one of network.subnets, subnets for all of the site's internal networks, hosts, or any.
 type Firewall struct {
-	// Mode selects whether denied packets are dropped, or only counted. Without the section, it is off.
+	// Mode selects whether denied packets are dropped, or only counted.
 	Mode string `json:"mode,omitempty" enum:"enforce,audit,off" default:"enforce"`
 	// Management lists the sources that reach SSH, Roost's API and the Kubernetes API. If empty, any does.
 	// Roost's API also accepts the site's internal networks.
@@ -24,6 +24,9 @@ type Firewall struct {
 	// Rules are additional rules, by name. Those that allow take precedence over those that deny, and both over the
 	// release's ports. No rule denies the site's hosts or pods.
 	Rules map[string]FirewallRule `json:"rules,omitempty"`
+
+	// ModeNamed marks a request whose author has written the mode, instead of copying it from the stored section.
+	ModeNamed bool `json:"-"`
 }
 
 // FirewallRule allows or denies incoming connections.
@@ -52,12 +55,27 @@ func (f *Firewall) IsEmpty() bool {
 	return f == nil || f.Mode == "" && len(f.Management)+len(f.Storage)+len(f.Rules) == 0
 }
 
-// EffectiveMode returns the mode or its default. The section may be nil.
+// EffectiveMode returns the mode of a stored section, which may be nil. An empty one is off. Only a site that has not
+// been migrated to the defaults of release 0.5 stores that.
 func (f *Firewall) EffectiveMode() string {
 	if f.IsEmpty() {
 		return FirewallOff
 	}
 	return cmp.Or(f.Mode, FirewallEnforce)
+}
+
+// WithMode returns a copy of the section, which may be nil, with a mode.
+func (f *Firewall) WithMode(mode string) *Firewall {
+	out := *cmp.Or(f, &Firewall{})
+	out.Mode = mode
+	return &out
+}
+
+// NameMode sets ModeNamed if the section, which may be nil, has a mode.
+func (f *Firewall) NameMode() {
+	if f != nil {
+		f.ModeNamed = f.Mode != ""
+	}
 }
 
 // Equal reports whether two sections, which may be nil, have the same settings.

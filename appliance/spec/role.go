@@ -58,7 +58,7 @@ func operatorSettings() map[reflect.Type]string {
 
 		// For some values of these, see also [Kubernetes.AdminOnly].
 		reflect.TypeFor[Kubernetes](): "pods services domain registries podMTU disable exposeMetrics protectHosts " +
-			"siteRegistry kubelet audit encryptForWitness storeShare loadBalancerPool nodePortAddresses strictIngress",
+			"siteRegistry kubelet audit storeShare loadBalancerPool nodePortAddresses strictIngress",
 		reflect.TypeFor[Kubelet](): "maxPods containerLogMaxSize containerLogMaxFiles shutdownGracePeriod " +
 			"evictionHard podPidsLimit systemReserved",
 		reflect.TypeFor[AuditResource]():  "group resources resourceNames",

@@ -12,7 +12,7 @@ type Shared struct {
 	// NetworkDefaults marks the stored form of network; see [Config.WithNetplanDefaults]. It is no setting, and is not
 	// shown.
 	NetworkDefaults string `json:"networkDefaults,omitempty" schema:"-"`
-	// Firewall filters the traffic to hosts. New sites enforce it. Only an admin can change it.
+	// Firewall filters the traffic to hosts. Only an admin can change it.
 	Firewall *Firewall `json:"firewall,omitempty" title:"Firewall"`
 	// DNS is the list of name servers, as IP addresses. If empty, hosts use those offered by DHCP.
 	DNS []string `json:"dns,omitempty" title:"Name servers" example:"[10.77.0.1]"`
@@ -28,9 +28,8 @@ type Shared struct {
 	// KernelAddons selects signed sets of kernel arguments from the host's release, by name. A change needs a restart.
 	KernelAddons []string `json:"kernelAddons,omitempty" title:"Kernel add-ons" example:"[iommu-passthrough]"`
 	// DiskEncryption selects whether hosts are installed with an encrypted state partition, and then encrypt new OSDs:
-	// if they have a TPM and Secure Boot (auto), always (required), or never. New sites have auto. Only an admin can
-	// change it.
-	DiskEncryption string `json:"diskEncryption,omitempty" title:"Disk encryption" enum:"auto,required,off"`
+	// if they have a TPM and Secure Boot (auto), always (required), or never. Only an admin can change it.
+	DiskEncryption string `json:"diskEncryption,omitempty" title:"Disk encryption" enum:"auto,required,off" default:"auto"`
 
 	Components
 	Resources

@@ -77,6 +77,9 @@ func (u *unknownSettings) decode(text []byte, into any) error {
 	if err := json.Unmarshal(text, into); err != nil {
 		return err
 	}
+	if current, found := withoutRetired(text); found {
+		return u.decode(current, into)
+	}
 	*u = unknownSettings{source: string(text), first: strings.TrimPrefix(strict.Error(), "json: ")}
 	return nil
 }

@@ -47,8 +47,7 @@ func resolverPorts() []images.Port {
 	return []images.Port{{Number: 53, Protocol: "tcp"}, {Number: 53, Protocol: "udp"}}
 }
 
-// balancerPorts returns the ports that a LoadBalancer service cannot have at the hosts' addresses. Release 0.3 gave it
-// those of the platform.
+// balancerPorts returns the ports that a LoadBalancer service cannot have at the hosts' addresses.
 func (p plan) balancerPorts() []images.Port {
 	if !p.protected {
 		return p.takenPorts

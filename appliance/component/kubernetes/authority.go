@@ -45,8 +45,8 @@ func (Authority) Name() string { return name }
 // EnsureSecrets generates the CAs and the shared secrets of the cluster.
 func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.Time) (added bool, err error) {
 	if have[clusterCA+".key"] == nil { // a new cluster
-		have[defaultSecurity] = []byte(spec.Baseline)
-		have[defaultProtection] = []byte("true")
+		have[securityMarker] = []byte(spec.Baseline)
+		have[protectionMarker] = []byte("true")
 	}
 	for _, ca := range []string{clusterCA, proxyCA, nodeCA, storeCA} {
 		if have[ca+".crt"] != nil && have[ca+".key"] != nil {
@@ -168,12 +168,12 @@ func (Authority) Issue(
 		out.Authorities[kind.ca] = string(have[kind.ca+".crt"])
 	}
 	out.Secrets = map[string][]byte{}
-	if mark := have[defaultProtection]; mark != nil && by.Host != nil {
-		out.Secrets[defaultProtection] = mark
+	if mark := have[protectionMarker]; mark != nil && by.Host != nil {
+		out.Secrets[protectionMarker] = mark
 	}
 	if control {
 		out.Secrets[accountKey], out.Secrets[encryptionKey] = have[accountKey], have[encryptionKey]
-		for _, optional := range []string{defaultSecurity, encryptionFile} {
+		for _, optional := range []string{securityMarker, encryptionFile} {
 			if have[optional] != nil {
 				out.Secrets[optional] = have[optional]
 			}

@@ -22,11 +22,9 @@ func (h *Host) Checks() []component.Check {
 		{Source: "kubernetes-pods", Find: h.onServer(checkPods)},
 		{Source: "kubernetes-volumes", Find: h.onServer(checkVolumes), Every: time.Minute},
 		{Source: "kubernetes-services", Find: h.onServer(checkServices), Every: time.Minute},
-		{Source: "kubernetes-ingress", Find: h.onServer(checkIngresses)},
 		{Source: "kubernetes-node", Find: h.findNode},
 		{Source: "kubernetes-limits", Find: h.findFilling},
-		{Source: "kubernetes-protection", Find: h.findUnprotected},
-		{Source: "kubernetes-security", Find: h.findSecurity},
+		{Source: "kubernetes-protection", Find: h.checkRoom},
 		{Source: "kubernetes-drain", Find: h.findDrain},
 		{Source: "kubernetes-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}

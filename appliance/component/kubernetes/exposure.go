@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -12,22 +11,17 @@ import (
 
 // exposure has the settings on how clients outside the cluster reach its services.
 type exposure struct {
-	nodePorts      string // kubernetes.nodePortAddresses, or its default; empty for an old cluster without one
+	nodePorts      string // kubernetes.nodePortAddresses, or its default
 	strictIngress  bool   // kubernetes.strictIngress, or its default
 	ingressAddress string // the ingress controller's address from the pool, if it has one
 }
 
-// exposureOf applies the defaults of this cluster. Those of an old one neither open a port nor close a path.
-func (h *Host) exposureOf(k *spec.Kubernetes) exposure {
-	_, err := h.Keys.Read(defaultProtection) // marks a cluster that is as new as these settings
-	e := exposure{nodePorts: k.NodePortAddresses, strictIngress: *cmp.Or(k.StrictIngress, new(err == nil))}
-	if err == nil {
-		e.nodePorts = cmp.Or(e.nodePorts, spec.AllAddresses)
-	}
+// ingressAddressOf returns the ingress controller's address from the pool, or "".
+func (h *Host) ingressAddressOf(k *spec.Kubernetes) string {
 	if h.hasIngress(k) && !h.hasPart(ingressPart) {
-		e.ingressAddress = k.Pool()[0].String()
+		return k.Pool()[0].String()
 	}
-	return e
+	return ""
 }
 
 // withNodePorts adds nodePortAddresses to kube-proxy's configuration. A list with the site's address would not do:
@@ -61,16 +55,6 @@ func checkServices(ctx context.Context, b *reconciler, f *component.Faults) erro
 	}
 	reportObjects(f, kind, "service", problems)
 	return err
-}
-
-// checkIngresses reports the ingresses that an old cluster serves without their protection.
-func checkIngresses(_ context.Context, b *reconciler, f *component.Faults) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.ingress && b.spec.StrictIngress == nil {
-		reportObjects(f, "kubernetes-ingress-unprotected", "ingress", b.exposed)
-	}
-	return nil
 }
 
 // reportObjects adds one condition for the problems of objects, which are keyed by namespace/name.

@@ -79,9 +79,6 @@ func (b *reconciler) syncIngresses(ctx context.Context) error {
 			}
 		}
 		desired := routes(ours, services.Items, pairs.Items, frontend{ingressDir, b.ingressAddress, b.strictIngress})
-		b.mu.Lock()
-		b.exposed = desired.exposed
-		b.mu.Unlock()
 		if err := b.writeRouting(ctx, desired); err != nil || !b.coordinates {
 			return err
 		}

@@ -69,8 +69,10 @@ type Host struct {
 
 	mu      sync.Mutex // guards the fields below
 	blocked blockedEvictions
-	exposed map[string]string    // see [routing]
 	status  api.KubernetesStatus // as the steps last observed it
+
+	crowded    api.ProtectionBlocker // by the last checkRoom
+	roomChecks int                   // consecutive checks without a blocker
 
 	stranded blockedEvictions // by the last CheckStop
 	verdicts map[pullRequest]pullVerdict
@@ -90,8 +92,8 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	}
 	p := h.configured(c, memory)
 	p.place(h.Placement(), h.ID, h.Store != nil)
-	p.security, p.witness = h.securityLevel(c.Kubernetes), h.Witness
-	p.protected, p.tasks = h.protects(c.Kubernetes), h.maxTasks()
+	p.setSafeguards(h.resolve(c.Kubernetes))
+	p.witness, p.tasks = h.Witness, h.maxTasks()
 	address, err := component.Address(c, h.Machine)
 	if err != nil {
 		return p, err
@@ -104,7 +106,7 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 		return p, err
 	}
 	p.ingress, p.aligned = p.control && h.hasIngress(c.Kubernetes), p.aligned && h.canAlign()
-	p.exposure = h.exposureOf(c.Kubernetes)
+	p.ingressAddress = h.ingressAddressOf(c.Kubernetes)
 	_, err = h.Keys.Read(cpuLayoutFile)
 	p.cpuManaged = p.reservedCPUs != "" || err == nil
 	dns, err := nth(p.spec.Services, 10)
@@ -117,8 +119,8 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 
 // configured returns the part of the plan that depends only on the configuration and the host's memory in bytes.
 func (h *Host) configured(c *spec.Config, memory int64) plan {
-	p := plan{spec: c.Kubernetes.Defaults(), host: h.ID, node: h.Node, reserved: h.reserve(c, memory),
-		siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
+	p := plan{spec: c.Kubernetes.Defaults(), stored: c.Kubernetes, host: h.ID, node: h.Node,
+		reserved: h.reserve(c, memory), siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
 		volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files,
 		snapshots: h.hasVolumes(c) && h.hasPart(snapshotsPart), aligned: len(c.Devices.For(spec.ForPods)) > 0}
 	p.protection, p.egress = h.protectionOf(c, memory), egressEnvironment(c)

@@ -104,7 +104,6 @@ type routing struct {
 	list    string            // crt-list, which maps certificates to hosts
 	certs   map[string]string // PEM chain and key, by file name
 	refused map[string]string // why a part of an Ingress is not served, by namespace/name
-	exposed map[string]string // why an Ingress is served without its protection, by namespace/name
 }
 
 var (
@@ -119,7 +118,7 @@ func routes(list []ingress, services []backendService, pairs []keyPair, front fr
 	slices.SortFunc(list, func(a, b ingress) int {
 		return cmp.Or(a.Metadata.Created.Compare(b.Metadata.Created), cmp.Compare(a.key(), b.key()))
 	})
-	out := routing{certs: map[string]string{}, refused: map[string]string{}, exposed: map[string]string{}}
+	out := routing{certs: map[string]string{}, refused: map[string]string{}}
 	r := router{
 		routing: &out, services: services, pairs: pairs, frontend: front, backends: map[string]string{},
 		secure: map[string]bool{}, uncertified: map[string]bool{}, guarded: map[string]bool{},
@@ -155,14 +154,9 @@ type router struct {
 
 func (r *router) add(i ingress) {
 	refuse := func(err error) { r.refused[i.key()] = cmp.Or(r.refused[i.key()], err.Error()) }
-	expose := func(err error) {
-		if refuse(err); !r.strict {
-			r.exposed[i.key()] = cmp.Or(r.exposed[i.key()], err.Error())
-		}
-	}
 	closed := false
 	if err := checkAnnotations(i.Metadata.Annotations); err != nil {
-		expose(err)
+		refuse(err)
 		closed = r.strict
 	}
 	resolve := func(b backend) string {
@@ -204,7 +198,7 @@ func (r *router) add(i ingress) {
 	}
 	for _, t := range i.Spec.TLS {
 		if err := r.addCertificate(i.Metadata.Namespace, t.Secret, t.Hosts); err != nil {
-			expose(err)
+			refuse(err)
 			r.requireCertificate(t.Hosts)
 		}
 	}

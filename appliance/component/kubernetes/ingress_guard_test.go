@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/component/componenttest"
 	"roost/images"
 )
 
@@ -52,16 +51,15 @@ func TestFailClosed(t *testing.T) {
 	for _, test := range []struct {
 		metadata, spec string
 		blocks         []string
-		exposed        bool
 	}{
 		{withPassword, admin("/admin", "web"),
-			[]string{host + "{ path -m str '/admin' } or", host + ambiguousPath}, true},
-		{withPassword, admin("/admin/.*", "web"), []string{host + "{ path -m beg '/admin/' }"}, true},
-		{`"labels":{}`, admin("/admin(/|$)", "web"), []string{host + "{ path -m beg '/admin' }"}, false},
-		{`"labels":{}`, admin("/(a|b)", "web"), []string{host + "{ path -m beg '/' }"}, false},
-		{`"labels":{}`, admin("/admin", "gone"), []string{host + "{ path -m str '/admin' } or"}, false},
+			[]string{host + "{ path -m str '/admin' } or", host + ambiguousPath}},
+		{withPassword, admin("/admin/.*", "web"), []string{host + "{ path -m beg '/admin/' }"}},
+		{`"labels":{}`, admin("/admin(/|$)", "web"), []string{host + "{ path -m beg '/admin' }"}},
+		{`"labels":{}`, admin("/(a|b)", "web"), []string{host + "{ path -m beg '/' }"}},
+		{`"labels":{}`, admin("/admin", "gone"), []string{host + "{ path -m str '/admin' } or"}},
 		{`"labels":{}`, `"tls":[{"hosts":["a.site"],"secretName":"gone"}]`,
-			[]string{host + "!{ ssl_fc } " + noChallenge}, true},
+			[]string{host + "!{ ssl_fc } " + noChallenge}},
 	} {
 		list := parse[ingress](t, `[{"metadata":{"namespace":"a","name":"all"},"spec":{`+admin("/", "web")+`}},`+
 			`{"metadata":{"namespace":"a","name":"one",`+test.metadata+`},"spec":{`+test.spec+`}}]`)
@@ -73,13 +71,12 @@ func TestFailClosed(t *testing.T) {
 				t.Errorf("%s: no rule %s before the other Ingress:\n%s", test.spec, rule, got.config)
 			}
 		}
-		if !served || strings.Contains(first, "use_backend a:") || got.refused["a/one"] == "" || len(got.exposed) > 0 {
-			t.Errorf("%s: refused %v, exposed %v:\n%s", test.spec, got.refused, got.exposed, got.config)
+		if !served || strings.Contains(first, "use_backend a:") || got.refused["a/one"] == "" {
+			t.Errorf("%s: refused %v:\n%s", test.spec, got.refused, got.config)
 		}
 		got = routes(list, services, nil, frontend{})
-		if strings.Contains(got.config, "use_backend unavailable") || got.refused["a/one"] == "" ||
-			(len(got.exposed) > 0) != test.exposed {
-			t.Errorf("%s, not strict: refused %v, exposed %v:\n%s", test.spec, got.refused, got.exposed, got.config)
+		if strings.Contains(got.config, "use_backend unavailable") || got.refused["a/one"] == "" {
+			t.Errorf("%s, not strict: refused %v:\n%s", test.spec, got.refused, got.config)
 		}
 	}
 	fallback := parse[ingress](t, `[{"metadata":{"namespace":"a","name":"one",`+withPassword+`},`+
@@ -93,17 +90,16 @@ func TestFailClosed(t *testing.T) {
 // TestStrictIngress is the default of a new cluster. An old one keeps serving, with an alarm until it is configured.
 func TestStrictIngress(t *testing.T) {
 	for _, test := range []struct {
-		old            bool
-		setting        *bool
-		blocked, alarm bool
+		old     bool
+		setting *bool
+		blocked bool
 	}{
-		{false, nil, true, false}, {true, nil, false, true},
-		{true, new(true), true, false}, {false, new(false), false, false},
+		{false, nil, true}, {true, nil, false}, {true, new(true), true}, {false, new(false), false},
 	} {
 		h, m, c := newHostOf(t)
 		follow(t, h)
 		if test.old {
-			delete(c.secrets, defaultProtection)
+			delete(c.secrets, protectionMarker)
 		}
 		h.Image = append(h.Image, images.Component{Name: ingressPart})
 		c.put("/apis/networking.k8s.io/v1/ingresses", `{"items":[{"metadata":{"namespace":"a","name":"one","uid":"u1",
@@ -123,13 +119,6 @@ func TestStrictIngress(t *testing.T) {
 		event := c.get("/api/v1/namespaces/a/events/one.ingress")
 		if !strings.Contains(event, "annotation haproxy.org/allow-list") || !strings.Contains(event, `"uid":"u1"`) {
 			t.Errorf("%+v: the event is %s", test, event)
-		}
-		f := collect()
-		if err := h.onServer(checkIngresses)(t.Context(), config, f); err != nil {
-			t.Fatal(err)
-		}
-		if got := componenttest.Lines(t, f.Conditions()); strings.Contains(got, "ingress one in a") != test.alarm {
-			t.Errorf("%+v: alarms %q", test, got)
 		}
 	}
 }

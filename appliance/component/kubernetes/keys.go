@@ -81,18 +81,14 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 	for name, cert := range material.Certificates {
 		write[name+".crt"] = []byte(cert)
 	}
-	if level := material.Secrets[defaultSecurity]; level != nil { // first, because hasKeys cannot require it
-		if err := b.Keys.Write(defaultSecurity, level); err != nil {
-			return err
+	for _, marker := range []string{securityMarker, protectionMarker} { // first, because hasKeys cannot require them
+		if text := material.Secrets[marker]; text != nil {
+			if err := b.Keys.Write(marker, text); err != nil {
+				return err
+			}
 		}
-		b.security = b.securityLevel(&b.spec)
 	}
-	if mark := material.Secrets[defaultProtection]; mark != nil {
-		if err := b.Keys.Write(defaultProtection, mark); err != nil {
-			return err
-		}
-		b.protected, b.exposure = b.protects(&b.spec), b.exposureOf(&b.spec)
-	}
+	b.setSafeguards(b.resolve(b.stored))
 	if b.control {
 		write[accountKey] = material.Secrets[accountKey]
 		if write[encryptionFile], err = encryption([][]byte{material.Secrets[encryptionKey]}, 0); err != nil {

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/component"
-	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"
 )
 
@@ -74,15 +72,14 @@ func TestPodSecurity(t *testing.T) {
 	for _, test := range []struct {
 		old              bool
 		setting, enforce string
-		alarm            bool
 	}{
-		{false, "", "baseline", false}, {false, "privileged", "privileged", false},
-		{true, "", "privileged", true}, {true, "restricted", "restricted", false},
+		{false, "", "baseline"}, {false, "privileged", "privileged"},
+		{true, "", "privileged"}, {true, "restricted", "restricted"},
 	} {
 		h, m, c := newHostOf(t)
 		follow(t, h)
 		if test.old {
-			delete(c.secrets, defaultSecurity)
+			delete(c.secrets, securityMarker)
 			if added, err := (Authority{}).EnsureSecrets(c.secrets, testSite(), noon()); added || err != nil {
 				t.Fatalf("an existing cluster gets a default: %v", err)
 			}
@@ -105,14 +102,6 @@ func TestPodSecurity(t *testing.T) {
 		inSystem := c.get(rbacPath+"/namespaces/kube-system/rolebindings/"+groupBinding) != ""
 		if open := test.enforce == "privileged"; everywhere != open || inShop == open || inSystem {
 			t.Errorf("%+v: operators edit everywhere %v, shop %v, kube-system %v", test, everywhere, inShop, inSystem)
-		}
-		f := &component.Faults{}
-		if err := h.findSecurity(t.Context(), config, f); err != nil {
-			t.Fatal(err)
-		}
-		got := componenttest.Lines(t, f.Conditions())
-		if strings.Contains(got, "kubernetes.podSecurity") != test.alarm {
-			t.Errorf("%+v: alarms %q", test, got)
 		}
 		if n := strings.Count(strings.Join(m.acts, "\n"), "start kube-apiserver"); n != 1 {
 			t.Errorf("%+v: the API server started %d times", test, n)

@@ -230,7 +230,7 @@ func TestIssueRefuses(t *testing.T) {
 	}
 	out, err := (Authority{}).Issue(have, requester("worker"), &api.CredentialRequest{Schema: 1,
 		Requests: map[string]string{certKubelet: good}}, noon())
-	if err != nil || len(out.Secrets) != 1 || out.Secrets[defaultProtection] == nil {
+	if err != nil || len(out.Secrets) != 1 || out.Secrets[protectionMarker] == nil {
 		t.Errorf("a worker gets secrets %v, %v", slices.Collect(maps.Keys(out.Secrets)), err)
 	}
 }

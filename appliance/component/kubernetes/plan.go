@@ -15,13 +15,14 @@ type plan struct {
 	roles
 	protection
 	exposure
-	spec          spec.Kubernetes // with defaults
-	host, node    string          // ID and name of this host
-	address       string          // advertised address of this host
-	siteAddresses []string        // the site's virtual IPs, on a controller
-	witness       bool            // its personality is witness
-	dns           string          // cluster IP of the DNS service
-	security      string          // Pod Security level; empty for an old cluster without one
+	spec          spec.Kubernetes  // with defaults
+	stored        *spec.Kubernetes // without them
+	host, node    string           // ID and name of this host
+	address       string           // advertised address of this host
+	siteAddresses []string         // the site's virtual IPs, on a controller
+	witness       bool             // its personality is witness
+	dns           string           // cluster IP of the DNS service
+	security      string           // Pod Security level
 	// reserved CPUs, which no pod gets exclusively; empty: pods have no exclusive CPUs
 	reservedCPUs string
 	strictCPUs   bool // they include the CPUs of VMs, so no pod runs on them
@@ -39,6 +40,12 @@ type plan struct {
 
 	runtime string // the image's containerd configuration if registry passwords must be added; else empty
 	egress  string // the API server's environment file; empty: it uses no proxy
+}
+
+// setSafeguards applies the safeguards of resolved settings.
+func (p *plan) setSafeguards(k spec.Kubernetes) {
+	p.security, p.nodePorts = k.PodSecurity, k.NodePortAddresses
+	p.protected, p.strictIngress = *k.ProtectHosts, *k.StrictIngress
 }
 
 // Paths on the machine, relative to its root.

@@ -167,7 +167,7 @@ func TestNodePorts(t *testing.T) {
 		h, m, c := newHostOf(t)
 		follow(t, h)
 		if test.old {
-			delete(c.secrets, defaultProtection)
+			delete(c.secrets, protectionMarker)
 		}
 		config := wanted()
 		config.Kubernetes.NodePortAddresses = test.setting

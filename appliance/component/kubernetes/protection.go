@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -15,10 +14,6 @@ import (
 )
 
 const (
-	// defaultProtection exists if protectHosts is true by default. Like [defaultSecurity] it is created with the
-	// cluster's CA, because a reservation could leave the pods of an existing cluster without room.
-	defaultProtection = "protect-hosts"
-
 	controllerMemory = 2048  // MiB for the platform on a controller, with the store and the API server
 	podPIDs          = 16384 // default limit of each pod
 	podsCgroup       = "sys/fs/cgroup/kubepods.slice"
@@ -42,8 +37,7 @@ type protection struct {
 // protectionOf returns the part of the protection that depends only on the configuration and the memory in bytes.
 func (h *Host) protectionOf(c *spec.Config, memory int64) protection {
 	p := protection{memory: int(memory >> 20), platform: platformMemory,
-		withVMs: c.OpenStack != nil && h.RunsWorkloads, staticPolicies: h.hasStaticPolicies(),
-		protected: *cmp.Or(c.Kubernetes.ProtectHosts, new(bool))}
+		withVMs: c.OpenStack != nil && h.RunsWorkloads, staticPolicies: h.hasStaticPolicies()}
 	p.takenPorts, p.loopbackPorts = h.hostPorts(c)
 	if h.Store != nil {
 		p.platform = controllerMemory
@@ -52,26 +46,6 @@ func (h *Host) protectionOf(c *spec.Config, memory int64) protection {
 		p.platform += int(h.Storage(c, memory) >> 20)
 	}
 	return p
-}
-
-// protects returns kubernetes.protectHosts, or the default of this cluster.
-func (h *Host) protects(k *spec.Kubernetes) bool {
-	if k.ProtectHosts != nil {
-		return *k.ProtectHosts
-	}
-	_, err := h.Keys.Read(defaultProtection) // the step "keys" fails if the directory is unreadable
-	return err == nil
-}
-
-// findUnprotected reports a cluster for which nobody has decided on protectHosts.
-func (h *Host) findUnprotected(_ context.Context, c *spec.Config, f *component.Faults) error {
-	_, err := h.Keys.Read(accountKey) // arrives together with the default
-	if k := c.Kubernetes; h.Placement().Servers.Members().Has(h.ID) && err == nil && k.ProtectHosts == nil &&
-		!h.protects(k) {
-		f.Add("kubernetes-hosts-unprotected", "kubernetes", nil,
-			"kubernetes.protectHosts is not set, so pods can take the memory and the ports of the platform")
-	}
-	return nil
 }
 
 // reservedMemory returns the MiB that are not available to pods.

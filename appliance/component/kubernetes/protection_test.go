@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -45,18 +44,13 @@ func TestProtectionByDefault(t *testing.T) {
 		h, _, c := newHostOf(t)
 		follow(t, h)
 		if test.old {
-			delete(c.secrets, defaultProtection)
+			delete(c.secrets, protectionMarker)
 			if added, err := (Authority{}).EnsureSecrets(c.secrets, testSite(), h.Now()); added || err != nil {
 				t.Fatal(added, err)
 			}
 		}
-		config, f := configured(spec.Kubernetes{ProtectHosts: test.setting}), &component.Faults{}
-		if err := errors.Join(ensure(t, h, config), h.findUnprotected(t.Context(), config, f)); err != nil {
+		if err := ensure(t, h, configured(spec.Kubernetes{ProtectHosts: test.setting})); err != nil {
 			t.Fatal(err)
-		}
-		alarms := componenttest.Lines(t, f.Conditions())
-		if strings.Contains(alarms, "kubernetes.protectHosts") != (test.old && test.setting == nil) {
-			t.Errorf("%+v: alarms %q", test, alarms)
 		}
 		for path, text := range map[string]string{
 			runDir + "/kubelet.yaml":      `"memory": "2048Mi"`,

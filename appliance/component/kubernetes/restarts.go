@@ -18,7 +18,7 @@ func Restarts(
 		next.Files = slices.Insert(next.Files, 0, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})
 	}
 	if was, is := before.Kubernetes, after.Kubernetes; was != nil && is != nil &&
-		(was.ProtectHosts == nil) != (is.ProtectHosts == nil) { // only the host has the cluster's default
+		(was.ProtectHosts == nil) != (is.ProtectHosts == nil) { // see [formerDefaults], for which it has no markers
 		next.Files = slices.Insert(next.Files, 0, component.File{Path: runDir + "/kubelet.yaml", Text: "new"})
 	}
 	return component.Restarts(name, old, next, func(unit string) string {
@@ -50,7 +50,7 @@ func predict(
 	host := &Host{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
 	p := host.configured(c, h.Memory)
 	p.place(placement, h.ID, true)
-	p.security, p.nodePorts = c.Kubernetes.PodSecurity, c.Kubernetes.NodePortAddresses
+	p.setSafeguards(p.spec)
 	if address, found := c.RoleAddress(spec.RoleCluster); found {
 		p.address = address.String()
 	} else if addresses := component.ExpectedAddresses(h, c); len(addresses) > 0 {

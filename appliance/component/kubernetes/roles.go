@@ -165,6 +165,9 @@ func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
 		h.binding.Report(c, spec.RoleCluster, out)
 	}
 	inImage := slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+	if inImage {
+		out.ProtectionBlocker = h.protectionBlocker(c)
+	}
 	if h.Store == nil || !inImage || c != nil && !h.Wanted(c) {
 		return
 	}

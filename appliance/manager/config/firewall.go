@@ -14,7 +14,7 @@ import (
 	"roost/appliance/store"
 )
 
-// keptFirewall returns the section to store. Clients of earlier releases omit it.
+// keptFirewall returns the section of a request. An omitted one is kept, and an empty one is removed.
 func keptFirewall(want, have *spec.Firewall) *spec.Firewall {
 	if want != nil && want.IsEmpty() {
 		return nil
@@ -23,12 +23,9 @@ func keptFirewall(want, have *spec.Firewall) *spec.Firewall {
 }
 
 // firewallWarnings describes a change of a host's firewall.
-func firewallWarnings(h *api.Host, have, next *spec.Config) []string {
+func firewallWarnings(have, next *spec.Config) []string {
 	if have.Firewall.Equal(next.Firewall) {
 		return nil
-	}
-	if h.Phase == api.InService && !slices.Contains(h.Supports, api.HostFirewall) {
-		return []string{"The host's release has no firewall; the setting applies after an update."}
 	}
 	list := []string{"The firewall is on trial: the host rolls it back unless it reaches the site."}
 	switch was, is := have.Firewall.EffectiveMode(), next.Firewall.EffectiveMode(); {

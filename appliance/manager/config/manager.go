@@ -32,6 +32,9 @@ type Config struct {
 	// Trial returns the warnings for a change of the site's or a controller's configuration that the site may undo. It
 	// may be nil.
 	Trial func(tx *store.Tx, before, after any) []string
+	// FormerDefaults returns what the absent safeguards of Kubernetes mean in the site's cluster, where that is not
+	// their default. It may be nil.
+	FormerDefaults func(tx *store.Tx) spec.Kubernetes
 }
 
 // Manager derives the configurations of hosts from the site's.
@@ -51,6 +54,9 @@ func New(config Config) *Manager {
 	}
 	if config.Trial == nil {
 		config.Trial = func(*store.Tx, any, any) []string { return nil }
+	}
+	if config.FormerDefaults == nil {
+		config.FormerDefaults = func(*store.Tx) spec.Kubernetes { return spec.Kubernetes{} }
 	}
 	return &Manager{config: config}
 }

@@ -17,7 +17,10 @@ import (
 // deny today's operators.
 func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
 	now, name := m.site(current), store.Sites().Get(current, "site").Name
-	m.deriveAll(ctx) // against the backup's revisions, before the later ones are imported
+	m.deriveAll(ctx)                                                            // against the backup's revisions, before the later ones are imported
+	if err := m.config.Store.Replace(ctx, current, MigrationKind); err != nil { // it belongs to the firewall
+		return nil, err
+	}
 	if err := m.mergeSite(ctx, current, by); err != nil {
 		return nil, err
 	}
@@ -82,6 +85,7 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		}
 		if now := m.site(current); now != nil {
 			accessOf(&now.Config.Shared).applyTo(&next.Shared)
+			m.keepSafeguards(tx, &next.Shared, &now.Config.Shared)
 			keepSiteNetwork(&next, now.Config)
 		}
 		if store.SiteRevisions().Get(tx, spec.RevisionID(backup.Revision)) == nil {
@@ -146,7 +150,8 @@ func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 		if backup == nil || now == nil {
 			return nil
 		}
-		if accessOf(&now.Shared).applyTo(&backup.Shared) {
+		changed := accessOf(&now.Shared).applyTo(&backup.Shared)
+		if m.keepSafeguards(tx, &backup.Shared, &now.Shared) || changed {
 			putHost(tx, id, backup)
 		}
 		return nil

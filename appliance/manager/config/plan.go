@@ -35,7 +35,7 @@ func (m *Manager) planHost(
 	if m.config.Restarts != nil {
 		plan.Restarts = append(plan.Restarts, m.config.Restarts(h, store.Placement(tx), have, next)...)
 	}
-	plan.Warnings = append(plan.Warnings, firewallWarnings(h, have, next)...)
+	plan.Warnings = append(plan.Warnings, firewallWarnings(have, next)...)
 	planSystem(&plan, h, func() *api.Inventory { return store.Inventories().Peek(tx, h.ID) }, have, next)
 	warn := func(applies bool, text string) {
 		if applies {

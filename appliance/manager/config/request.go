@@ -134,59 +134,73 @@ func (m *Manager) following(fields []string) hostSource {
 	}
 }
 
-// proposeChange validates a change and returns the host's current and next configurations.
-func (m *Manager) proposeChange(
-	tx *store.Tx, host string, want hostSource,
-) (h *api.Host, have, next *spec.Config, err error) {
-	if h, have, err = find(tx, host); err != nil {
-		return nil, nil, nil, err
+// hostProposal is a valid change of a host's configuration.
+type hostProposal struct {
+	hostChange
+	omitted removals // see [Manager.complete]
+}
+
+// addRemovals adds the losses of the change to a plan.
+func (p *hostProposal) addRemovals(plan *api.ConfigPlan) {
+	p.omitted.addTo(plan)
+	sharedRemovals(&p.have.Shared, &p.next.Shared).addTo(plan)
+}
+
+// proposeChange validates a change.
+func (m *Manager) proposeChange(tx *store.Tx, host string, want hostSource) (*hostProposal, error) {
+	h, have, err := find(tx, host)
+	if err != nil {
+		return nil, err
 	}
 	if changed, err := m.reconcile(&pool{tx: tx}, h.ID); changed && err == nil {
 		have = store.Configs().Get(tx, h.ID)
 	}
 	wanted, err := want(tx, h, have)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
-	next = inFormOf(wanted, have).WithUnknownOf(have)
+	next := inFormOf(wanted, have).WithUnknownOf(have)
+	proposal := &hostProposal{hostChange: hostChange{h, have, next}}
+	next.Shared, proposal.omitted = m.complete(tx, h.ID, &have.Shared, next.Shared)
 	next.Devices = recordCards(tx, h, next.Devices)
 	if next.Schema = 1; same(next, have) {
-		return h, have, next, nil
+		return proposal, nil
 	}
 	site := &spec.SiteConfig{}
 	if current := m.site(tx); current != nil {
 		site = current.Config
 	}
 	if err := (&pool{tx: tx}).assign(h, have, next, site); err != nil {
-		return nil, nil, nil, api.Invalid.Wrap(err)
+		return nil, api.Invalid.Wrap(err)
 	}
 	if err := m.checkChange(tx, h, have, next, site); err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := checkCephOfHost(tx, h, have.Ceph, next.Ceph, site.Ceph); err != nil && !m.undo {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := checkStoreShareOfHost(h, have.Kubernetes, next.Kubernetes, site.Kubernetes); err != nil && !m.undo {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := checkAddressesFree(tx, h, have, next); err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := checkReaddress(tx, h, have, next, m.config.Host); err != nil {
-		return nil, nil, nil, err
+		return nil, err
 	}
 	if err := next.CheckVirtualIPsUnused(site); err != nil {
-		return nil, nil, nil, api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
+		return nil, api.Invalid.Errorf("cannot configure host %s: %v", h.Name, err)
 	}
-	return h, have, next, nil
+	return proposal, nil
 }
 
 func (m *Manager) planChange(ctx context.Context, host string, want hostSource) (out *api.ConfigPlan, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		h, have, next, err := m.proposeChange(tx, host, want)
+		proposal, err := m.proposeChange(tx, host, want)
 		if err != nil {
 			return err
 		}
+		h, have, next := proposal.host, proposal.have, proposal.next
 		site := sharedSettings(next.Site()) // without a site configuration there are no overrides
 		if current := m.site(tx); current != nil {
 			site = sharedSettings(current.Config)
@@ -205,7 +219,7 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 			plan.Warnings = append(plan.Warnings, m.config.Trial(tx, have, next)...)
 		}
 		out = &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{plan}}
-		sharedRemovals(&have.Shared, &next.Shared).addTo(out)
+		proposal.addRemovals(out)
 		out.Warnings = removalWarnings(out)
 		shared := cmp.Or(m.site(tx), &spec.SiteRevision{Config: &spec.SiteConfig{}}).Config
 		out.Refusal = m.refusal(tx, shared, shared, []hostChange{{h, have, next}})
@@ -222,16 +236,20 @@ func (m *Manager) change(
 		return nil, err
 	}
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		h, have, next, err := m.proposeChange(tx, host, want)
-		if err != nil || same(next, have) && !hasRolledBack(h, have) {
+		proposal, err := m.proposeChange(tx, host, want)
+		if err != nil {
 			return err
+		}
+		h, have, next := proposal.host, proposal.have, proposal.next
+		if same(next, have) && !hasRolledBack(h, have) {
+			return nil
 		}
 		shared := cmp.Or(m.site(tx), &spec.SiteRevision{Config: &spec.SiteConfig{}}).Config
 		if err := checkAuthor(tx, by, shared, shared, []hostChange{{h, have, next}}); err != nil {
 			return err
 		}
 		plan := &api.ConfigPlan{Revision: have.Revision}
-		sharedRemovals(&have.Shared, &next.Shared).addTo(plan)
+		proposal.addRemovals(plan)
 		if err := checkAll(checks, plan); err != nil {
 			return err
 		}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -13,6 +14,8 @@ import (
 type Access struct {
 	Site  *AccessSettings           `json:"site,omitempty"`  // nil if the site has no configuration
 	Hosts map[string]AccessSettings `json:"hosts,omitempty"` // by host ID
+	// Migration tells an audit of the firewall that will end from one that an admin has chosen. It has no progress.
+	Migration *migrationRecord `json:"migration,omitempty"`
 }
 
 // AccessSettings are those of the site or of one host.
@@ -44,21 +47,30 @@ func (m *Manager) ReadAccess(tx *store.Tx) Access {
 	for _, id := range store.Configs().IDs(tx) {
 		out.Hosts[id] = accessOf(&store.Configs().Peek(tx, id).Shared)
 	}
+	if r := readMigration(tx); r.Revision != 0 {
+		out.Migration = &migrationRecord{Schema: 1, Revision: r.Revision}
+		if r.Audit != nil {
+			out.Migration.Audit = &firewallAudit{Site: r.Audit.Site, Hosts: r.Audit.Hosts}
+		}
+	}
 	return out
 }
 
 // KeepAccess applies settings to a restored store, which is the manager's. They are newer than its backup.
 func (m *Manager) KeepAccess(ctx context.Context, by store.Actor, access Access) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		if access.Migration != nil {
+			keepMigration(tx, *access.Migration)
+		}
 		last := store.SiteRevisions().Last(tx)
+		if last == nil && access.Migration != nil && access.Migration.Audit != nil {
+			last = m.site(tx) // the end of the audit needs a revision that the hosts follow
+		}
 		if last == nil || access.Site == nil {
 			return nil
 		}
 		if next := *last.Config; access.Site.applyTo(&next.Shared) {
-			putSite(tx, &spec.SiteRevision{
-				Schema: 1, Revision: tx.Revision() + 1, Time: tx.Now(), By: by.Name, Config: &next,
-				Note: "with the SSH keys, firewall and disk encryption from after the backup",
-			})
+			appendRevision(tx, last, by, "with the SSH keys, firewall and disk encryption from after the backup", &next)
 		}
 		return nil
 	})
@@ -74,4 +86,16 @@ func (m *Manager) KeepAccess(ctx context.Context, by store.Actor, access Access)
 	})
 	m.deriveAll(ctx)
 	return err
+}
+
+// keepMigration stores a record in a restored store. An audit continues with the progress that the backup has.
+func keepMigration(tx *store.Tx, saved migrationRecord) {
+	if saved.Audit != nil {
+		audit := *cmp.Or(readMigration(tx).Audit, &firewallAudit{})
+		audit.Site, audit.Hosts = saved.Audit.Site, saved.Audit.Hosts
+		audit.Revision = tx.Revision()
+		saved.Audit = &audit
+	}
+	saved.Revision = tx.Revision()
+	migrationRecords().PutAs(tx, siteID, &saved)
 }

@@ -57,14 +57,19 @@ func (m *Manager) History(ctx context.Context) (*api.List[spec.SiteRevision], er
 
 // PlanSite returns the effects of [Manager.ChangeSite], or the error that it would return.
 func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
-	var keepsWindow bool
+	var keepsWindow, keepsAudit bool
 	plan, err := m.plan(ctx, func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		u := want.Updates
 		keepsWindow = u != nil && u.Window == nil && u.Rate != "" && have.Config.WindowZone() != ""
+		keepsAudit = choosesAudit(tx, have.Config, want)
 		return m.checkingServers(replacingSite(want))(tx, have)
 	})
 	if err == nil && keepsWindow { // it may have been deleted in an editor
 		plan.Warnings = append(plan.Warnings, "The omitted update window is kept; to remove it, write window: {}.")
+	}
+	if err == nil && keepsAudit {
+		plan.Warnings = append(plan.Warnings,
+			"Setting firewall.mode cancels the enforcement after the audit; to keep that, omit the mode.")
 	}
 	return plan, err
 }
@@ -93,7 +98,7 @@ func (m *Manager) ChangeSite(
 	if err := CheckSecrets(by, want); err != nil {
 		return nil, err
 	}
-	return m.changeSite(ctx, by, "", m.checkingServers(replacingSite(want)), checks...)
+	return m.changeSite(ctx, by, "", keepingAudit(by, want, m.checkingServers(replacingSite(want))), checks...)
 }
 
 // Restore makes an earlier revision of the site configuration the current one.
@@ -242,18 +247,7 @@ func (m *Manager) write(
 		if err := checkAll(checks, plan); err != nil {
 			return err
 		}
-		kept := store.SiteRevisions().IDs(tx)
-		if len(kept) == 0 {
-			store.SiteRevisions().Put(tx, have) // keep the initial configuration in the history
-		}
-		for len(kept) >= keptRevisions {
-			store.SiteRevisions().Delete(tx, kept[0])
-			kept = kept[1:]
-		}
-		revision := tx.Revision() + 1 // the revision of this transaction, since transactions are serialized
-		putSite(tx, &spec.SiteRevision{
-			Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next,
-		})
+		revision := appendRevision(tx, have, by, note, next)
 		detail := auditDetail(strings.TrimSpace(fmt.Sprintf("revision %d %s", revision, note)),
 			summarize(have.Config, next))
 		if plan.Releases != nil {
@@ -263,6 +257,21 @@ func (m *Manager) write(
 		return nil
 	})
 	return err
+}
+
+// appendRevision stores the revision that follows have, and returns its number.
+func appendRevision(tx *store.Tx, have *spec.SiteRevision, by store.Actor, note string, next *spec.SiteConfig) int64 {
+	kept := store.SiteRevisions().IDs(tx)
+	if len(kept) == 0 {
+		store.SiteRevisions().Put(tx, have) // keep the initial configuration in the history
+	}
+	for len(kept) >= keptRevisions {
+		store.SiteRevisions().Delete(tx, kept[0])
+		kept = kept[1:]
+	}
+	revision := tx.Revision() + 1 // the revision of this transaction, since transactions are serialized
+	putSite(tx, &spec.SiteRevision{Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next})
+	return revision
 }
 
 // siteChange is a valid change of the site configuration, with its effects.
@@ -286,6 +295,9 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 	next := *inFormOf(wanted, have.Config).WithUnknownOf(have.Config)
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
+	shared, omitted := m.complete(tx, siteID, &have.Config.Shared, next.Shared)
+	next.Shared = shared
+	omitted.addTo(plan)
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil && !m.undo {
 		return nil, api.Invalid.Wrap(err)
 	}

@@ -55,7 +55,7 @@ type Facts struct {
 	config   *spec.SiteConfig    // nil on a seed
 	problems map[string][]string // validation errors of stored configurations, by entity
 
-	unfiltered []string // names of the hosts without the section firewall
+	FirewallAudit string // see [Config.FirewallAudit]
 
 	// Current is the severity of each current alarm, by kind and entity. It provides hysteresis at thresholds.
 	Current map[string]api.Severity
@@ -217,7 +217,7 @@ func (f *collector) site() {
 				name+" is the only administrator of the site")
 		}
 	}
-	f.firewalls()
+	f.firewallAudit()
 	f.exposures()
 	end, subject := expiryOf(site.Root), "the site's root CA"
 	for _, a := range f.facts.Authorities {

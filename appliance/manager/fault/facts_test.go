@@ -68,8 +68,8 @@ func TestConditions(t *testing.T) {
 				Fallback: &api.Release{Version: "2.1"},
 				Failures: []api.Failure{{Release: "sha256:12", Version: "2.0"}}}
 		}, nil},
-		{"the site predates the firewall", func(f *Facts, h *api.Host) { f.unfiltered = []string{h.Name} },
-			[]string{"warning firewall-off site: roost site config set firewall.mode=audit"}},
+		{"the firewall audits", func(f *Facts, _ *api.Host) { f.FirewallAudit = "it will be enforced" },
+			[]string{"warning firewall-audit site: roost site config --edit"}},
 		{"a host was lost", func(f *Facts, _ *api.Host) { f.Exposures = []api.SecretExposure{{Name: "gone"}} },
 			[]string{"warning secrets-exposed site: roost site rotate-secrets"}},
 		{"an update is paused", func(f *Facts, _ *api.Host) { f.Update = &api.Update{ID: "u1", State: api.Paused} },

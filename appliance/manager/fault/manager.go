@@ -26,6 +26,8 @@ type Config struct {
 	Collect func(context.Context, *Facts)
 	// Operations returns the changes of components that are in progress. It may be nil.
 	Operations func(*store.Tx) []api.Operation
+	// FirewallAudit describes the coming enforcement of the firewall, or returns "". It may be nil.
+	FirewallAudit func(*store.Tx) string
 	// BMC returns the record of a host's BMC, or nil. It may be nil.
 	BMC func(tx *store.Tx, host string) *api.BMC
 	// Delivered returns the ID of the last event that all receivers have received. It is nil if there are no
@@ -83,6 +85,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		facts.read(tx, alarms)
 		if m.config.Operations != nil {
 			facts.Operations, facts.Departures = m.config.Operations(tx), store.Placement(tx).Departures
+		}
+		if m.config.FirewallAudit != nil {
+			facts.FirewallAudit = m.config.FirewallAudit(tx)
 		}
 		if m.config.BMC != nil {
 			facts.BMC = func(host string) *api.BMC { return m.config.BMC(tx, host) }
@@ -196,7 +201,6 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.Groups = store.ServiceGroups().Scan(tx)
 	f.Exposures = store.Placement(tx).Secrets.Exposures
 	f.Configs, f.problems = revisions(tx), configProblems(tx)
-	f.unfiltered = unfilteredHosts(tx)
 	if site := store.SiteRevisions().Last(tx); site != nil {
 		f.config = site.Config
 	}

@@ -23,7 +23,6 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/linux/inventory"
 	"roost/appliance/manager/config"
-	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/config/supplicant"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
@@ -396,7 +395,6 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			configuration,
 			host.Facts(fencing.Report),
 			host.Facts(settings.Report),
-			host.Facts(firewall.Report),
 			host.Facts(d.groups.Report),
 			host.Facts(d.directories.Report),
 			host.Facts(gauges.Report),

@@ -83,6 +83,10 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 			continue
 		case t.Kind() == reflect.Map:
 			valueType = t.Elem()
+		case t.Name() == "Kubernetes" && strings.EqualFold(key.Value, "encryptForWitness"): // of release 0.4
+			key.Value = "encryptForWitness" // the configuration's decoder drops it
+			c.warnings = append(c.warnings, fmt.Sprintf("line %d: %s has no effect; remove it", key.Line, key.Value))
+			continue
 		default:
 			f := known[strings.ToLower(key.Value)]
 			if valueType = f.Type; valueType == nil {

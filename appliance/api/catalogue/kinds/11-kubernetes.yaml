@@ -191,6 +191,7 @@
       entity: kubernetes
       severity: warning
       after: 5m
+      retired: true
       means: An Ingress has access control in annotations, which Roost ignores, or no usable certificate.
       effect: The cluster predates kubernetes.strictIngress, so it serves the Ingress to everyone, or unencrypted.
       remedy:
@@ -217,6 +218,7 @@
       title: Pod Security is not enforced
       entity: kubernetes
       severity: warning
+      retired: true
       means: The cluster predates the setting kubernetes.podSecurity, and enforces no Pod Security level.
       effect: Everything works, but any user with the operator role can become root on every host.
       remedy:
@@ -229,6 +231,7 @@
       title: Hosts are not protected from pods
       entity: kubernetes
       severity: warning
+      retired: true
       means: The cluster predates the setting kubernetes.protectHosts.
       effect: Everything works, but pods can take the memory and the ports that the platform needs.
       remedy:

@@ -20,7 +20,7 @@
       remedy:
         - do: Convert the host in place.
           run: roost host encrypt HOST --dry-run
-        - do: Set diskEncryption to auto for new hosts, or to off to accept the risk.
+        - do: Or set diskEncryption to off for the host, to accept the risk.
 
     - id: state-sealed
       title: Host waits for its recovery key
@@ -101,6 +101,7 @@
       title: Site has no host firewall
       entity: site
       severity: warning
+      retired: true
       means: The setting firewall.mode is not set, as on sites that predate it.
       effect: Internal ports accept connections from any address.
       ends: firewall.mode is enforce, audit or off
@@ -108,6 +109,19 @@
         - do: Count the packets that the firewall would drop.
           run: roost site config set firewall.mode=audit
         - do: Add rules for the clients that roost host firewall lists, then enforce them.
+          run: roost site config set firewall.mode=enforce
+
+    - id: firewall-audit
+      title: Firewall will be enforced
+      entity: site
+      severity: warning
+      means: The site had no firewall. It counts for a week what one would deny, and then enforces it.
+      effect: Nothing is denied yet. Afterwards, the listed clients and others of undeclared ports cannot connect.
+      ends: the firewall is enforced, or an admin sets firewall.mode
+      remedy:
+        - do: Add firewall.rules for the clients that need access, and firewall.storage for those of Ceph.
+          run: roost site config --edit
+        - do: If no client is missing, you can enforce it now. The modes audit and off cancel the enforcement.
           run: roost site config set firewall.mode=enforce
 
     - id: firewall-failed

@@ -46,12 +46,6 @@ type Agent struct {
 // Open reads the stored inputs. It must precede all other calls. c may be nil.
 func (a *Agent) Open(c *spec.Config) { a.desired = storedPolicy(a.Root, cmp.Or(c, &spec.Config{})) }
 
-// Report adds the feature.
-func Report(_ context.Context, r *api.Report) error {
-	r.Supports = append(r.Supports, api.HostFirewall)
-	return nil
-}
-
 // Configure applies a configuration. A failure raises an alarm, and is retried.
 func (a *Agent) Configure(ctx context.Context, c *spec.Config) {
 	a.mu.Lock()
@@ -91,20 +85,16 @@ func (a *Agent) Run(ctx context.Context) error {
 
 // connection derives from the agent's requests whether its members are current.
 type connection struct {
-	agent    *Agent
-	contact  time.Time // last response of an active controller
-	unlisted bool      // the agent has dropped its hosts, and needs the same orders again
+	agent   *Agent
+	contact time.Time // last response of an active controller
 }
 
 // Poll implements [poll.Site].
 func (c *connection) Poll(ctx context.Context, topic string, in *api.Poll) (*api.PollResponse, error) {
 	a := c.agent
-	if c.unlisted {
-		in.Digest = ""
-	}
 	response, err := a.Site.Poll(ctx, topic, in)
 	if err == nil && response.Epoch != 0 {
-		c.contact, c.unlisted = time.Now(), false
+		c.contact = time.Now()
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -113,9 +103,6 @@ func (c *connection) Poll(ctx context.Context, topic string, in *api.Poll) (*api
 		a.query = ""
 	}
 	a.desired.disconnected = time.Since(c.contact) >= disconnectAfter
-	if api.NotFound.In(err) { // a controller of an earlier release admits hosts without listing them
-		a.desired.members.Hosts, c.unlisted = nil, true
-	}
 	ordered := err == nil && response.Digest != "" // the ports must not close before the new members are known
 	if !ordered && !reflect.DeepEqual(before, a.desired) {
 		a.ensure(context.WithoutCancel(ctx))

@@ -70,7 +70,7 @@ func TestMembership(t *testing.T) {
 			store.Hosts().Delete(tx, "b")
 			for i, address := range addresses {
 				store.Hosts().Put(tx, &api.Host{ID: "ab"[i : i+1], Phase: api.InService,
-					HostStatus: api.HostStatus{Addresses: []string{address}, Supports: []string{api.HostFirewall}}})
+					HostStatus: api.HostStatus{Addresses: []string{address}}})
 			}
 			return nil
 		})
@@ -117,8 +117,6 @@ func TestOutdatedMembers(t *testing.T) {
 		probe{neighbor, "tcp", 5671, false})
 	respond(2, nil)
 	outside.expect("quorum", self, probe{stranger, "tcp", 7444, false}, probe{neighbor, "tcp", 7443, true})
-	respond(0, api.NotFound.Errorf("no such topic"))
-	outside.expect("release 0.3", self, probe{neighbor, "tcp", 5671, true}, probe{stranger, "tcp", 5671, false})
 }
 
 // TestFormerVoter must reach the store's port, also after a restart, to learn that the site has continued without it.

@@ -3,13 +3,14 @@ package firewall
 import (
 	"context"
 	"crypto/rand"
+	"net/netip"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -58,7 +59,7 @@ func (m *Manager) Run(ctx context.Context) error {
 			members.Ports = m.ports
 			hosts = nil
 			for _, h := range store.Hosts().Scan(tx) {
-				if slices.Contains(h.Supports, api.HostFirewall) {
+				if h.Phase == api.InService {
 					hosts = append(hosts, h.ID)
 				}
 			}
@@ -107,8 +108,6 @@ func (m *Manager) Show(ctx context.Context, host string) (*api.FirewallStatus, e
 	case h.Phase != api.InService || h.Availability == api.Offline:
 		return nil, api.Conflict.Errorf("cannot show the firewall of host %s: it is offline or not installed; "+
 			"see roost host show %[1]s", h.Name)
-	case !slices.Contains(h.Supports, api.HostFirewall):
-		return nil, api.Conflict.Errorf("cannot show the firewall of host %s: its release has none; update it", h.Name)
 	}
 	select {
 	case m.turn <- struct{}{}:
@@ -140,4 +139,17 @@ func (m *Manager) Summaries() map[string]api.FirewallStatus {
 		}
 	}
 	return out
+}
+
+// WouldDeny reports whether a host with a configuration would still deny some traffic if it enforced its firewall.
+func (m *Manager) WouldDeny(c *spec.Config, d api.FirewallDenial) bool {
+	source, err := netip.ParseAddr(d.Source)
+	if err != nil {
+		return false
+	}
+	enforced := *c
+	enforced.Firewall = c.Firewall.WithMode(spec.FirewallEnforce)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return !policy{config: &enforced, ports: m.ports, members: m.members}.admits(source, d.Protocol, d.Port)
 }

@@ -86,7 +86,7 @@ func conditions(h *api.Host, c *spec.Config, sealed string) []api.Condition {
 	e := cmp.Or(h.Encryption, &api.Encryption{State: api.Unencrypted, Blocker: "it does not support encryption"})
 	faults := &component.Faults{Node: h.Name, Alarms: c.Alarms}
 	add := func(kind, text string) { faults.Add(kind, "host/"+h.ID, nil, h.Name+": "+text) }
-	switch setting := cmp.Or(c.DiskEncryption, "not set"); {
+	switch setting := cmp.Or(c.DiskEncryption, spec.EncryptionAuto); {
 	case sealed != "":
 		add("state-sealed", "it waits for its recovery key, because "+sealed)
 	case e.Error != "":

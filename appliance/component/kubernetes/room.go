@@ -1,0 +1,167 @@
+package kubernetes
+
+import (
+	"context"
+	"net/url"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// A node of a cluster without kubernetes.protectHosts reports whether the setting would disturb its pods. The site
+// turns it on once no node has a blocker.
+
+// usageLimit is the percentage of the remaining memory that pods may use. The rest is for their growth until the
+// kubelet has restarted.
+const usageLimit = 90
+
+// memoryAmount is a list of resources.
+type memoryAmount struct{ Memory string }
+
+func (a memoryAmount) bytes() int64 { return storageAmount{a.Memory}.bytes() }
+
+// podRequests is the subset of a pod that the kubelet's admission counts.
+type podRequests struct {
+	Spec struct {
+		Containers, InitContainers []struct {
+			RestartPolicy string
+			Resources     struct{ Requests memoryAmount }
+		}
+		Resources struct{ Requests memoryAmount }
+		Overhead  memoryAmount
+	}
+	Status struct{ Phase string }
+}
+
+// bytes returns the pod's effective request, as in Kubernetes' "Sidecar Containers".
+func (p podRequests) bytes() int64 {
+	if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
+		return 0
+	}
+	var running, starting int64
+	for _, c := range p.Spec.InitContainers {
+		starting = max(starting, running+c.Resources.Requests.bytes())
+		if c.RestartPolicy == "Always" {
+			running += c.Resources.Requests.bytes()
+		}
+	}
+	for _, c := range p.Spec.Containers {
+		running += c.Resources.Requests.bytes()
+	}
+	return max(running, starting, p.Spec.Resources.Requests.bytes()) + p.Spec.Overhead.bytes()
+}
+
+// room is the state of a node that decides whether it can be protected. Amounts of memory are in bytes.
+type room struct {
+	drained     bool  // its pods are elsewhere, or pending
+	allocatable int64 // as the running kubelet reports it
+	reserve     int64 // that the protection adds
+	requested   int64
+	used        int64 // working set of all pods
+	processes   int64 // of the largest pod that would get the default limit
+	takesPort   bool  // a load balancer has a port of the platform at this node's address
+}
+
+func (r room) blocker() api.ProtectionBlocker {
+	remaining := r.allocatable - r.reserve
+	switch {
+	case r.drained || r.allocatable == 0:
+		return api.ProtectionUnchecked
+	case r.reserve > 0 && r.requested > remaining:
+		return api.ProtectionRequests
+	case r.reserve > 0 && r.used > remaining/100*usageLimit:
+		return api.ProtectionUsage
+	case r.processes >= podPIDs:
+		return api.ProtectionProcesses
+	case r.takesPort:
+		return api.ProtectionPorts
+	}
+	return ""
+}
+
+// checkRoom records the node's blocker. It raises no alarm.
+func (h *Host) checkRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
+	var r room
+	if c.Kubernetes.ProtectHosts == nil && !*h.resolve(c.Kubernetes).ProtectHosts {
+		r, err = h.measureRoom(ctx, c)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.crowded = r.blocker(); h.crowded != "" {
+		h.roomChecks = 0
+	} else {
+		h.roomChecks++
+	}
+	return err
+}
+
+// protectionBlocker returns the blocker to report. One check does not prove that there is none: the scheduler may not
+// have returned the pods of a node that was drained.
+func (h *Host) protectionBlocker(c *spec.Config) api.ProtectionBlocker {
+	if c != nil && (!h.Wanted(c) || *h.resolve(c.Kubernetes).ProtectHosts) {
+		return ""
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.crowded == "" && h.roomChecks < 2 {
+		return api.ProtectionUnchecked
+	}
+	return h.crowded
+}
+
+// measureRoom returns the zero value after an error.
+func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
+	p, err := h.plan(c)
+	if err != nil {
+		return room{}, err
+	}
+	var node struct {
+		cordon
+		Status struct{ Allocatable memoryAmount }
+	}
+	pods, services := list[podRequests]{}, list[lbService]{}
+	err = h.asNode(c, func(r *apiClient) error {
+		if err := r.get(ctx, nodePath(h.Node), &node); err != nil {
+			return err
+		}
+		if err := r.get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+h.Node), &pods); err != nil {
+			return err
+		}
+		return r.get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
+	})
+	if err != nil {
+		return room{}, err
+	}
+	protected := p
+	protected.protected = true
+	out := room{
+		drained: node.Metadata.Annotations[cordonAnnotation] != "", allocatable: node.Status.Allocatable.bytes(),
+		reserve:   int64(protected.reservedMemory()-p.reservedMemory()) << 20,
+		used:      h.number(podsCgroup+"/memory.current", "") - h.number(podsCgroup+"/memory.stat", "inactive_file "),
+		takesPort: slices.ContainsFunc(services.Items, p.takesPlatformPort),
+	}
+	for _, pod := range pods.Items {
+		out.requested += pod.bytes()
+	}
+	if k := p.spec.Kubelet; k == nil || k.PodPidsLimit == 0 {
+		for _, cgroup := range h.podCgroups {
+			out.processes = max(out.processes, h.number(cgroup+"/pids.current", ""))
+		}
+	}
+	return out, nil
+}
+
+// takesPlatformPort reports whether a service would lose this node's address to the protection.
+func (p plan) takesPlatformPort(s lbService) bool {
+	if p.spec.Disables(spec.AddonLoadBalancer) || s.Spec.Class != "" || !slices.Contains(s.addresses(), p.address) {
+		return false
+	}
+	for _, port := range s.Spec.Ports {
+		if _, taken := listens(platformPorts(), port.Port, port.Protocol); taken {
+			return true
+		}
+	}
+	return false
+}

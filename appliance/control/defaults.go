@@ -1,0 +1,25 @@
+package control
+
+import (
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/manager/config"
+	"roost/appliance/store"
+)
+
+// addMigration creates the manager that gives an older site the defaults of this release. A seed has none.
+func (c *Control) addMigration() {
+	if !c.config.ownsDepot {
+		return
+	}
+	migration := &config.Migration{Configs: c.configs, Firewalls: c.firewall, TriesOrder: triesOrder, Monotonic: time.Now}
+	c.managers = append(c.managers, manager{
+		name: "defaults", reconcile: migration.Ensure, every: 10 * time.Second, takeOver: migration.TakeOver,
+	})
+}
+
+func triesOrder(tx *store.Tx) bool {
+	r := memberships().Get(tx, membershipKind)
+	return r != nil && r.Configure != nil && r.Configure.State == api.TaskUpdating
+}

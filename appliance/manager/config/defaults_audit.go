@@ -1,0 +1,236 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+)
+
+const (
+	maxObserved   = 200 // denials in the record
+	sampleTimeout = 30 * time.Second
+
+	// A client of Ceph keeps its connection to a monitor alive, and so sends more packets than a port scan.
+	cephClientPackets = 100
+	cephClientTimeout = time.Hour
+)
+
+// firewallAudit is the audit of the firewalls whose mode nobody has chosen.
+type firewallAudit struct {
+	Site     bool     `json:"site,omitempty"`  // it covers the site, and the hosts that follow its mode
+	Hosts    []string `json:"hosts,omitempty"` // IDs of further hosts
+	Revision int64    `json:"revision"`        // of the store, at its start
+	// Elapsed is the time that active controllers have counted, in nanoseconds. It does not depend on the date.
+	Elapsed time.Duration `json:"elapsed,omitempty"`
+	// Stalled is the name of a host that has not loaded its rules, which stops that count.
+	Stalled string `json:"stalled,omitempty"`
+	// Denials outlast those of the hosts, which forget them after an hour or a restart. The most frequent are first.
+	Denials []observedDenial `json:"denials,omitempty"`
+}
+
+// observedDenial is traffic that a host will deny. Packets is the highest count that the host has reported.
+type observedDenial struct {
+	api.FirewallDenial
+	Host string        `json:"host"` // host ID
+	Seen time.Duration `json:"seen"` // value of Elapsed when the host last reported it
+}
+
+// auditSample is the result of an interval of the audit.
+type auditSample struct {
+	elapsed time.Duration
+	stalled string
+	denials []observedDenial
+}
+
+func audits(s *spec.Shared) bool { return s.Firewall.EffectiveMode() == spec.FirewallAudit }
+
+// covers reports whether the end of the audit enforces a host's firewall. a may be nil.
+func (a *firewallAudit) covers(h migrant) bool {
+	return a != nil && audits(&h.config.Shared) && (a.Site && !h.ownMode || slices.Contains(a.Hosts, h.ID))
+}
+
+// withHost returns an audit that also covers a host, for the entire period. a may be nil.
+func (a *firewallAudit) withHost(id string, revision int64) *firewallAudit {
+	next := *cmp.Or(a, &firewallAudit{Revision: revision})
+	next.Hosts = append(slices.Clip(next.Hosts), id)
+	next.Elapsed = 0
+	return &next
+}
+
+// isComplete reports whether the firewalls can be enforced. a may be nil.
+func (a *firewallAudit) isComplete() bool {
+	return a != nil && a.Elapsed >= auditPeriod && a.Stalled == "" && a.cephClient() == ""
+}
+
+// cephClient returns the address of a connected client of Ceph that would be denied. Its disks would hang.
+func (a *firewallAudit) cephClient() string {
+	for _, d := range a.Denials {
+		toMonitor := d.Protocol == "tcp" && (d.Port == 3300 || d.Port == 6789)
+		if toMonitor && d.Packets >= cephClientPackets && a.Elapsed-d.Seen < cephClientTimeout {
+			return d.Source
+		}
+	}
+	return ""
+}
+
+// continueAudit returns the audit with the sample, and without the firewalls for which an admin has chosen a mode. It
+// returns nil if none remains.
+func (f *migrationFacts) continueAudit() *firewallAudit {
+	have := f.record.Audit
+	if have == nil {
+		return nil
+	}
+	next := &firewallAudit{Revision: have.Revision, Elapsed: have.Elapsed, Stalled: have.Stalled}
+	next.Site = have.Site && audits(&f.site.Shared) && !f.modeChanged
+	covered := map[string]*spec.Config{}
+	for _, h := range f.hosts {
+		if slices.Contains(have.Hosts, h.ID) && audits(&h.config.Shared) {
+			next.Hosts = append(next.Hosts, h.ID)
+		}
+		if next.covers(h) {
+			covered[h.ID] = h.config
+		}
+	}
+	if !next.Site && len(next.Hosts) == 0 {
+		return nil
+	}
+	denials := have.Denials
+	if f.sample != nil {
+		if next.Stalled = f.sample.stalled; next.Stalled == "" {
+			next.Elapsed += f.sample.elapsed
+		}
+		denials = mergeDenials(denials, f.sample.denials, next.Elapsed)
+	}
+	for _, d := range denials {
+		if c := covered[d.Host]; c != nil && len(next.Denials) < maxObserved && f.wouldDeny(c, d.FirewallDenial) {
+			next.Denials = append(next.Denials, d)
+		}
+	}
+	return next
+}
+
+// mergeDenials returns the denials of both lists, the most frequent first.
+func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observedDenial {
+	key := func(d observedDenial) observedDenial {
+		d.Packets, d.Seen = 0, 0
+		return d
+	}
+	list, index := slices.Clone(earlier), map[observedDenial]int{}
+	for i, d := range list {
+		index[key(d)] = i
+	}
+	for _, d := range latest {
+		d.Seen = now
+		if i, found := index[key(d)]; found {
+			d.Packets = max(d.Packets, list[i].Packets)
+			list[i] = d
+		} else {
+			list = append(list, d)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b observedDenial) int { return cmp.Compare(b.Packets, a.Packets) })
+	return list
+}
+
+// sample queries the hosts that have denied packets since the last sample. It returns nil unless one is due.
+func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time) *auditSample {
+	if f.record.Audit == nil || g.sampled.IsZero() {
+		g.sampled, g.denied = now, map[string]uint64{}
+	}
+	out := &auditSample{elapsed: now.Sub(g.sampled)}
+	if out.elapsed < auditStep {
+		return nil
+	}
+	g.sampled = now // before the write, so that no interval counts twice
+	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
+	defer cancel()
+	summaries := g.Firewalls.Summaries()
+	for _, i := range rand.Perm(len(f.hosts)) { // the timeout must not always omit the same hosts
+		h := f.hosts[i]
+		summary, connected := summaries[h.ID]
+		switch {
+		case !connected || !f.record.Audit.covers(h):
+		case summary.Mode == spec.FirewallOff:
+			out.stalled = max(out.stalled, h.Name)
+		case summary.Denied != g.denied[h.ID]:
+			status, err := g.Firewalls.Show(ctx, h.ID)
+			if err != nil {
+				continue // the host keeps its denials for the next samples
+			}
+			g.denied[h.ID] = summary.Denied
+			for _, d := range status.Denials {
+				out.denials = append(out.denials, observedDenial{FirewallDenial: d, Host: h.ID})
+			}
+		}
+	}
+	return out
+}
+
+// FirewallAudit describes when the migration enforces the firewall, and what that will deny. It returns "" if no audit
+// is in progress.
+func FirewallAudit(tx *store.Tx) string {
+	if audit := readMigration(tx).Audit; audit != nil {
+		return audit.describe(tx.Now())
+	}
+	return ""
+}
+
+func (a *firewallAudit) describe(now time.Time) string {
+	when := "on " + now.Add(auditPeriod-a.Elapsed).UTC().Format(time.DateOnly)
+	switch {
+	case a.Stalled != "":
+		when = "after an audit that waits for " + a.Stalled + " to load its rules"
+	case a.Elapsed < auditPeriod:
+	case a.cephClient() != "":
+		when = "once firewall.storage admits the Ceph client " + a.cephClient()
+	default:
+		when = "once the updates and changes in progress have ended"
+	}
+	if len(a.Denials) == 0 {
+		return "the firewall will be enforced " + when + "; so far it would have denied nothing"
+	}
+	return "the firewall will be enforced " + when + ", and will deny " + a.describeDenials()
+}
+
+// describeDenials lists the most frequent denials by source. The result fits into the text of an alarm.
+func (a *firewallAudit) describeDenials() string {
+	const maxLength = 330
+	var sources []string
+	ports, length, omitted := map[string][]string{}, 0, map[string]bool{}
+	for _, d := range a.Denials {
+		port := d.Protocol
+		if d.Port != 0 {
+			port = fmt.Sprintf("%d/%s", d.Port, d.Protocol)
+		}
+		needs := len(port) + len(", ")
+		if ports[d.Source] == nil {
+			needs += len(d.Source) + len(" to ")
+		}
+		switch {
+		case slices.Contains(ports[d.Source], port): // on another host
+		case length+needs > maxLength:
+			omitted[d.Source+" "+port] = true
+		default:
+			length += needs
+			ports[d.Source] = append(ports[d.Source], port)
+			sources = append(sources, d.Source)
+		}
+	}
+	var parts []string
+	for _, source := range slices.Compact(slices.Sorted(slices.Values(sources))) {
+		slices.Sort(ports[source])
+		parts = append(parts, source+" to "+strings.Join(ports[source], ", "))
+	}
+	if len(omitted) > 0 {
+		parts = append(parts, fmt.Sprintf("and %d more", len(omitted)))
+	}
+	return strings.Join(parts, "; ")
+}

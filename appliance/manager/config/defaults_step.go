@@ -1,0 +1,194 @@
+package config
+
+import (
+	"cmp"
+	"slices"
+
+	"roost/appliance/api"
+	"roost/appliance/spec"
+)
+
+// migrationFacts are the inputs of a step of the migration.
+type migrationFacts struct {
+	revision int64 // that the step would have in the store
+	site     *spec.SiteConfig
+	hosts    []migrant
+	record   migrationRecord
+	former   spec.Kubernetes // see [Config.FormerDefaults]
+
+	ready        bool         // all hosts have committed this release, and no update or order is unfinished
+	awaitsChecks bool         // nodes that have not checked their pods are about to
+	modeChanged  bool         // a revision of the site since the start of the audit has another firewall.mode
+	sample       *auditSample // nil if none is due
+	wouldDeny    func(*spec.Config, api.FirewallDenial) bool
+}
+
+// migrant is a host with its stored configuration.
+type migrant struct {
+	*api.Host
+	config  *spec.Config
+	ownMode bool // it overrides firewall.mode
+	edited  bool // an operator has changed its configuration since the migration
+}
+
+// migrationStep is the state after a step. A configuration that does not change is the one of the facts.
+type migrationStep struct {
+	site   *spec.SiteConfig
+	hosts  []*spec.Config // in the order of the facts
+	record migrationRecord
+}
+
+func (s migrationStep) changesSettings(f *migrationFacts) bool {
+	return s.site != f.site || !slices.EqualFunc(s.hosts, f.hosts, func(c *spec.Config, h migrant) bool {
+		return c == h.config
+	})
+}
+
+// decide returns the next step. It changes none of the facts.
+func (f *migrationFacts) decide() migrationStep {
+	idle := migrationStep{site: f.site, record: migrationRecord{Schema: 1, Revision: f.record.Revision}}
+	idle.record.Audit = f.continueAudit()
+	for _, h := range f.hosts {
+		idle.hosts = append(idle.hosts, h.config)
+	}
+	if !f.ready {
+		return idle
+	}
+	crowded, blocker := f.protectionBlocker()
+	if blocker == api.ProtectionUnchecked && f.awaitsChecks && f.record.Revision == 0 {
+		return idle
+	}
+	next := f.migrate(idle, blocker == "")
+	if blocker != "" {
+		next.record.Pending = pending("Kubernetes", "kubernetes.protectHosts waits, because "+blocker.Describe(crowded))
+	}
+	if name := f.unsettledHost(); name != "" && next.changesSettings(f) {
+		idle.record.Pending = pending("configuration",
+			"the change of defaults waits until "+name+" has confirmed its configuration")
+		return idle
+	}
+	return next
+}
+
+func pending(subject, step string) []api.Operation {
+	return []api.Operation{{Kind: api.PendingChange, Subject: subject, Step: step}}
+}
+
+// protectionBlocker returns a node whose pods kubernetes.protectHosts would disturb, or else an unchecked one.
+func (f *migrationFacts) protectionBlocker() (name string, blocker api.ProtectionBlocker) {
+	for _, h := range f.hosts {
+		k := h.config.Kubernetes
+		if k == nil || k.ProtectHosts != nil || f.former.ProtectHosts == nil || h.ProtectionBlocker == "" {
+			continue
+		}
+		if blocker == "" || blocker == api.ProtectionUnchecked {
+			name, blocker = h.Name, h.ProtectionBlocker
+		}
+	}
+	return name, blocker
+}
+
+// unsettledHost returns a running host that tries a network, or has rolled one back. A change of its firewall would
+// make it try the failed network again.
+func (f *migrationFacts) unsettledHost() string {
+	for _, h := range f.hosts {
+		refuses := h.ConfigError != "" && h.Config != h.config.Revision
+		if h.Phase == api.InService && h.Availability != api.Offline && (h.NetworkTrial || refuses) {
+			return h.Name
+		}
+	}
+	return ""
+}
+
+// migrate returns the step that writes all absent values, and that ends an audit that is complete.
+func (f *migrationFacts) migrate(idle migrationStep, protect bool) migrationStep {
+	next := migrationStep{record: idle.record}
+	next.record.Revision = cmp.Or(f.record.Revision, f.revision)
+	audit := idle.record.Audit
+	ends := audit.isComplete()
+	if ends {
+		next.record.Audit = nil
+	}
+	values := spec.Shared{DiskEncryption: spec.EncryptionAuto}
+	values.Kubernetes = new(f.former) // podSecurity and nodePortAddresses stay as they are
+	values.Kubernetes.StrictIngress = new(true)
+	values.Kubernetes.ProtectHosts = nil
+	if protect {
+		values.Kubernetes.ProtectHosts = new(true)
+	}
+
+	site := f.site.WithNetplanDefaults()
+	shared := f.withValues(site.Shared, values)
+	switch {
+	case ends && audit.Site:
+		shared.Firewall = shared.Firewall.WithMode(spec.FirewallEnforce)
+	case !shared.Firewall.IsEmpty():
+	case f.record.Revision != 0: // an admin has removed it with release 0.4
+		shared.Firewall = &spec.Firewall{Mode: spec.FirewallOff}
+	default:
+		shared.Firewall = &spec.Firewall{Mode: spec.FirewallAudit}
+		next.record.Audit = &firewallAudit{Site: true, Revision: f.revision}
+	}
+	if next.site = site; differs(&shared, &site.Shared) {
+		next.site = new(*site)
+		next.site.Shared = shared
+	}
+
+	values = hostValues(values, &shared)
+	for _, h := range f.hosts {
+		c, startsAudit := f.migrateHost(h, values, ends && audit.covers(h))
+		if next.hosts = append(next.hosts, c); startsAudit {
+			next.record.Audit = next.record.Audit.withHost(h.ID, f.revision)
+		}
+	}
+	return next
+}
+
+// hostValues returns the values for a host that hides those of its migrated site. It keeps the site's opt-outs.
+func hostValues(values spec.Shared, site *spec.Shared) spec.Shared {
+	values.Firewall = site.Firewall
+	values.DiskEncryption = site.DiskEncryption
+	if k := site.Kubernetes; k != nil {
+		values.Kubernetes = new(*values.Kubernetes)
+		values.Kubernetes.StrictIngress = k.StrictIngress
+		if k.ProtectHosts != nil && !*k.ProtectHosts {
+			values.Kubernetes.ProtectHosts = k.ProtectHosts
+		}
+	}
+	return values
+}
+
+// migrateHost returns a host's configuration, and whether it starts an audit although its site enforces.
+func (f *migrationFacts) migrateHost(h migrant, values spec.Shared, enforce bool) (c *spec.Config, startsAudit bool) {
+	c = h.config.WithNetplanDefaults()
+	shared := f.withValues(c.Shared, values)
+	switch {
+	case enforce:
+		shared.Firewall = shared.Firewall.WithMode(spec.FirewallEnforce)
+	case !shared.Firewall.IsEmpty():
+	case h.edited: // an admin has removed it with release 0.4
+		shared.Firewall = &spec.Firewall{Mode: spec.FirewallOff}
+	case values.Firewall.EffectiveMode() == spec.FirewallEnforce:
+		shared.Firewall = values.Firewall.WithMode(spec.FirewallAudit)
+		startsAudit = true
+	default:
+		shared.Firewall = values.Firewall
+	}
+	if differs(&shared, &c.Shared) {
+		c = new(*c)
+		c.Shared = shared
+	}
+	return c, startsAudit
+}
+
+// withValues fills in the absent settings of disks and of Kubernetes.
+func (f *migrationFacts) withValues(s, values spec.Shared) spec.Shared {
+	s.DiskEncryption = cmp.Or(s.DiskEncryption, values.DiskEncryption)
+	s.Kubernetes = s.Kubernetes.WithSafeguards(values.Kubernetes.SafeguardsSetIn(f.former))
+	return s
+}
+
+// differs reports whether the migration has replaced one of the settings.
+func differs(a, b *spec.Shared) bool {
+	return a.Firewall != b.Firewall || a.DiskEncryption != b.DiskEncryption || a.Kubernetes != b.Kubernetes
+}
