@@ -280,5 +280,5 @@
       means: The witness has a replica of the Kubernetes objects in which only Secrets are encrypted.
       effect: Everything works. Root on the witness can read ConfigMaps, pod environments and custom resources.
       remedy:
-        - do: Restore the controllers and the witness that do not respond. The site then replaces the witness's copy.
+        - do: Restore the members that do not respond, so that the site can replace the witness's copy.
           run: roost site status
