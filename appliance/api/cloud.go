@@ -96,6 +96,8 @@ type OpenStackStatus struct {
 
 	KVM       bool     `json:"kvm,omitempty"`       // its VMs use KVM, and are not emulated
 	CPUModels []string `json:"cpuModels,omitempty"` // sorted CPU models that its VMs can have; absent if unknown
+	// Its VMs; only while a reserve of memory waits for room, and absent until it has listed them.
+	Load *HypervisorLoad `json:"load,omitempty"`
 	// Disks of VMs that are on its system disk, although the cloud has its disks in Ceph.
 	LocalDisks LocalDisks `json:"localDisks,omitzero"`
 
@@ -113,4 +115,9 @@ func (h *Host) Cloud() OpenStackStatus {
 		return OpenStackStatus{}
 	}
 	return *h.OpenStack
+}
+
+// HypervisorLoad is what the VMs of a host have allocated, including those that are stopped.
+type HypervisorLoad struct {
+	Memory []int `json:"memory,omitempty"` // memory of each VM in MiB, the largest first
 }

@@ -13,7 +13,7 @@ type KubernetesStatus struct {
 	Removed []string `json:"removed,omitempty"`
 }
 
-// ProtectionBlocker is why kubernetes.protectHosts could disturb the pods of a node.
+// ProtectionBlocker is why kubernetes.protectHosts, or a larger reserve for Ceph, could disturb the pods of a node.
 type ProtectionBlocker string
 
 // Values of [ProtectionBlocker].

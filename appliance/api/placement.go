@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"roost/appliance/spec"
 	"roost/images"
 )
 
@@ -48,9 +49,9 @@ type Placement struct {
 	Repair *CephRepair `json:"cephRepair,omitempty"`
 	// Name of the server that stops by plan or is locked; only with the setting ceph.singleCopyWrites.
 	CephStopping string `json:"cephStopping,omitempty"`
-	// The setting ceph.osdMemory defaults to auto; absent on a site that is older than the setting.
+	// An empty ceph.osdMemory is in effect as auto; absent until that fits beside the workloads of an older site.
 	AutoOSDMemory bool `json:"autoOSDMemory,omitempty"`
-	// The setting openstack.memoryOverhead defaults to auto; absent on a site that is older than the setting.
+	// An empty openstack.memoryOverhead is in effect as auto; absent until that fits, likewise.
 	AutoMemoryOverhead bool `json:"autoMemoryOverhead,omitempty"`
 	// No host has a release in a slot that needs unencrypted connections to Ceph, so Ceph may refuse them.
 	CephSecure bool `json:"cephSecure,omitempty"`
@@ -64,6 +65,16 @@ type Placement struct {
 
 	Departures []Departure `json:"departures,omitempty"` // hosts that are leaving the site, or have left it
 	Isolations []Isolation `json:"isolations,omitempty"` // hosts that are fenced, or recently were
+}
+
+// AwaitsOSDMemory reports whether a host's Ceph still runs with less memory than its configuration means.
+func (p *Placement) AwaitsOSDMemory(c *spec.Config) bool {
+	return !p.AutoOSDMemory && c.Ceph != nil && c.Ceph.OSDMemory == ""
+}
+
+// AwaitsMemoryOverhead reports whether a host's Nova still withholds less memory than its configuration means.
+func (p *Placement) AwaitsMemoryOverhead(c *spec.Config) bool {
+	return !p.AutoMemoryOverhead && c.OpenStack != nil && c.OpenStack.MemoryOverhead == ""
 }
 
 // Instance is a role of a component on one host.
@@ -243,6 +254,8 @@ type ServiceStatus struct {
 	LocalVolumes int `json:"localVolumes,omitempty"`
 	// Why kubernetes.protectHosts could disturb the host's pods; absent if it would not, or if it is on.
 	ProtectionBlocker ProtectionBlocker `json:"protectionBlocker,omitempty" enum:"unchecked,requests,usage,processes,ports"`
+	// Why the default of ceph.osdMemory could disturb the host's pods; absent if it would not, or if it is in effect.
+	OSDMemoryBlocker ProtectionBlocker `json:"osdMemoryBlocker,omitempty" enum:"unchecked,requests,usage"`
 	// The host accepts no workloads because of a lock or a planned restart, or has yet to resume after one.
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Last step of a rotation of secrets that all components of the host have completed; absent unless one is active.

@@ -5,6 +5,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/ceph"
+	"roost/appliance/component/openstack"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
@@ -20,8 +22,13 @@ func (c *Config) services(
 		Store: s, Host: c.Self.ID, URL: c.Registry, Site: site,
 		HasCephKeys:  func(tx *store.Tx) bool { return component.HasSecrets(tx, "ceph") },
 		HasCloudKeys: func(tx *store.Tx) bool { return component.HasSecrets(tx, "openstack") },
-		Addresses:    component.OwnAddresses, Removable: removable, Remove: enroll.Remove,
+		Addresses:    component.OwnAddresses, Removable: removable, Remove: enroll.Remove, Offered: offeredMemory,
 	})
+}
+
+// offeredMemory returns the MiB that Nova offers on a host.
+func offeredMemory(h *api.Host, p *api.Placement, c *spec.Config) int {
+	return openstack.Offered(h, p, c, ceph.Memory(c, p, h.Name, h.Personality.RunsControlPlane(), h.Memory))
 }
 
 // serveIsolations connects the service manager's topic.

@@ -37,7 +37,7 @@ type Ceph struct {
 	// PoolClasses overrides deviceClass for single pools, by their names in Ceph.
 	PoolClasses map[string]string `json:"poolClasses,omitempty" example:"{archive: hdd}"`
 	// OSDMemory is the memory target of each OSD: a size in MiB or GiB, or auto for 1 to 4 GiB by the size of its host.
-	// If empty, it is auto, except on a site created by a release without this setting: that keeps 1 to 2 GiB.
+	// The default is auto.
 	OSDMemory string `json:"osdMemory,omitempty" example:"4GiB"`
 }
 

@@ -45,8 +45,7 @@ type OpenStack struct {
 	// between them. If empty, a VM gets all features of the host on which it starts.
 	CPUModel string `json:"cpuModel,omitempty" example:"Broadwell-noTSX-IBRS"`
 	// MemoryOverhead is the part of each host's memory for VMs that nova does not offer, because QEMU and the control
-	// plane need it: a size in MiB or GiB, or auto to follow the size of the host. If empty, it is auto, except on a
-	// site created by a release without this setting: there it is 0MiB.
+	// plane need it: a size in MiB or GiB, or auto to follow the size of the host. The default is auto.
 	MemoryOverhead string `json:"memoryOverhead,omitempty" example:"6GiB"`
 	// DedicatedCPUs are taken from the CPUs of VMs, for flavors with dedicated CPUs. Other VMs share the
 	// rest. Experimental.

@@ -225,7 +225,6 @@ func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.
 			f.Add("ceph-disk-down", entity, nil, b.node+": "+down.Error())
 		}
 	}
-	b.memoryFaults(f)
 	return b.diskFaults(cached, f)
 }
 

@@ -6,7 +6,6 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
-	"roost/appliance/component"
 	"roost/appliance/spec"
 )
 
@@ -23,7 +22,7 @@ type budget struct {
 	mdsCache, mdsReserved  int64
 }
 
-// budgetOf returns the budget of a host with total bytes. auto is whether that is the default of the setting.
+// budgetOf returns the budget of a host with total bytes. auto is [api.Placement.AutoOSDMemory].
 func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 	b := budget{osdTarget: gib, mdsCache: gib, mdsReserved: daemonMemory}
 	if total >= 64*gib {
@@ -31,8 +30,9 @@ func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 	} else if total >= 24*gib {
 		b.osdTarget = 3 * gib / 2
 	}
-	if b.osdReserved = b.osdTarget; c.OSDMemory == "" && !auto {
-		return b // an update must not take memory from workloads
+	b.osdReserved = b.osdTarget
+	if c.OSDMemory == "" && !auto {
+		return b // the workloads of an older site may not leave room for more yet
 	}
 	// Ceph warns when the cache of a metadata server has 150 % of its limit (mds_health_cache_threshold).
 	if total < smallHost {
@@ -106,14 +106,4 @@ func (b *reconciler) resizeCaches(ctx context.Context) error {
 		set(metadata(b.node), "mds_cache_memory_limit", b.budget().mdsCache)
 	}
 	return err
-}
-
-// memoryFaults adds a condition if this host's OSDs would get more memory on a new site.
-func (p plan) memoryFaults(f *component.Faults) {
-	have, auto := p.budget().osdTarget, budgetOf(p.spec, true, p.node, p.memory).osdTarget
-	if have < auto && len(p.spec.On(p.node)) > 0 && p.placement.Revision > 0 {
-		f.Add("ceph-memory-low", f.Host, nil, fmt.Sprintf(
-			"%s: each OSD has %d MiB of memory, and would have %d MiB with ceph.osdMemory: auto",
-			p.node, have>>20, auto>>20))
-	}
 }

@@ -13,7 +13,7 @@ import (
 func TestMemoryByHost(t *testing.T) {
 	for _, test := range []struct {
 		installed, osds  int64 // GiB
-		newSite          bool
+		fits             bool
 		setting          string
 		target, reserved int64 // MiB
 	}{
@@ -24,8 +24,8 @@ func TestMemoryByHost(t *testing.T) {
 	} {
 		c, total := withDisks(make([]spec.CephDisk, test.osds)...), test.installed*gib/100*97
 		c.Ceph.Files, c.Ceph.OSDMemory = true, test.setting
-		target := budgetOf(*c.Ceph, test.newSite, "one", total).osdTarget >> 20
-		reserved := Memory(c, &api.Placement{AutoOSDMemory: test.newSite}, "one", true, total) >> 20
+		target := budgetOf(*c.Ceph, test.fits, "one", total).osdTarget >> 20
+		reserved := Memory(c, &api.Placement{AutoOSDMemory: test.fits}, "one", true, total) >> 20
 		if target != test.target || reserved != test.reserved {
 			t.Errorf("%+v: the target is %d MiB, and %d MiB are reserved", test, target, reserved)
 		}
@@ -35,7 +35,7 @@ func TestMemoryByHost(t *testing.T) {
 func TestMemoryChangesWithoutRestart(t *testing.T) {
 	withCoordinator(t, three(), func(s *coordinator) {
 		s.total = 62 * gib
-		s.wantAlarm("ceph-memory-low", "1536 MiB", "4096 MiB")
+		s.wantAlarm()
 		s.config.Ceph.OSDMemory = spec.AutoMemory
 		if s.starts("ceph") > 0 || strings.Count(s.configured, fmt.Sprint(4*gib)) != 3 {
 			t.Errorf("did %q, and sent %s", s.acts, s.configured)

@@ -25,6 +25,7 @@ func (h *Host) Checks() []component.Check {
 		{Source: "kubernetes-node", Find: h.findNode},
 		{Source: "kubernetes-limits", Find: h.findFilling},
 		{Source: "kubernetes-protection", Find: h.checkRoom},
+		{Source: "kubernetes-ceph-room", Find: h.checkCephRoom},
 		{Source: "kubernetes-drain", Find: h.findDrain},
 		{Source: "kubernetes-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
 	}

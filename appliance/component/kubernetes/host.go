@@ -71,8 +71,8 @@ type Host struct {
 	blocked blockedEvictions
 	status  api.KubernetesStatus // as the steps last observed it
 
-	crowded    api.ProtectionBlocker // by the last checkRoom
-	roomChecks int                   // consecutive checks without a blocker
+	protectionRoom roomVerdict // of checkRoom
+	cephRoom       roomVerdict // of checkCephRoom
 
 	stranded blockedEvictions // by the last CheckStop
 	verdicts map[pullRequest]pullVerdict

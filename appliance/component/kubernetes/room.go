@@ -81,6 +81,29 @@ func (r room) blocker() api.ProtectionBlocker {
 	return ""
 }
 
+// roomVerdict is the result of the latest checks of a node's room.
+type roomVerdict struct {
+	last   api.ProtectionBlocker
+	passed int // consecutive checks without a blocker
+}
+
+func (v *roomVerdict) record(blocker api.ProtectionBlocker) {
+	v.last = blocker
+	v.passed++
+	if blocker != "" {
+		v.passed = 0
+	}
+}
+
+// blocker returns the blocker to report. One check does not prove that there is none: the scheduler may not have
+// returned the pods of a node that was drained.
+func (v *roomVerdict) blocker() api.ProtectionBlocker {
+	if v.last == "" && v.passed < 2 {
+		return api.ProtectionUnchecked
+	}
+	return v.last
+}
+
 // checkRoom records the node's blocker. It raises no alarm.
 func (h *Host) checkRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
 	var r room
@@ -89,26 +112,18 @@ func (h *Host) checkRoom(ctx context.Context, c *spec.Config, _ *component.Fault
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.crowded = r.blocker(); h.crowded != "" {
-		h.roomChecks = 0
-	} else {
-		h.roomChecks++
-	}
+	h.protectionRoom.record(r.blocker())
 	return err
 }
 
-// protectionBlocker returns the blocker to report. One check does not prove that there is none: the scheduler may not
-// have returned the pods of a node that was drained.
+// protectionBlocker returns why kubernetes.protectHosts must wait, or "".
 func (h *Host) protectionBlocker(c *spec.Config) api.ProtectionBlocker {
 	if c != nil && (!h.Wanted(c) || *h.resolve(c.Kubernetes).ProtectHosts) {
 		return ""
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.crowded == "" && h.roomChecks < 2 {
-		return api.ProtectionUnchecked
-	}
-	return h.crowded
+	return h.protectionRoom.blocker()
 }
 
 // measureRoom returns the zero value after an error.

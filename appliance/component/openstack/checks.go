@@ -106,6 +106,7 @@ func (h *Compute) Checks() []component.Check {
 		{Source: "openstack-uplinks", Find: h.findUplinks},
 		{Source: "openstack-disks", Find: h.findLocalDisks},
 		{Source: "openstack-memory", Find: h.findOvercommitted, Every: 5 * time.Minute},
+		{Source: "openstack-load", Find: h.measureLoad, Every: 30 * time.Second},
 		{Source: "openstack-kvm", Find: h.findEmulation, Every: time.Minute},
 		{Source: "openstack-guests", Find: h.findGuests},
 	}

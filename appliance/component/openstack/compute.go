@@ -46,6 +46,8 @@ type Compute struct {
 
 	config atomic.Pointer[spec.Config] // of the last steps
 
+	load atomic.Pointer[api.HypervisorLoad] // see [Compute.measureLoad]
+
 	libvirtDeadline atomic.Pointer[time.Time] // of a delayed restart of libvirtd; nil: none
 	libvirtStarted  atomic.Bool               // nova-compute may not have connected since
 

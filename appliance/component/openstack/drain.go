@@ -410,6 +410,7 @@ func (h *Compute) Report(c *spec.Config, status *api.ServiceStatus) {
 	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
 	out.ChecksPeers = true
 	out.KVM, out.LocalDisks = h.hasFile(kvmDevice), h.reportLocalDisks()
+	out.Load = h.load.Load()
 	wanted := h.Wanted(c)
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"reflect"
 	"testing"
 
 	"roost/appliance/api"
@@ -10,22 +11,22 @@ import (
 
 func TestMemoryOverhead(t *testing.T) {
 	for name, test := range map[string]struct {
-		setting             string
-		newSite, controller bool
-		share, offered      int
+		setting          string
+		fits, controller bool
+		share, offered   int
 	}{
-		"an older site":             {"", false, true, 13312, 13312},
-		"an older site that agrees": {"auto", false, true, 13312, 10326},
-		"a new controller":          {"", true, true, 13312, 10326},
-		"a large worker":            {"", true, false, 259072, 237483},
-		"the smallest all-in-one":   {"", true, true, 878, 605},
-		"a size":                    {"6GiB", false, true, 13312, 7168},
-		"none":                      {"0MiB", true, true, 13312, 13312},
-		"more than there is":        {"1TiB", true, false, 13312, 0},
+		"before it fits":          {"", false, true, 13312, 13312},
+		"set before it fits":      {"auto", false, true, 13312, 10326},
+		"a controller":            {"", true, true, 13312, 10326},
+		"a large worker":          {"", true, false, 259072, 237483},
+		"the smallest all-in-one": {"", true, true, 878, 605},
+		"a size":                  {"6GiB", false, true, 13312, 7168},
+		"none":                    {"0MiB", true, true, 13312, 13312},
+		"more than there is":      {"1TiB", true, false, 13312, 0},
 	} {
 		c := &spec.Config{}
 		c.OpenStack = &spec.OpenStack{MemoryOverhead: test.setting}
-		got := test.share - memoryOverhead(c, &api.Placement{AutoMemoryOverhead: test.newSite}, test.share,
+		got := test.share - memoryOverhead(c, &api.Placement{AutoMemoryOverhead: test.fits}, test.share,
 			test.controller)
 		if err := c.OpenStack.Validate(nil); err != nil || got != test.offered {
 			t.Errorf("%s: nova offers %d MiB, want %d: %v", name, got, test.offered, err)
@@ -53,10 +54,30 @@ func TestFullHost(t *testing.T) {
 			t.Errorf("%s: got %v, %v", state, f.Conditions(), err)
 		}
 	}
-	for newSite, want := range map[bool]int{false: 3072, true: 16384 - 10326} {
-		n.placement.AutoMemoryOverhead = newSite
+	for fits, want := range map[bool]int{false: 3072, true: 16384 - 10326} {
+		n.placement.AutoMemoryOverhead = fits
 		if got, err := h.withOverhead(c, 3072); err != nil || got != want {
-			t.Errorf("a new site: %v; it reserves %d MiB, want %d: %v", newSite, got, want, err)
+			t.Errorf("in effect: %v; it reserves %d MiB, want %d: %v", fits, got, want, err)
+		}
+		host := &api.Host{Personality: "all-in-one"}
+		host.Memory = 16 << 30
+		if got := Offered(host, n.placement, c, 0); got != 16384-want {
+			t.Errorf("in effect: %v; the site expects it to offer %d MiB", fits, got)
+		}
+	}
+}
+
+func TestLoadIsReportedWhileReserveWaits(t *testing.T) {
+	n, h, c := newFakeNova(), &Compute{RunsWorkloads: true}, controller().Config
+	n.attach(t, &h.Host, "a")
+	n.servers = []server{vm("web", 3072), vm("db", 10240)}
+	n.servers[1].State = "stopped"
+	n.placement.AutoOSDMemory = true
+	for fits, want := range map[bool]*api.HypervisorLoad{false: {Memory: []int{10240, 3072}}, true: nil} {
+		n.placement.AutoMemoryOverhead = fits
+		err := h.measureLoad(t.Context(), c, nil)
+		if got := h.load.Load(); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("in effect: %v; the load is %+v: %v", fits, got, err)
 		}
 	}
 }

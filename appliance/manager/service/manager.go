@@ -37,6 +37,8 @@ type Config struct {
 	HasCephKeys func(*store.Tx) bool
 	// HasCloudKeys reports whether it has ever issued secrets of OpenStack.
 	HasCloudKeys func(*store.Tx) bool
+	// Offered returns the MiB that Nova offers on a host, with a placement and the host's configuration.
+	Offered func(*api.Host, *api.Placement, *spec.Config) int
 	// Addresses returns the IP addresses that belong to a host alone.
 	Addresses func(*store.Tx, *api.Host) []string
 	// Removable returns an error if the quorum needs the vote of the host with the given ID.
@@ -98,6 +100,9 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		change = retireShared(tx, next)
 	}
 	if change == "" {
+		change = stepReserves(next, m.memoryFacts(tx, next))
+	}
+	if change == "" {
 		return false
 	}
 	if h := f.forgotten(next); h != nil { // it is drained
@@ -106,7 +111,7 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		m.config.Remove(tx, actor(), h)
 	}
 	store.Placements().Put(tx, next)
-	if change != newActive && change != firstPlacement && change != newAccounts {
+	if change != newActive && change != firstPlacement && change != newAccounts && change != unusedReserve {
 		tx.Audit(actor(), "change placement", "placement/site", change)
 	}
 	return true
@@ -138,7 +143,7 @@ func (m *Manager) checkQuorum(ctx context.Context) error {
 // Operations returns the changes of components that are in progress or pending.
 func (m *Manager) Operations(tx *store.Tx) []api.Operation {
 	p, f := store.Placement(tx), m.facts(tx)
-	return slices.Concat(operations(p, f), pendingRetirement(tx, p))
+	return slices.Concat(operations(p, f), pendingRetirement(tx, p), pendingReserves(p, m.memoryFacts(tx, p)))
 }
 
 func (m *Manager) facts(tx *store.Tx) *facts {

@@ -42,7 +42,7 @@ func TestCloudSpreads(t *testing.T) {
 	expect(&api.Cloud{Ceph: true, Volume: api.Moved, Address: "10.0.0.10"}, "b")
 }
 
-func TestMemoryOverheadOnlyOnNewSites(t *testing.T) {
+func TestNewSiteStartsWithMemoryOverhead(t *testing.T) {
 	for _, isNew := range []bool{false, true} {
 		p, f := cloudSite()
 		if p.Revision = 0; isNew {

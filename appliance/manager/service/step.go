@@ -13,6 +13,7 @@ const (
 	firstPlacement = "all roles are on the first controller"
 	newActive      = "another controller is active"
 	newAccounts    = "the operators have changed"
+	unusedReserve  = "a reserve of memory applies to no host"
 )
 
 // step makes at most one change to a placement, and returns its description, or "" if none is due.

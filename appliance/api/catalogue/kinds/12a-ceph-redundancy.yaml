@@ -176,8 +176,9 @@
       title: Ceph OSDs have little memory
       entity: host
       severity: warning
-      means: The site predates the setting ceph.osdMemory, and its OSDs get less memory than suits this host.
-      effect: Storage is slower than it could be, and a recovery can take memory that pods and VMs use.
+      retired: true
+      means: Release 0.4 raised it while the OSDs of an older site had less memory than suits their host.
+      effect: There is none, because the OSDs get that memory as soon as it fits.
       remedy:
-        - do: Set ceph.osdMemory to auto or to a size, which leaves less memory to pods and VMs.
-          run: roost site config --edit
+        - do: See whether that waits, and why.
+          run: roost site status

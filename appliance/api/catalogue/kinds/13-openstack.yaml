@@ -192,8 +192,8 @@
       remedy:
         - do: List the VMs of the host, and migrate or stop some.
           run: roost workload list --host HOST
-        - do: When no host has this alarm, make Nova withhold that memory.
-          run: roost site config set openstack.memoryOverhead=auto
+        - do: If openstack.memoryOverhead is set too low, remove it.
+          run: roost site config unset openstack.memoryOverhead
 
     - id: hypervisor-emulated
       title: Hardware virtualization is off

@@ -1,0 +1,76 @@
+package kubernetes
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+// checkCephRoom records whether the default of ceph.osdMemory would disturb this node's pods. It raises no alarm.
+func (h *Host) checkCephRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
+	var r room
+	if h.Placement().AwaitsOSDMemory(c) {
+		r, err = h.measureRoom(ctx, c)
+	}
+	if err == nil && r.allocatable > 0 {
+		r, err = h.besideCeph(c, r)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.cephRoom.record(r.blocker())
+	return err
+}
+
+// osdMemoryBlocker returns why the default of ceph.osdMemory must wait, or "".
+func (h *Host) osdMemoryBlocker(c *spec.Config) api.ProtectionBlocker {
+	if c != nil && (!h.Wanted(c) || !h.Placement().AwaitsOSDMemory(c)) {
+		return ""
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.cephRoom.blocker()
+}
+
+// besideCeph returns a measured room with the reserve that the default of ceph.osdMemory adds, or the zero value after
+// an error. The reserve includes that of a pending kubernetes.protectHosts, which the site may turn on at any moment.
+func (h *Host) besideCeph(c *spec.Config, measured room) (room, error) {
+	now, err := h.plan(c)
+	if err != nil {
+		return room{}, err
+	}
+	larger := *c
+	larger.Ceph = new(*c.Ceph)
+	larger.Ceph.OSDMemory = spec.AutoMemory
+	next, err := h.plan(&larger)
+	if err != nil {
+		return room{}, err
+	}
+	out := room{drained: measured.drained, requested: measured.requested, used: measured.used}
+	// A kubelet that has yet to restart for another reserve reports too much.
+	out.allocatable = min(measured.allocatable, now.allocatable(c.HugePages))
+	next.protected = next.protected || c.Kubernetes.ProtectHosts == nil
+	if next.platform > now.platform { // otherwise Ceph needs no more on this host
+		out.reserve = int64(next.reservedMemory()-now.reservedMemory()) << 20
+	}
+	return out, nil
+}
+
+// allocatable returns the bytes that a kubelet with this plan gives to pods; see Kubernetes' "Node Allocatable".
+func (p plan) allocatable(hugePages []spec.HugePages) int64 {
+	total := int64(p.memory) << 20
+	left := total - int64(p.reservedMemory())<<20
+	for _, pages := range hugePages {
+		size, _ := pages.Bytes() // it is validated
+		left -= size * int64(pages.Count)
+	}
+	threshold := p.kubelet()["evictionHard"].(object)["memory.available"].(string)
+	if number, isShare := strings.CutSuffix(threshold, "%"); isShare {
+		percent, _ := strconv.ParseFloat(number, 64) // it is validated
+		return left - int64(float64(total)*percent/100)
+	}
+	return left - memoryAmount{threshold}.bytes()
+}
