@@ -42,7 +42,7 @@ func TestDataBackupValidation(t *testing.T) {
 	}
 	site := siteWithData(t, s3+`"data"}`)
 	if site.Backup.S3 = nil; site.Validate() == nil {
-		t.Error("release 0.3 would refuse a section backup without a target")
+		t.Error("the section backup is valid without a target")
 	}
 }
 

@@ -47,9 +47,6 @@ type Config struct {
 	Partial `json:"-"`
 }
 
-// HasNewSettings is [Shared.HasNewSettings], including the settings that only a host has.
-func (c *Config) HasNewSettings() bool { return c.Shared.HasNewSettings() || len(c.Devices) > 0 }
-
 // Interface is the desired state of one network interface.
 type Interface struct {
 	// MAC is the permanent MAC address of the interface.

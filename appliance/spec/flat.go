@@ -110,9 +110,3 @@ func (c *Config) SameLinks(other *Config) bool {
 	}
 	return text(c.Links()) == text(other.Links())
 }
-
-// NeedsNetworkSupport reports whether a release without the section network would disconnect the host. It would ignore
-// that section, and reject a configuration with an IPv6 range.
-func (c *Config) NeedsNetworkSupport() bool {
-	return c.Network != nil || c.PXE == "dhcp" && strings.Contains(c.Range, ":")
-}

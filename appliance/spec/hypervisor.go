@@ -12,11 +12,6 @@ import (
 // SwitchMemory is the bytes of huge pages that Open vSwitch with DPDK takes on each NUMA node that has as much.
 const SwitchMemory = 1 << 30
 
-// UsesHardware reports whether a setting gives VMs devices, huge pages or CPUs of their own. o may be nil.
-func (o *OpenStack) UsesHardware() bool {
-	return o != nil && (o.SRIOV || o.DedicatedCPUs != "" || o.DPDK != nil || o.HasPinnedFlavors())
-}
-
 // HasPinnedFlavors reports whether a flavor has devices, huge pages or dedicated CPUs.
 func (o *OpenStack) HasPinnedFlavors() bool {
 	return o.hasFlavor(func(f cloudFlavor) bool { return len(f.Devices) > 0 || f.HugePages != "" || f.Dedicated })

@@ -34,11 +34,6 @@ func (k *Kubernetes) Pool() (list []netip.Addr) {
 	return nil
 }
 
-// setsExposure reports whether a setting on the reachability of services is used. k may be nil.
-func (k *Kubernetes) setsExposure() bool {
-	return k != nil && (k.LoadBalancerPool != "" || k.NodePortAddresses != "" || k.StrictIngress != nil)
-}
-
 // validateExposure checks the settings on the reachability of services, given the cluster's networks.
 func (k *Kubernetes) validateExposure(pods, services netip.Prefix) error {
 	const field = "kubernetes.loadBalancerPool"

@@ -123,17 +123,3 @@ func (n *Network) withBridge(port, mac string) *Network {
 	}
 	return &out
 }
-
-// RemoveLAN removes the network [LAN] and the bridges of interfaces, which release 0.3 does not support. It reports
-// whether there was such a network.
-func (c *Config) RemoveLAN() bool {
-	if c.OpenStack == nil || c.OpenStack.Networks[LAN].DHCP != ExternalDHCP {
-		return false
-	}
-	delete(c.OpenStack.Networks, LAN)
-	delete(c.OpenStack.Physical, LAN)
-	for i := range c.Interfaces {
-		c.Interfaces[i].Bridge = ""
-	}
-	return true
-}

@@ -56,7 +56,7 @@ func TestBridgeLAN(t *testing.T) {
 		if got := strings.Join(links, "; "); got != test.links || c.OpenStack.Physical[LAN] != test.physical {
 			t.Errorf("%s: got %s on %s, want %s", name, got, c.OpenStack.Physical[LAN], test.links)
 		}
-		if err := c.Validate(); err != nil || len(c.Problems()) > 0 || !c.NeedsNetplanSupport() {
+		if err := c.Validate(); err != nil || len(c.Problems()) > 0 {
 			t.Errorf("%s: %v, %v", name, err, c.Problems())
 		}
 		if after, _ := json.Marshal(inherited); string(after) != string(before) {
@@ -65,9 +65,9 @@ func TestBridgeLAN(t *testing.T) {
 	}
 }
 
-func TestNoBridgeForEarlierSites(t *testing.T) {
+func TestNoBridgeForOwnNIC(t *testing.T) {
 	c := configFromJSON(t, `'openstack': {'physical': {'lan': 'eno2'}}`)
-	if c.BridgeLAN([]Interface{{MAC: "52:54:00:00:00:0a"}}, nil); c.Interfaces != nil || c.NeedsNetplanSupport() {
+	if c.BridgeLAN([]Interface{{MAC: "52:54:00:00:00:0a"}}, nil); c.Interfaces != nil {
 		t.Errorf("got %+v", c)
 	}
 }

@@ -49,10 +49,6 @@ type Link struct {
 // where it would remove the addresses of other programs.
 const loopback = "loopback"
 
-func (l *Link) isLoopback() bool {
-	return l.Kind == KindDummy && strings.HasPrefix(l.Field, "network.ethernets.")
-}
-
 // Links is a list of links, in which each name is unique.
 type Links []*Link
 

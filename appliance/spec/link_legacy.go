@@ -134,9 +134,3 @@ func (s *LinkSettings) writeLegacyAddressing(link *Link) {
 		s.AcceptRA = new(false)
 	}
 }
-
-// NeedsNetplanSupport reports whether release 0.3 would reject the networks of a configuration.
-func (c *Config) NeedsNetplanSupport() bool {
-	return c.OpenStack.HasExternalDHCP() || c.Network != nil && !c.HasLegacyNetwork() ||
-		c.Network == nil && slices.ContainsFunc(c.Interfaces, func(i Interface) bool { return i.Bridge != "" })
-}

@@ -38,9 +38,3 @@ type Shared struct {
 	// Alarms overrides the catalog's settings, by alarm kind. List the kinds with roost alarm kinds.
 	Alarms Alarms `json:"alarms,omitempty" title:"Alarms"`
 }
-
-// HasNewSettings reports whether any setting is used that a host of an earlier release accepts, but does not store.
-func (s *Shared) HasNewSettings() bool {
-	return len(s.UsedSettings())+len(s.SearchDomains)+len(s.KernelAddons) > 0 || s.OpenStack.UsesHardware() ||
-		s.Kubernetes.setsExposure()
-}

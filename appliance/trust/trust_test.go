@@ -262,11 +262,41 @@ func TestIdentitySurvivesCrash(t *testing.T) {
 	}
 }
 
+// TestSiteFileNetworkDefaults reads a bond without lacp-rate, and writes the file again.
+func TestSiteFileNetworkDefaults(t *testing.T) {
+	file := &trust.SiteFile{Name: "lab", Controller: "https://10.77.0.2:7443", First: trust.Selector{Any: true}}
+	file.Config.NetworkDefaults = spec.NetplanDefaults
+	file.Config.Network = &spec.Network{
+		Ethernets: map[string]spec.Ethernet{"eno1": {}},
+		Bonds: map[string]spec.Bond{"bond0": {
+			Interfaces: []string{"eno1"}, Parameters: spec.BondParameters{Mode: spec.LACP},
+			LinkSettings: spec.LinkSettings{DHCP4: true},
+		}},
+	}
+	if _, err := trust.NewSite(file, "ann", epoch); err != nil {
+		t.Fatal(err)
+	}
+	text, _ := file.Encode()
+	for marker, want := range map[string]string{`""`: "slow", "netplan": "slow", "legacy": "fast"} {
+		marked := strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n    networkDefaults: "+marker+"\n", 1)
+		read, err := trust.ParseSite([]byte(marked))
+		if err != nil {
+			t.Fatal(err)
+		}
+		written, _ := read.Encode()
+		again, err := trust.ParseSite(written)
+		if err != nil || again.Config.Links().Named("bond0").Bond.LACPRate != want ||
+			strings.Contains(string(written), "networkDefaults") {
+			t.Errorf("%s: want lacp-rate %s, and no marker: %v\n%s", marker, want, err, written)
+		}
+	}
+}
+
 func TestSiteFile(t *testing.T) {
 	file := &trust.SiteFile{
 		Name: "lab", Controller: "https://10.77.0.2:7443", First: trust.Selector{MAC: "52:54:00:AA:00:01"},
 	}
-	file.Config.NTP = []string{"10.77.0.1"}
+	file.Config.NTP, file.Config.NetworkDefaults = []string{"10.77.0.1"}, spec.NetplanDefaults
 	file.Config.Interfaces = []spec.Interface{
 		{MAC: "52:54:00:aa:00:01", Addresses: []string{"10.77.0.2/24", "10.78.0.2/24"}},
 	}

@@ -89,11 +89,7 @@ func TestMigrateOverrides(t *testing.T) {
 			t.Errorf("%s: got %+v, %v; want the overrides %q", host, plan, err, want)
 		}
 	}
-	o.wantOfSite(func(c *spec.SiteConfig) {
-		bond := c.Network.Bonds["bond0"]
-		bond.Parameters.LACPRate = ""
-		c.Network.Bonds["bond0"] = bond
-	}, "")
+	o.wantOfSite(func(c *spec.SiteConfig) { c.Network = siteWith(t, legacyNetwork).Network }, "")
 	for host, c := range o.configs() {
 		if !strings.Contains(rendered(c), "LACPTransmitRate=slow") {
 			t.Errorf("%s does not follow the site:\n%s", host, rendered(c))

@@ -22,7 +22,7 @@ import (
 func sampleSettings() [][2]string {
 	return [][2]string{
 		{"dns", "[10.0.0.1]"}, {"dns", "[10.0.0.2, 10.0.0.3]"}, {"ntp", "[a.example]"}, {"timeZone", "UTC"},
-		{"authorizedKeys", "[" + annKey + "]"}, {"diskEncryption", "required"}, {"networkDefaults", "netplan"},
+		{"authorizedKeys", "[" + annKey + "]"}, {"diskEncryption", "required"},
 		{"diskEncryption", "auto"},
 		{"firewall.mode", "audit"}, {"firewall.mode", "off"}, {"firewall.management", "[192.0.2.0/24]"},
 		{"firewall.rules.web", "{port: 80, from: [any]}"}, {"network.ethernets.eno1", "{dhcp4: true}"},
