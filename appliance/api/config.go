@@ -21,8 +21,8 @@ type ConfigPlan struct {
 	// Update that waits for its window and that the change releases. The change then needs confirmUpdate.
 	Releases *ReleasedUpdate `json:"releases,omitempty"`
 	// What the site or a host loses: a component, a backup target, the last SSH key, or some or all of the protection
-	// by the firewall or by disk encryption; or a setting of Kubernetes that the request omits. The change then needs
-	// confirmRemoval.
+	// by the firewall or by disk encryption; or a setting of Kubernetes, or a bridge's stp: false, that the request
+	// omits. The change then needs confirmRemoval.
 	Removes []string `json:"removes,omitempty"`
 	// Why the site would refuse the change from this caller, such as for its role. A reader's plan never has it.
 	Refusal string `json:"refusal,omitempty"`
@@ -38,6 +38,7 @@ func (p *ConfigPlan) DescribeRemovals() string {
 		"diskEncryption":          "the encryption of new disks",
 		"diskEncryption.required": "the requirement to encrypt new disks",
 
+		"network.stp":                  "stp: false of a bridge (STP turns on)",
 		"kubernetes.podSecurity":       "the admission of privileged pods (kubernetes.podSecurity)",
 		"kubernetes.nodePortAddresses": "the limit on the addresses of NodePorts (kubernetes.nodePortAddresses)",
 	}

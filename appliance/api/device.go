@@ -10,9 +10,6 @@ import (
 	"roost/appliance/spec"
 )
 
-// HostDevices is the feature in [Report].Supports of releases that apply the devices of a configuration.
-const HostDevices = "devices"
-
 // ID returns the vendor and device ID in the format of [spec.Device], such as 8086:10c9.
 func (d *Device) ID() string { return d.Vendor + ":" + d.Device }
 

@@ -2,7 +2,6 @@ package api
 
 // Features in [Report].Supports that concern the settings of a host's operating system.
 const (
-	HostSettings  = "settings"   // the daemon applies them
 	TimeZones     = "time-zones" // the release has tzdata
 	PrecisionTime = "ptp"        // the release has linuxptp
 )

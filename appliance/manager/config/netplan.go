@@ -46,6 +46,22 @@ func shownHost(c *spec.Config) *spec.Config {
 	return out
 }
 
+// startsSTPByOmission reports whether a bridge gets STP because a change omits its stp: false, as a file from before
+// the migration does. A switch may then shut its port down, which the rollback of a trial cannot undo.
+func startsSTPByOmission(have, next *spec.Shared) bool {
+	if have.Network == nil || next.Network == nil || next.HasLegacyNetwork() {
+		return false
+	}
+	before := (&spec.Config{Shared: *have}).WithNetplanDefaults().Network.Bridges
+	for name, bridge := range next.Network.Bridges {
+		p := bridge.Parameters
+		if before[name].Parameters.NoSTP && p != (spec.BridgeParameters{}) && !p.STP && !p.NoSTP {
+			return true
+		}
+	}
+	return false
+}
+
 // netplanOverrides converts a host's overrides of a site configuration, so that they give the host the same links once
 // both have netplan's defaults. It adds an override only where the host needs another value than the site.
 func netplanOverrides(overrides document, site *spec.SiteConfig) document {

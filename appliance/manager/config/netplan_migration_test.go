@@ -6,9 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"roost/appliance/manager/config/firewall"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 )
 
 // legacyNetwork is the network of a site that was created before release 0.4.
@@ -42,13 +45,20 @@ func (o *town) patchHost(host, changes string) {
 	}
 }
 
-// migrateNetwork writes the legacy values out.
+// migrateNetwork runs the site's migration, which writes the legacy values out.
 func (o *town) migrateNetwork() {
 	o.t.Helper()
-	_, err := o.changeSite(o.t.Context(), ann, "", func(_ *store.Tx, r *spec.SiteRevision) (*spec.SiteConfig, error) {
-		return r.Config.WithNetplanDefaults(), nil
+	o.update(func(tx *store.Tx) {
+		for _, h := range store.Hosts().List(tx) {
+			h.Level = images.CurrentLevel
+			store.Hosts().Put(tx, h)
+		}
 	})
-	if err != nil {
+	g := &Migration{
+		Configs: o.Manager, Firewalls: &firewall.Manager{}, Monotonic: time.Now,
+		TriesOrder: func(*store.Tx) bool { return false },
+	}
+	if err := g.Ensure(o.t.Context()); err != nil {
 		o.t.Fatal(err)
 	}
 }
@@ -94,6 +104,29 @@ func TestMigrateOverrides(t *testing.T) {
 		if !strings.Contains(rendered(c), "LACPTransmitRate=slow") {
 			t.Errorf("%s does not follow the site:\n%s", host, rendered(c))
 		}
+	}
+}
+
+// TestMigrateHostsOwnNetwork migrates a host with a bond of its own, whose site has no network.
+func TestMigrateHostsOwnNetwork(t *testing.T) {
+	const own = `{"network": {"ethernets": {"eno1": {}}, "bonds": {"bond0": {
+		"interfaces": ["eno1"], "parameters": {"mode": "802.3ad"}, "addresses": ["10.77.0.7/24"]}}}}`
+	for name, site := range map[string]string{"no revision": "", "netplan": `"networkDefaults": "netplan"`} {
+		o := newRack(t, "plain", "dhcp", "ahead")
+		if site != "" {
+			if _, err := o.ChangeSite(t.Context(), ann, siteWith(t, site)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		stored := o.has("plain")
+		if err := json.Unmarshal([]byte(own), stored); err != nil {
+			t.Fatal(err)
+		}
+		stored.NetworkDefaults = ""
+		o.update(func(tx *store.Tx) { store.Configs().PutAs(tx, "plain", stored) }) // as release 0.4 does
+		before := o.configs()
+		o.migrateNetwork()
+		o.wantSameLinks(name, before)
 	}
 }
 
@@ -164,7 +197,9 @@ func TestFileFromBeforeMigration(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	differences := []string{"lacp-rate fast <nil>", "parameters.stp false <nil>", "link-local [] <nil>", "is on trial"}
+	differences := []string{
+		"lacp-rate fast <nil>", "parameters.stp false <nil>", "link-local [] <nil>", "is on trial", "[network.stp]",
+	}
 	for name, test := range map[string]struct {
 		want    *spec.SiteConfig
 		changes bool

@@ -19,6 +19,7 @@ func sharedRemovals(have, next *spec.Shared) removals {
 		"ceph":             have.Ceph != nil && next.Ceph == nil,
 		"openstack":        have.OpenStack != nil && next.OpenStack == nil,
 		"authorizedKeys":   len(have.AuthorizedKeys) > 0 && len(next.AuthorizedKeys) == 0,
+		"network.stp":      startsSTPByOmission(have, next),
 		"firewall":         was != spec.FirewallOff && is == spec.FirewallOff,
 		"firewall.enforce": was == spec.FirewallEnforce && is == spec.FirewallAudit,
 		"diskEncryption":   have.EncryptsDisks() && !next.EncryptsDisks(),
