@@ -73,6 +73,7 @@ func (m *machineFlags) assign(machine *setup.Machine, site *trust.SiteFile) (*tr
 		return nil, nil, err
 	}
 	file.First.Disk, file.First.Wipe = cmp.Or(m.disk, file.First.Disk), m.wipe || file.First.Wipe
+	file.Config.SetDefaults()
 	a, err := machine.Assign(file)
 	return file, a, err
 }

@@ -45,8 +45,7 @@ func SiteFileOf(a *api.Admission, admins []api.Person, lease string) (*trust.Sit
 	if len(config.DNS) == 0 {
 		file.Config.DNS = plan.DNS
 	}
-	file.Config.Firewall = cmp.Or(config.Firewall, &spec.Firewall{Mode: spec.FirewallEnforce})
-	file.Config.DiskEncryption = cmp.Or(config.DiskEncryption, spec.EncryptionAuto)
+	file.Config.SetDefaults()
 	for _, admin := range admins {
 		if key, err := trust.ReadKey(admin.Key); err == nil {
 			operator := trust.Operator{Name: admin.Name, Key: trust.Fingerprint(key), Role: admin.Role}

@@ -1,5 +1,7 @@
 package spec
 
+import "cmp"
+
 // Shared holds the settings that a site sets for all hosts and that each host may override. [Config] and [SiteConfig]
 // embed it, so their JSON is flat.
 //
@@ -37,4 +39,12 @@ type Shared struct {
 
 	// Alarms overrides the catalog's settings, by alarm kind. List the kinds with roost alarm kinds.
 	Alarms Alarms `json:"alarms,omitempty" title:"Alarms"`
+}
+
+// SetDefaults gives the configuration of a new site the explicit values that release 0.4 needs for the defaults.
+func (s *Shared) SetDefaults() {
+	s.DiskEncryption = cmp.Or(s.DiskEncryption, EncryptionAuto)
+	if s.Firewall.IsEmpty() {
+		s.Firewall = &Firewall{Mode: FirewallEnforce}
+	}
 }

@@ -163,6 +163,13 @@ func (s *storedSite) configureHosts(t *testing.T, site *client.Client, names ...
 // restore decrypts a backup with the root key, and serves it on a controller that has lost its store.
 func (s *storedSite) restore(t *testing.T, name string) *client.Client {
 	t.Helper()
+	s.serve(t, s.restoreStore(t, name))
+	return s.client(t, "lab")
+}
+
+// restoreStore returns the directory of a control plane that was restored from a backup.
+func (s *storedSite) restoreStore(t *testing.T, name string) string {
+	t.Helper()
 	root := t.TempDir()
 	id := identity(t, s.path("controller-0"))
 	file := readFile(t, s.path("operator", name+".backup"))
@@ -180,8 +187,7 @@ func (s *storedSite) restore(t *testing.T, name string) *client.Client {
 		t.Fatal(err)
 	}
 	restored.Close()
-	s.serve(t, dir)
-	return s.client(t, "lab")
+	return dir
 }
 
 func decrypt(t *testing.T, file []byte, id *trust.Identity, rootKey []byte) {

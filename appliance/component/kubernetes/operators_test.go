@@ -66,8 +66,7 @@ func TestEditable(t *testing.T) {
 	}
 }
 
-// TestPodSecurity enforces baseline in a new cluster. One of an earlier release is unchanged, and has an alarm until a
-// level is configured.
+// TestPodSecurity enforces baseline in a new cluster. One without the marker is unchanged until it has a level.
 func TestPodSecurity(t *testing.T) {
 	for _, test := range []struct {
 		old              bool

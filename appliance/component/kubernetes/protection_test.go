@@ -34,7 +34,7 @@ func rendered(t *testing.T, h *Host, path string) string {
 	return string(text)
 }
 
-// TestProtectionByDefault protects a new cluster from its first start, and one of an earlier release only on request.
+// TestProtectionByDefault protects a new cluster from its first start, and one without the marker only by its setting.
 func TestProtectionByDefault(t *testing.T) {
 	for _, test := range []struct {
 		old     bool

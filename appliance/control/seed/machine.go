@@ -1,7 +1,6 @@
 package seed
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"net"
@@ -77,11 +76,9 @@ func (c *Config) approve(h *api.Host, i *api.Inventory) *api.Approval {
 // configFor returns the configuration of the first controller. On another machine, it has the NICs of that one.
 func (c *Config) configFor(i *api.Inventory) (*spec.Config, error) {
 	config := c.Site.Config
-	if c.Restore == "" { // a new site has the defaults, even if an earlier release wrote its file
-		config.DiskEncryption = cmp.Or(config.DiskEncryption, spec.EncryptionAuto)
-		if config.Firewall.IsEmpty() {
-			config.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
-		}
+	if c.Restore == "" {
+		config = *config.WithNetplanDefaults()
+		config.SetDefaults()
 	}
 	if !c.OtherMachine || i == nil {
 		return &config, nil

@@ -135,10 +135,11 @@ func (g *Migration) readFacts(tx *store.Tx, now time.Time) *migrationFacts {
 		return nil
 	}
 	hosts, update := store.Hosts().Scan(tx), store.Updates().Last(tx)
+	committed := slices.ContainsFunc(hosts, (*api.Host).IsCurrent) && api.AllCommitted(hosts) // not before a report
 	f := &migrationFacts{
 		revision: tx.Revision() + 1, site: site.Config, record: readMigration(tx),
 		former:       g.Configs.config.FormerDefaults(tx),
-		ready:        api.AllCommitted(hosts) && (update == nil || update.State == api.Done) && !g.TriesOrder(tx),
+		ready:        committed && (update == nil || update.State == api.Done) && !g.TriesOrder(tx),
 		awaitsChecks: g.readySince.IsZero() || now.Sub(g.readySince) < checkWait,
 		wouldDeny:    g.Firewalls.WouldDeny,
 	}

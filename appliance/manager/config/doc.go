@@ -19,6 +19,7 @@
 //   - The role operator changes only the settings that are listed for it, and never makes a firewall admit more.
 //   - A plan names the components, backup targets and protections that a change removes or weakens, so that the API
 //     can demand a confirmation.
+//   - An omitted setting has the same default on every site. [Migration] brings a site of an earlier release there.
 //
 // Rejected: deriving on every host report without storing the result (the previous release could not read it); merging
 // lists item by item (it would be hard to see which disks a host has).

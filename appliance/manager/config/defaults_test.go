@@ -1,0 +1,358 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/manager/config/firewall"
+	"roost/appliance/spec"
+	"roost/appliance/store"
+	"roost/images"
+)
+
+// oldSite is a town with an old cluster, whose hosts have committed this release.
+type oldSite struct {
+	*town
+	*firewall.Manager // decides what is denied
+
+	migration *Migration
+	clock     time.Time
+	statuses  map[string]api.FirewallStatus
+}
+
+func (s *oldSite) Summaries() map[string]api.FirewallStatus { return s.statuses }
+
+func (s *oldSite) Show(_ context.Context, host string) (*api.FirewallStatus, error) {
+	return new(s.statuses[host]), nil
+}
+
+// newOldSite takes the fields of the configurations of the controller c, and of other hosts.
+func newOldSite(t *testing.T, hosts map[string]string) *oldSite {
+	t.Helper()
+	configs := map[string]*spec.Config{}
+	for id, fields := range hosts {
+		configs[id] = siteWith(t, fields).Host()
+	}
+	s := &oldSite{town: newTown(t, configs), clock: time.Unix(1, 0)}
+	s.Manager = firewall.New(s.store, nil)
+	s.town.config.FormerDefaults = func(*store.Tx) spec.Kubernetes { return oldCluster() }
+	for id := range hosts {
+		s.report(id, func(h *api.Host) { h.Phase, h.Level = api.InService, images.CurrentLevel })
+	}
+	s.restart()
+	return s
+}
+
+func (s *oldSite) restart() {
+	s.migration = &Migration{
+		Configs: s.town.Manager, Firewalls: s, TriesOrder: func(*store.Tx) bool { return false },
+		Monotonic: func() time.Time { return s.clock },
+	}
+}
+
+func (s *oldSite) report(id string, change func(*api.Host)) {
+	s.update(func(tx *store.Tx) {
+		h := store.Hosts().Get(tx, id)
+		change(h)
+		store.Hosts().Put(tx, h)
+	})
+}
+
+// run reconciles at the start and at the end of a period.
+func (s *oldSite) run(period time.Duration) {
+	s.t.Helper()
+	for _, d := range []time.Duration{0, period} {
+		s.clock = s.clock.Add(d)
+		if err := s.migration.Ensure(s.t.Context()); err != nil {
+			s.t.Fatal(err)
+		}
+	}
+}
+
+// events returns the texts of the migration's audit records.
+func (s *oldSite) events() (list []string) {
+	s.update(func(tx *store.Tx) {
+		for _, r := range store.Records().Before(tx, "", "", 100) {
+			if r.Actor == migrationAuthor {
+				list = slices.Insert(list, 0, r.Detail)
+			}
+		}
+	})
+	return list
+}
+
+func (s *oldSite) alarm() (text string) {
+	s.update(func(tx *store.Tx) { text = FirewallAudit(tx) })
+	return text
+}
+
+// expectModes takes the modes of the hosts' firewalls as ID=MODE.
+func (s *oldSite) expectModes(modes ...string) {
+	s.t.Helper()
+	for _, pair := range modes {
+		id, want, _ := strings.Cut(pair, "=")
+		if got := s.has(id).Firewall.EffectiveMode(); got != want {
+			s.t.Errorf("host %s has the mode %s, want %s", id, got, want)
+		}
+	}
+}
+
+// edit applies a partial file, as an admin.
+func (s *oldSite) edit(file string) {
+	s.t.Helper()
+	have, _ := s.ShowSite(s.t.Context(), 0)
+	want, err := have.Patched([]byte(file))
+	if err == nil {
+		_, err = s.ChangeSite(s.t.Context(), ann, want)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// editWithFourth stores a revision as release 0.4 does.
+func (s *oldSite) editWithFourth(change func(*spec.SiteConfig)) {
+	s.update(func(tx *store.Tx) {
+		next := store.SiteRevisions().Last(tx)
+		next.Config = new(*next.Config)
+		change(next.Config)
+		next.Revision, next.By = tx.Revision()+1, ann.Name
+		store.SiteRevisions().Put(tx, next)
+	})
+	if err := s.town.Ensure(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestMigration(t *testing.T) {
+	const bond = `"kubernetes": {}, "network": {"ethernets": {"a": {}, "b": {}},
+		"bonds": {"bond0": {"interfaces": ["a", "b"], "dhcp4": true, "parameters": {"mode": "802.3ad"}}}}`
+	s := newOldSite(t, map[string]string{
+		"c": bond, "w": bond, "own": `"network": {"ethernets": {"c": {"dhcp4": true}}}, "diskEncryption": "off"`,
+		"rules": bond + `, "firewall": {"storage": ["hosts"]}`, "audit": bond + `, "firewall": {"mode": "audit"}`,
+	})
+	before := map[string]*spec.Config{"c": s.has("c"), "own": s.has("own")}
+	s.report("w", func(h *api.Host) { h.Level = 0 })
+	if s.run(time.Hour); s.events() != nil {
+		t.Fatalf("beside a host of release 0.4: %q", s.events())
+	}
+	s.report("w", func(h *api.Host) { h.Level = images.CurrentLevel })
+	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Paused}) })
+	if s.run(time.Hour); s.events() != nil {
+		t.Fatalf("during an update: %q", s.events())
+	}
+	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Done}) })
+	s.run(time.Hour)
+	history, _ := s.History(t.Context())
+	events := s.events()
+	if len(events) != 1 || len(history.Items) != 2 || !strings.HasSuffix(events[0], history.Items[0].Note) {
+		t.Fatalf("the events are %q, and the history %+v", events, history.Items)
+	}
+	for _, value := range []string{
+		"diskEncryption=auto", "firewall.mode=audit", "kubernetes.protectHosts=true", "become root",
+		"network.bonds.bond0.parameters.lacp-rate=fast", "network.ethernets.c.dhcp4-overrides.route-metric=1024 on own",
+	} {
+		if !strings.Contains(events[0], value) {
+			t.Errorf("the event does not have %s: %s", value, events[0])
+		}
+	}
+	for id, was := range before {
+		if is := s.has(id); !was.SameLinks(is) || is.HasLegacyNetwork() {
+			t.Errorf("host %s has %v", id, toDocument(is))
+		}
+	}
+	if c := s.has("own"); c.DiskEncryption != spec.EncryptionOff || c.Kubernetes != nil {
+		t.Errorf("the host has lost its overrides: %v", toDocument(c))
+	}
+	s.expectModes("c=audit", "w=audit", "own=audit", "rules=enforce", "audit=audit")
+	s.run(auditPeriod)
+	s.expectModes("c=enforce", "w=enforce", "own=enforce", "rules=enforce", "audit=audit")
+	if s.run(auditPeriod); len(s.events()) != 2 || s.alarm() != "" {
+		t.Errorf("the events are %q, and the alarm %q", s.events(), s.alarm())
+	}
+}
+
+func TestNewSiteNeedsNoMigration(t *testing.T) {
+	s := newOldSite(t, map[string]string{
+		"c": `"networkDefaults": "netplan", "diskEncryption": "auto", "firewall": {"mode": "enforce"}, "kubernetes": {}`,
+	})
+	s.town.config.FormerDefaults = func(*store.Tx) spec.Kubernetes { return spec.Kubernetes{} }
+	s.run(time.Hour)
+	s.update(func(tx *store.Tx) {
+		if last := store.SiteRevisions().Last(tx); last != nil || PendingDefaults(tx) != nil {
+			t.Errorf("the site has the revision %+v, or waits", last)
+		}
+	})
+	if s.events() != nil || s.alarm() != "" {
+		t.Errorf("the events are %q, and the alarm %q", s.events(), s.alarm())
+	}
+}
+
+func TestProtectionWaitsForRoom(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": `"kubernetes": {}`, "w": `"kubernetes": {}`})
+	s.report("w", func(h *api.Host) { h.ProtectionBlocker = api.ProtectionRequests })
+	s.run(time.Hour)
+	s.edit(`{"dns": ["10.0.0.1"]}`)
+	var pending []api.Operation
+	s.update(func(tx *store.Tx) { pending = PendingDefaults(tx) })
+	if k := s.has("c").Kubernetes; k.ProtectHosts != nil || k.StrictIngress == nil || len(pending) != 1 {
+		t.Fatalf("the controller has %+v, and the site waits for %+v", k, pending)
+	}
+	s.report("w", func(h *api.Host) { h.ProtectionBlocker = "" })
+	s.run(time.Minute)
+	s.update(func(tx *store.Tx) { pending = PendingDefaults(tx) })
+	if k := s.has("w").Kubernetes; k.ProtectHosts == nil || !*k.ProtectHosts || pending != nil {
+		t.Errorf("the worker has %+v, and the site waits for %+v", k, pending)
+	}
+}
+
+// TestAuditLasts counts only the time in which a controller of this release is active, and the hosts audit.
+func TestAuditLasts(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": ""})
+	if s.run(time.Hour); !strings.Contains(s.alarm(), "would have denied nothing") {
+		t.Errorf("the alarm is %q", s.alarm())
+	}
+	denials := []api.FirewallDenial{
+		{Source: "192.0.2.7", Protocol: "tcp", Port: 9100, Packets: 4}, {Source: "192.0.2.8", Protocol: "gre", Packets: 1},
+	}
+	s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit, Denied: 5, Denials: denials}}
+	s.run(time.Hour)
+	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallAudit} // the host has restarted
+	s.clock = s.clock.Add(10 * auditPeriod)
+	s.restart()
+	if s.run(time.Hour); !strings.HasSuffix(s.alarm(), "will deny 192.0.2.7 to 9100/tcp; 192.0.2.8 to gre") {
+		t.Errorf("the alarm is %q", s.alarm())
+	}
+	s.edit(`{"firewall": {"rules": {"metrics": {"port": "9100", "from": ["192.0.2.7"]}}}}`)
+	if s.run(time.Hour); !strings.HasSuffix(s.alarm(), "will deny 192.0.2.8 to gre") {
+		t.Errorf("with a rule, the alarm is %q", s.alarm())
+	}
+	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallOff}
+	if s.run(auditPeriod); !strings.Contains(s.alarm(), "waits for c to load") {
+		t.Errorf("without rules, the alarm is %q", s.alarm())
+	}
+	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallAudit}
+	s.run(auditPeriod - 5*time.Hour)
+	s.expectModes("c=audit")
+	s.run(time.Hour)
+	s.expectModes("c=enforce")
+	if events := s.events(); len(s.has("c").Firewall.Rules) != 1 || !strings.HasSuffix(events[1], "192.0.2.8 to gre") {
+		t.Errorf("the events are %q, and the firewall %+v", events, s.has("c").Firewall)
+	}
+}
+
+func TestChoicesDuringAudit(t *testing.T) {
+	withMode := func(mode string) func(*spec.SiteConfig) {
+		return func(c *spec.SiteConfig) { c.Firewall = &spec.Firewall{Mode: mode} }
+	}
+	for name, test := range map[string]struct {
+		act      func(*oldSite)
+		now, end string
+	}{
+		"names audit": {func(s *oldSite) { s.edit(`{"firewall": {"mode": "audit"}}`) }, "audit", "audit"},
+		"sets off":    {func(s *oldSite) { s.edit(`{"firewall": {"mode": "off"}}`) }, "off", "off"},
+		"unsets":      {func(s *oldSite) { s.edit(`{"firewall": null}`) }, "audit", "enforce"},
+		"puts rules without a mode": {func(s *oldSite) {
+			s.wantOfSite(func(c *spec.SiteConfig) { c.Firewall = &spec.Firewall{Storage: servers("hosts")} }, "")
+		}, "audit", "enforce"},
+		"restores the first revision": {func(s *oldSite) {
+			history, _ := s.History(t.Context())
+			if _, err := s.Restore(t.Context(), ann, history.Items[1].Revision); err != nil {
+				t.Error(err)
+			}
+		}, "audit", "enforce"},
+		"returns to audit with 0.4": {func(s *oldSite) {
+			s.editWithFourth(withMode(spec.FirewallEnforce))
+			s.editWithFourth(withMode(spec.FirewallAudit))
+		}, "audit", "audit"},
+		"removes the section with 0.4": {func(s *oldSite) {
+			s.editWithFourth(func(c *spec.SiteConfig) { c.Firewall = nil })
+		}, "off", "off"},
+		"is only an operator": {func(s *oldSite) {
+			have, _ := s.ShowSite(t.Context(), 0)
+			want, _ := have.Patched([]byte(`{"firewall": {"mode": "audit"}}`))
+			if _, err := s.ChangeSite(t.Context(), store.Actor{Role: "operator"}, want); !api.Denied.In(err) {
+				t.Errorf("an operator cancels the enforcement: %v", err)
+			}
+		}, "audit", "enforce"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newOldSite(t, map[string]string{"c": "", "w": ""})
+			s.run(time.Hour)
+			test.act(s)
+			s.run(time.Hour)
+			s.expectModes("c="+test.now, "w="+test.now)
+			if (s.alarm() != "") != (test.end == "enforce") {
+				t.Errorf("the alarm is %q", s.alarm())
+			}
+			s.run(auditPeriod)
+			s.expectModes("c="+test.end, "w="+test.end)
+		})
+	}
+}
+
+// TestOldFileAfterMigration replaces the configuration with a file that has none of the migrated settings.
+func TestOldFileAfterMigration(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": `"kubernetes": {}`})
+	s.run(time.Hour)
+	have, _ := s.ShowSite(t.Context(), 0)
+	want := siteWith(t, `"kubernetes": {}`)
+	want.ClearSections(have)
+	const omitted = "kubernetes.nodePortAddresses,kubernetes.podSecurity"
+	_, ofSite := s.ChangeSite(t.Context(), ann, want, ConfirmedRemovals(""))
+	_, ofHost := s.Change(t.Context(), ann, "c", want.Host(), ConfirmedRemovals(""))
+	for _, err := range []error{ofSite, ofHost} {
+		if !api.Conflict.In(err) || !strings.Contains(err.Error(), "confirmRemoval="+omitted) {
+			t.Errorf("without confirmation: %v", err)
+		}
+	}
+	if _, err := s.ChangeSite(t.Context(), ann, want, ConfirmedRemovals(omitted)); err != nil {
+		t.Fatal(err)
+	}
+	const defaults = `"networkDefaults": "netplan", "diskEncryption": "auto", "firewall": {"mode": "audit"},
+		"kubernetes": {"podSecurity": "baseline", "nodePortAddresses": "all", "protectHosts": true, "strictIngress": true}`
+	if got := s.has("c").Site(); !same(got, siteWith(t, defaults)) {
+		t.Errorf("the host has %v", toDocument(got))
+	}
+	s.run(auditPeriod)
+	s.edit(`{"firewall": {"mode": "off"}, "diskEncryption": "off"}`)
+	s.wantOfSite(func(c *spec.SiteConfig) { c.Firewall = &spec.Firewall{} }, "") // as a client of release 0.4 unsets it
+	s.edit(`{"diskEncryption": null}`)
+	if c := s.has("c"); c.Firewall == nil || c.Firewall.Mode != spec.FirewallEnforce || !c.EncryptsDisks() {
+		t.Errorf("after unset, the host has %v", toDocument(c))
+	}
+}
+
+// TestOldBackupDuringAudit restores a backup from before the migration, with and without the site's store.
+func TestOldBackupDuringAudit(t *testing.T) {
+	hosts := map[string]string{"c": `"kubernetes": {}`, "w": `"kubernetes": {}`}
+	now := newOldSite(t, hosts)
+	now.run(time.Hour)
+	merged, repaired := newOldSite(t, hosts), newOldSite(t, hosts)
+	for range 30 { // a restored store continues above the current revision
+		merged.update(func(tx *store.Tx) { tx.Audit(ann, "restore site", "site/lab", "") })
+	}
+	if err := now.store.View(t.Context(), func(tx *store.Tx) error {
+		_, err := merged.Merge(t.Context(), tx, ann)
+		return cmp.Or(err, repaired.KeepAccess(t.Context(), ann, now.ReadAccess(tx)))
+	}); err != nil {
+		t.Fatal(err)
+	}
+	if k := merged.has("w").Kubernetes; k.StrictIngress == nil {
+		t.Errorf("the restore suspends the safeguards: %+v", k)
+	}
+	for _, s := range []*oldSite{merged, repaired} {
+		s.run(time.Hour)
+		s.expectModes("c=audit", "w=audit")
+		s.run(auditPeriod)
+		s.expectModes("c=enforce", "w=enforce")
+		if k := s.has("w").Kubernetes; k.StrictIngress == nil || k.PodSecurity != spec.Privileged {
+			t.Errorf("the restored cluster has %+v", k)
+		}
+	}
+}
