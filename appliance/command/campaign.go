@@ -158,6 +158,7 @@ func campaignStartCommand() *cobra.Command {
 			return cli.Usage(c, fmt.Errorf("%w; a campaign has all recipes of a version", err))
 		}
 		request.Version, request.Select = version, *selector
+		printNotes(c, campaignNote(c.Context(), hub, request))
 		return options.start(c, hub, request)
 	})
 	return c

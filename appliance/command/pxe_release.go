@@ -41,9 +41,9 @@ func (r *networkRestore) selectRelease(c *cobra.Command, from, selector string) 
 	return "", nil
 }
 
-// selectSuccessor selects the release for a backup that is older than this release of Roost, and names none that can be
-// installed. It is the newest one that Roost 0.4 has built, because the site's other hosts may not work with a later
-// controller. Without such a release, or among several recipes, the selector is empty.
+// selectSuccessor selects the release for a backup that is older than this release of Roost, and names none that can
+// be installed. It is the newest one that Roost 0.4 has built, because the site's other hosts may not work with a
+// later controller. Without such a release, or among several recipes, the selector is empty.
 func selectSuccessor(c *cobra.Command, from string) (selector string, err error) {
 	d, err := depot.Open(c.Context(), from, depot.Options{Keychain: authn.DefaultKeychain})
 	if err != nil {
@@ -100,8 +100,8 @@ func (r *networkRestore) checkRelease(w io.Writer, release *depot.Release) error
 	}
 	fmt.Fprintln(w, "Release     ", cli.Printable(name))
 	if r.origin.Hosts == 0 && release.Document.Declaration.BuiltBy() > images.PreviousLevel {
-		fmt.Fprintln(w, "Warning: The backup is older than Roost 0.4. If other hosts of the site are to reconnect, stop "+
-			"now, and select an image that was built with Roost 0.4.")
+		fmt.Fprintln(w, "Warning: The backup is older than Roost 0.4. If other hosts of the site are to reconnect, "+
+			"stop now, and select an image that was built with Roost 0.4.")
 	}
 	return nil
 }

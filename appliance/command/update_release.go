@@ -40,7 +40,10 @@ func (a releaseArg) inspect(c *cobra.Command, site *client.Client, hosts []api.H
 		return to, err
 	}
 	for _, h := range hosts {
-		if why := api.CheckUpdateFrom(h.Software.Running, &to); why != nil && h.Phase == api.InService && !h.IsCurrent() {
+		if h.Phase != api.InService || h.IsCurrent() {
+			continue
+		}
+		if why := api.CheckUpdateFrom(h.Software.Running, &to); why != nil {
 			return to, fmt.Errorf("cannot update host %s to %s: %w", h.Name, to.Ref(), why)
 		}
 	}

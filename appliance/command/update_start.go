@@ -31,7 +31,7 @@ func updateStartCommand() *cobra.Command {
 			"Hosts with an alarm are updated last, one at a time. The update waits while another restart could " +
 			"take the last copy of some data offline, and reports the blocking alarm. Use --dry-run to see " +
 			"blockers in advance. The update also waits for offline hosts; --despite host-offline leaves them for " +
-			"a later update.\n\n" +
+			"a later update. The command first lists the defaults of the site that change with the release.\n\n" +
 			"Hosts with Ceph are updated one at a time, and pods move to other nodes before each restart. If the " +
 			"release has a newer minor version of Kubernetes or a newer series of Ceph or OpenStack, controllers " +
 			"go first. A version that the stored data cannot change to is refused.\n\n" +
@@ -81,11 +81,11 @@ func updateStartCommand() *cobra.Command {
 		if err := checkSelector(c, selector, args[0]); err != nil {
 			return err
 		}
-		site, err := connect(c)
+		own, site, err := connectWithContext(c)
 		if err != nil {
 			return err
 		}
-		u, err := startUpdate(c, site, releaseArg{args[0], selector, push}, want)
+		u, err := startUpdate(c, own, site, releaseArg{args[0], selector, push}, want)
 		if err != nil {
 			return err
 		}
@@ -109,7 +109,9 @@ func checkSelector(c *cobra.Command, selector, ref string) error {
 }
 
 // startUpdate starts or plans an update. It prints the notes on its consequences before it copies the release.
-func startUpdate(c *cobra.Command, site *client.Client, arg releaseArg, want api.Update) (*api.Update, error) {
+func startUpdate(
+	c *cobra.Command, own *client.Context, site *client.Client, arg releaseArg, want api.Update,
+) (*api.Update, error) {
 	ctx := c.Context()
 	for _, host := range want.Only { // check the names before copying a release
 		if _, err := site.Host(ctx, host); err != nil {
@@ -129,7 +131,9 @@ func startUpdate(c *cobra.Command, site *client.Client, arg releaseArg, want api
 	}
 	var notes []string
 	if to.BuiltBy() >= images.CurrentLevel && !allCurrent(hosts) {
-		notes = serverNotes(ctx, site)
+		if notes, err = migrationNotes(c, own, site, hosts); err != nil {
+			return nil, err
+		}
 	}
 	printNotes(c, notes...)
 	if want.DryRun {
@@ -149,9 +153,11 @@ func startUpdate(c *cobra.Command, site *client.Client, arg releaseArg, want api
 	return u, nil
 }
 
-// checkBeforeCopy returns the site's refusal of a release that cannot start with the data of a component, so that it is
-// not copied over a slow link in vain.
-func checkBeforeCopy(ctx context.Context, site *client.Client, hosts []api.Host, to api.Release, want api.Update) error {
+// checkBeforeCopy returns the site's refusal of a release that cannot start with the data of a component, so that it
+// is not copied over a slow link in vain.
+func checkBeforeCopy(
+	ctx context.Context, site *client.Client, hosts []api.Host, to api.Release, want api.Update,
+) error {
 	refuses := func(h api.Host) bool {
 		for component, series := range h.AllSeries() {
 			if to.Declaration.CheckData(component, series) != nil {

@@ -17,8 +17,8 @@ const entryPoints = "client.Open client.(*Client).Close client.Local client.(Loc
 // hostPaths matches the paths of the hosts' protocol. A host requests the OpenAPI document to test its network.
 var hostPaths = regexp.MustCompile(`^/v1/(node/|enrolment|openapi\.json)`)
 
-// addClient adds the Go names that a program needs to operate a site: the entry points, the requests of the client that
-// are not part of the hosts' protocol, and the types that these use, with their fields and constants.
+// addClient adds the Go names that a program needs to operate a site: the entry points, the requests of the client
+// that are not part of the hosts' protocol, and the types that these use, with their fields and constants.
 func (n names) addClient(t *testing.T) {
 	all := parseDeclarations(t, `appliance/(api|client|spec)`)
 	pending := strings.Fields(entryPoints)
