@@ -39,7 +39,7 @@ func TestManual(t *testing.T) {
 	if err != nil || len(pages) == 0 {
 		t.Fatalf("found %d pages: %v", len(pages), err)
 	}
-	for _, name := range slices.Concat([]string{"README.md"}, top, pages) {
+	for _, name := range slices.Concat([]string{"README.md", "CHANGELOG.md"}, top, pages) {
 		for _, err := range checkPage(root, name) {
 			t.Errorf("%s: %v", name, err)
 		}

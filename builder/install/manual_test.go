@@ -10,7 +10,7 @@ import (
 
 func TestCopyManual(t *testing.T) {
 	want := []string{
-		"README.md", "docs/CONTRIBUTING.md", "docs/pictures/site.png", "docs/reference/cli.md",
+		"CHANGELOG.md", "README.md", "docs/CONTRIBUTING.md", "docs/pictures/site.png", "docs/reference/cli.md",
 		"docs/reference/openapi.json",
 	}
 	checkout := fstest.MapFS{}

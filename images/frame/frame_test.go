@@ -13,7 +13,7 @@ import (
 )
 
 // TestFingerprint fails when an upgrade of the zstd library changes its output. Set Fingerprint to the new value, and
-// note in docs/operate/upgrading.md that the next push to a site sends the full image.
+// note in CHANGELOG.md that the next push to a site sends the full image.
 func TestFingerprint(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	plain := make([]byte, 0, 2*frame.Max)
