@@ -76,6 +76,9 @@ func pending(subject, step string) []api.Operation {
 
 // protectionBlocker returns a node whose pods kubernetes.protectHosts would disturb, or else an unchecked one.
 func (f *migrationFacts) protectionBlocker() (name string, blocker api.ProtectionBlocker) {
+	if optsOutOfProtection(f.site.Kubernetes) {
+		return "", ""
+	}
 	for _, h := range f.hosts {
 		k := h.config.Kubernetes
 		if k == nil || k.ProtectHosts != nil || f.former.ProtectHosts == nil || h.ProtectionBlocker == "" {
@@ -86,6 +89,10 @@ func (f *migrationFacts) protectionBlocker() (name string, blocker api.Protectio
 		}
 	}
 	return name, blocker
+}
+
+func optsOutOfProtection(k *spec.Kubernetes) bool {
+	return k != nil && k.ProtectHosts != nil && !*k.ProtectHosts
 }
 
 // unsettledHost returns a running host that tries a network, or has rolled one back. A change of its firewall would
@@ -151,7 +158,7 @@ func hostValues(values spec.Shared, site *spec.Shared) spec.Shared {
 	if k := site.Kubernetes; k != nil {
 		values.Kubernetes = new(*values.Kubernetes)
 		values.Kubernetes.StrictIngress = k.StrictIngress
-		if k.ProtectHosts != nil && !*k.ProtectHosts {
+		if optsOutOfProtection(k) {
 			values.Kubernetes.ProtectHosts = k.ProtectHosts
 		}
 	}

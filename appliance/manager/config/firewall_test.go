@@ -36,10 +36,10 @@ func TestFirewallChanges(t *testing.T) {
 		{"operator", "192.0.2.7", office, nil, "ask an admin"},
 		{"admin", "198.51.100.7", office, nil, "would deny your address 198.51.100.7"},
 		{"admin", "192.0.2.7", office, office, ""},
-		{"operator", "192.0.2.7", nil, office, ""}, // a client of release 0.3
+		{"operator", "192.0.2.7", nil, office, ""}, // an omitted section is kept
 		{"admin", "192.0.2.7", closed, office, "would deny your address"},
 		{"admin", "10.77.0.9", closed, closed, ""},
-		{"admin", api.HubSource, &spec.Firewall{}, nil, ""},
+		{"admin", api.HubSource, &spec.Firewall{}, &spec.Firewall{Mode: spec.FirewallEnforce}, ""},
 	} {
 		by, host := store.Actor{Name: "operator/x", Role: step.role, Source: step.source}, o.has("c")
 		host.Firewall, host.Revision = step.want, 0

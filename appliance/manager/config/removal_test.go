@@ -30,7 +30,8 @@ func townWith(t *testing.T, settings string) (*town, *spec.SiteConfig) {
 func TestLossesNeedConfirmation(t *testing.T) {
 	const shares = `"backup": {` + someShare + `, "data": {` + someShare + `}}`
 	for _, test := range []struct{ have, path, value, removes string }{
-		{`"diskEncryption": "auto"`, "diskEncryption", "null", "diskEncryption"},
+		{`"diskEncryption": "required"`, "diskEncryption", "null", "diskEncryption.required"},
+		{`"diskEncryption": "off"`, "diskEncryption", "null", ""},
 		{`"diskEncryption": "required"`, "diskEncryption", "'off'", "diskEncryption"},
 		{`"diskEncryption": "required"`, "diskEncryption", "auto", "diskEncryption.required"},
 		{`"diskEncryption": "auto"`, "diskEncryption", "required", ""},

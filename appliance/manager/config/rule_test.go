@@ -225,7 +225,7 @@ func TestOnlyNamedSettingsChange(t *testing.T) {
 // checkEffect checks that an accepted input has set or removed its setting.
 func (in input) checkEffect(t *testing.T, step string, settings patch.Object) {
 	t.Helper()
-	if in.path == "" || slices.Contains(servers("diskEncryption firewall.mode"), in.path) { // these keep a default
+	if in.path == "" || slices.Contains(servers("diskEncryption firewall firewall.mode"), in.path) { // these keep a default
 		return
 	}
 	var isSet bool
@@ -250,7 +250,8 @@ func TestFileChangesWhatItNames(t *testing.T) {
 		{`"updates": {"rate": "2Mbit"}`, "updates: {}", `"updates": {"rate": "2Mbit"}`},
 		{`"updates": {"rate": "2Mbit"}`, "updates: null", `"updates": {}`},
 		{`"firewall": {"storage": ["hosts"]}`, "firewall: {storage: null}", `"firewall": {"mode": "enforce"}`},
-		{`"firewall": {"storage": ["hosts"]}`, "firewall: null", `"firewall": {}`},
+		{`"firewall": {"storage": ["hosts"]}`, "firewall: null", `"firewall": {"mode": "enforce"}`},
+		{`"firewall": {"mode": "audit"}`, "firewall: null", `"firewall": {}`},
 		{`"backup": {"directory": "/a", "data": {"directory": "/b", "at": "23:00"}}`,
 			`backup: {data: {` + bucket + `}}}`,
 			`"backup": {"directory": "/a", "data": {"at": "23:00", ` + bucket + `}}}`},

@@ -115,13 +115,13 @@
       title: Firewall will be enforced
       entity: site
       severity: warning
-      means: The site had no firewall. It counts for a week what one would deny, and then enforces it.
-      effect: Nothing is denied yet. Afterwards, the listed clients and others of undeclared ports cannot connect.
+      means: The site had no firewall, so it audits one for a week and then enforces it.
+      effect: After the audit, the listed clients and others of undeclared ports cannot connect.
       ends: the firewall is enforced, or an admin sets firewall.mode
       remedy:
         - do: Add firewall.rules for the clients that need access, and firewall.storage for those of Ceph.
           run: roost site config --edit
-        - do: If no client is missing, you can enforce it now. The modes audit and off cancel the enforcement.
+        - do: Enforce it now if no client is missing, or set the mode to audit or off to cancel the enforcement.
           run: roost site config set firewall.mode=enforce
 
     - id: firewall-failed
