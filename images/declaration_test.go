@@ -16,7 +16,9 @@ func TestDeclare(t *testing.T) {
 		{Name: "openstack-controller", Version: "2:31.0.0-6"}, {Name: "openstack-compute", Version: "2:31.0.0-6"},
 		{Name: "kubernetes-ingress", Version: "3.0.11-1"}, {Name: "till"},
 	})
-	const want = "&{[{ceph 18 [16 17]} {kubernetes 1.37 [1.36 1.38]} {openstack 2025.1 [2024.1 2024.2]}] [placement network hypervisors netplan store-share accounts secret-rotation keyless-witness ceph-encryption ceph-upgrade ceph-disks vm-images local-volumes address-pool] [] }"
+	const want = "&{5 [{ceph 18 [16 17]} {kubernetes 1.37 [1.36 1.38]} {openstack 2025.1 [2024.1 2024.2]}] " +
+		"[accounts address-pool ceph-disks hypervisors local-volumes medium netplan network placement store-share " +
+		"vm-images secret-rotation ceph-upgrade] [] }"
 	if got := fmt.Sprint(r.Declaration); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

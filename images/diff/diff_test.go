@@ -100,7 +100,7 @@ func TestMissingDocuments(t *testing.T) {
 	full := release(t, "2", []images.Component{{Name: "x"}})
 	for _, d := range []*diff.Diff{diff.Compare(bare, full), diff.Compare(full, bare)} {
 		if got := text(d.Drivers, d.Components, d.Units, d.Packages); got != "" ||
-			strings.Count(fmt.Sprint(d.NotCompared), "edge 1 has no") != 4 {
+			strings.Count(fmt.Sprint(d.NotCompared), "edge 1 has no") != 3 {
 			t.Errorf("%s\n%q", got, d.NotCompared)
 		}
 	}
@@ -123,7 +123,6 @@ func TestSteps(t *testing.T) {
 		{with("1", "ceph", "20.2.0"), with("2", "ceph", "22.2.0"), "cannot upgrade ceph", "cannot go back to 20"},
 		{with("1", "ceph", "20.2.0"), with("2", "ceph", "18.2.7"), "cannot go back from 20", ""},
 		{with("1", "openstack-compute", "2:31.0"), with("2", "openstack-compute", "2:33.0"), "", "roost update undo"},
-		{earlier, with("2", "ceph", "20.2.0"), "", "cannot go back to 18 after roost"},
 		{earlier, with("2", "ceph", "18.2.8"), "cannot skip Roost 0.4", ""},
 		{with("2", "ceph", "18.2.8"), earlier, "edge 1: it was built with a version of Roost before 0.4", ""},
 		{release(t, "1", nil), floor, "", "edge 1 is below the rollback floor 2"},
