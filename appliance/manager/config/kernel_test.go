@@ -183,7 +183,8 @@ func TestVerifyOnActiveController(t *testing.T) {
 		return
 	}
 	w.ip("link set eth0 up mtu 9000", "address add 10.77.0.3/24 dev eth0")
-	peers := (&Kernel{Site: w.controller("peer", "10.77.0.2")}).Peers(t.Context())
+	w.controller("peer", "10.77.0.2")
+	peers := []netip.AddrPort{netip.MustParseAddrPort("10.77.0.2:7443")}
 	kernel := &Kernel{Site: w.controller("", "10.77.0.3"), Controller: true}
 	former := &spec.Config{Interfaces: static(1, "10.77.0.3/24")}
 	next := clone(former)
