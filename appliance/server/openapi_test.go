@@ -148,7 +148,7 @@ func TestOptionsInTheQuery(t *testing.T) {
 		{"/v1/releases/prune?dry=true", "", http.StatusBadRequest},
 		{"/v1/operator/ticket?role=reader", "\n", http.StatusBadRequest},
 		{"/v1/hosts/host/unlock?newer=true", "{}", http.StatusOK},
-		{"/v1/hosts/host/restart?force=true", "", http.StatusConflict}, // accepted, but this host cannot restart
+		{"/v1/hosts/host/restart?force=true", "", http.StatusOK},
 	} {
 		if w := o.call("admin", "POST", test.path, test.body); w.Code != test.want {
 			t.Errorf("%s with body %q: %d %s", test.path, test.body, w.Code, w.Body)

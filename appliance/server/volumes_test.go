@@ -71,7 +71,7 @@ func TestRepairOfVolume(t *testing.T) {
 		store.Configs().PutAs(tx, "host", c)
 		return h.files.Report(health.Fault{Volume: "kubernetes/pvc-1", Kind: health.Damaged, Time: tx.Now()})
 	})
-	want(http.MethodPost, path, "no host that is online") // as with an earlier release
+	want(http.MethodPost, path, "no host that is online")
 	stop := h.start(t)
 	<-h.applied
 	want(http.MethodPost, "/v1/volumes/kubernetes/a@b/repair", "want POOL/IMAGE")

@@ -41,10 +41,6 @@ func TestForgottenHostKeepsRunning(t *testing.T) {
 	if _, err := l.admin.Configure(ctx, "controller-0", c); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := l.run(command.Host(), "forget", name, "--drain", "--dry-run"); err != nil ||
-		!strings.Contains(out, "does not support lock") {
-		t.Errorf("a drain of a host that cannot be locked: %s, %v", out, err)
-	}
 	_, err = l.run(command.Host(), "forget", name, "--wait=3s")
 	if err == nil || !strings.Contains(err.Error(), "no host with an API server is online") {
 		t.Errorf("waiting for a removal that cannot finish: %v", err)

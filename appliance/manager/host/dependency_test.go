@@ -14,6 +14,7 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 	}
 	defer s.Close()
 	m, ceph := New(Config{Store: s}), []api.Component{{Name: "ceph", State: api.Ready}}
+	monitor := &api.MonitorStatus{Exists: true, Running: true, InQuorum: true}
 	for _, test := range []struct {
 		first api.State
 		gate  string
@@ -22,7 +23,8 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 		if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 			store.Hosts().Put(tx, &api.Host{
 				ID: "a", Phase: api.InService, Personality: "controller", Components: ceph,
-				HostStatus: api.HostStatus{Availability: test.first},
+				HostStatus:    api.HostStatus{Availability: test.first},
+				ServiceStatus: api.ServiceStatus{Monitor: monitor},
 			})
 			store.Placements().Put(tx, api.FirstPlacement("a", "a", []string{"https://10.77.0.2:7443"}))
 			store.Hosts().Put(tx, &api.Host{ID: "b", Phase: api.InService, Personality: "worker", Components: ceph})

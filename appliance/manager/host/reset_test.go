@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images"
 	"roost/images/durable"
 )
 
@@ -71,7 +72,7 @@ func TestEncryptionRequest(t *testing.T) {
 		}
 	}
 	report(nil)
-	request(api.Encrypt, "does not support")
+	request(api.Encrypt, "has not reported")
 	report(&api.Encryption{State: api.Unencrypted, Blocker: "Secure Boot is off"})
 	request(api.Encrypt, "Secure Boot is off")
 	plain := &api.Encryption{State: api.Unencrypted}
@@ -82,6 +83,11 @@ func TestEncryptionRequest(t *testing.T) {
 	if order := report(plain).Encryption; report(&api.Encryption{Done: order.ID}).Encryption != nil {
 		t.Error("a completed request is repeated")
 	}
+	encrypted := &api.Encryption{State: api.Encrypted}
+	report(encrypted)
+	request(api.OmitCredentials, "update it")
+	w.modern("h000", func(r *api.Report) { r.Level, r.Encryption = images.CurrentLevel, encrypted })
+	request(api.OmitCredentials, "")
 	controller := &api.Host{Phase: api.InService, Personality: "controller",
 		HostStatus: api.HostStatus{Encryption: plain}}
 	got := encryptionBlocker(controller, &api.EncryptionRequest{Action: api.Encrypt}, nil)

@@ -224,3 +224,16 @@ func TestControllerOnTrialIsStarting(t *testing.T) {
 		}
 	}
 }
+
+// TestLocalVolumesOutlastKubernetes keeps the count that prevents a reinstallation, while the release reports none.
+func TestLocalVolumesOutlastKubernetes(t *testing.T) {
+	for component, want := range map[string]int{images.Ceph: 2, images.Kubernetes: 0} {
+		h, r := joined(), &api.Report{}
+		h.LocalVolumes = 2
+		series := []images.Series{{Component: component, Name: "1"}}
+		r.Software.Running = &api.Release{Declaration: &images.Declaration{Series: series}}
+		if got := applyReport(h, r, noon).LocalVolumes; got != want {
+			t.Errorf("with %s, the host has %d volumes", component, got)
+		}
+	}
+}

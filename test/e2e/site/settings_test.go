@@ -26,7 +26,6 @@ func (s *servers) settingsSteps() {
 	s.Step("receivers, backups and containerd use the proxy and the CA", s.useProxy)
 	s.Step("PTP reports a missing source, an offset, and neither", s.followGrandmaster)
 	s.Step("settings and logs outlast a restart while the log server is down", s.restartDuringOutage)
-	s.Step("a host gets the settings that an earlier release dropped", s.dropSettings)
 	s.Step("removed settings are undone", func(ctx context.Context) error { return s.removeSettings(ctx, original) })
 }
 
@@ -147,22 +146,6 @@ func (s *servers) restartDuringOutage(ctx context.Context) error {
 		}
 		return nil
 	})
-}
-
-// dropSettings stores the worker's configuration as a release does that has none of these fields.
-func (s *servers) dropSettings(ctx context.Context) error {
-	var c spec.Config
-	if err := s.Query(ctx, &c, "host", "config", "worker-0"); err != nil {
-		return err
-	}
-	const file = "/var/lib/roost/config.json"
-	if err := s.Script(ctx, s.Worker, fmt.Sprintf(`systemctl stop roostd
-		echo '{"schema": 1, "revision": %d, "hostname": "worker-0"}' >%s
-		systemctl start roostd`, c.Revision, file)); err != nil {
-		return err
-	}
-	return errors.Join(s.Eventually(ctx, func() error { return s.Script(ctx, s.Worker, "grep Tokyo "+file) }),
-		s.hasSettings(ctx, s.Worker))
 }
 
 func (s *servers) removeSettings(ctx context.Context, original string) error {
