@@ -82,9 +82,6 @@ func checkMigration(t *testing.T, dir string, id *trust.Identity) {
 			t.Errorf("%s has %+v, and had %+v", was.Hostname, is, was)
 		}
 	}
-	if history, err := configs.History(t.Context()); err == nil {
-		t.Log(history.Items[0].By, history.Items[0].Note)
-	}
 }
 
 // commitAll records that all hosts run this release, and have applied their configurations.

@@ -70,7 +70,7 @@ func replacing(want *spec.Config) hostSource {
 		}
 		wanted := *want
 		wanted.Hostname = cmp.Or(wanted.Hostname, have.Hostname)
-		if wanted.SiteAddresses == nil { // clients of earlier releases omit them
+		if wanted.SiteAddresses == nil {
 			wanted.SiteAddresses = have.SiteAddresses
 		}
 		wanted.Network = keptNetwork(want.Network, have.Network)

@@ -149,7 +149,7 @@ func mergingSite(want *spec.SiteConfig) siteSource {
 		wanted.NetworkDefaults = keptDefaults(want.NetworkDefaults, have.Config.NetworkDefaults)
 		wanted.Firewall = keptFirewall(want.Firewall, have.Config.Firewall)
 		wanted.Services = keptServices(want.Services, have.Config.Services)
-		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing) // earlier clients drop it
+		wanted.Fencing = cmp.Or(want.Fencing, have.Config.Fencing)
 		wanted.DiskEncryption = cmp.Or(want.DiskEncryption, have.Config.DiskEncryption)
 		wanted.Updates = want.Updates.Onto(have.Config.Updates)
 		wanted.AddServicePool()
