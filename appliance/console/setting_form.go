@@ -119,7 +119,7 @@ func (f formField) input(c *spec.SiteConfig) (in input, err error) {
 	}
 	standard := option{"", "Default: " + strings.Trim(string(s.Default), `"`)}
 	switch {
-	case f.path == firewallMode: // it has no default of its own: that is off if no other field is set
+	case f.path == firewallMode: // a site that awaits its migration has no section, and is off
 		for _, name := range values(s.Enum) {
 			in.Choices = append(in.Choices, option{name, name})
 		}
@@ -167,6 +167,7 @@ func formText(v reflect.Value) (string, error) {
 
 // setFields changes those values of c that differ from the inputs, and removes the sections that this empties.
 func setFields(c *spec.SiteConfig, form []formField, inputs []input) error {
+	hadFirewall := !c.Firewall.IsEmpty()
 	for i, f := range form {
 		have, err := formText(valueAt(c, f.path))
 		text := inputs[i].Value
@@ -194,17 +195,17 @@ func setFields(c *spec.SiteConfig, form []formField, inputs []input) error {
 		}
 	}
 	if i := slices.IndexFunc(form, func(f formField) bool { return f.path == firewallMode }); i >= 0 {
-		setFirewallMode(c, cmp.Or(inputs[i].Value, spec.FirewallEnforce))
+		setFirewallMode(c, cmp.Or(inputs[i].Value, spec.FirewallEnforce), hadFirewall)
 	}
 	return nil
 }
 
 const firewallMode = "firewall.mode"
 
-// setFirewallMode gives the firewall a mode, whatever its other fields imply.
-func setFirewallMode(c *spec.SiteConfig, mode string) {
-	if c.Firewall.EffectiveMode() != mode {
-		c.Firewall = cmp.Or(c.Firewall, &spec.Firewall{})
-		c.Firewall.Mode = mode
+// setFirewallMode gives the firewall a mode, whatever its other fields imply. had is whether the section was set: the
+// site would enforce one that is removed.
+func setFirewallMode(c *spec.SiteConfig, mode string, had bool) {
+	if c.Firewall.EffectiveMode() != mode || had && c.Firewall.IsEmpty() {
+		c.Firewall = c.Firewall.WithMode(mode)
 	}
 }

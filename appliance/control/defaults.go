@@ -13,7 +13,9 @@ func (c *Control) addMigration() {
 	if !c.config.ownsDepot {
 		return
 	}
-	migration := &config.Migration{Configs: c.configs, Firewalls: c.firewall, TriesOrder: triesOrder, Monotonic: time.Now}
+	migration := &config.Migration{
+		Configs: c.configs, Firewalls: c.firewall, TriesOrder: triesOrder, Monotonic: time.Now,
+	}
 	c.managers = append(c.managers, manager{
 		name: "defaults", reconcile: migration.Ensure, every: 10 * time.Second, takeOver: migration.TakeOver,
 	})

@@ -258,6 +258,8 @@ func documentedValues(t *testing.T, f schema.Field) (valid, invalid []any) {
 func TestDefaults(t *testing.T) {
 	kubernetes, ceph := spec.Kubernetes{}.Defaults(), spec.Ceph{}.Defaults()
 	oidc, ptp := spec.OIDC{}.Defaults(), spec.PTP{}.Defaults()
+	var shared spec.Shared
+	shared.SetDefaults()
 	applied := map[string]any{
 		"kubernetes.pods": kubernetes.Pods, "kubernetes.services": kubernetes.Services,
 		"kubernetes.domain": kubernetes.Domain, "kubernetes.oidc.username": oidc.Username,
@@ -276,6 +278,11 @@ func TestDefaults(t *testing.T) {
 		"openstack.shutdownGracePeriod": strings.TrimSuffix(spec.OpenStack{}.Grace().String(), "0s"),
 
 		"firewall.mode": (&spec.Firewall{Storage: []string{"hosts"}}).EffectiveMode(),
+
+		"kubernetes.podSecurity": kubernetes.PodSecurity, "kubernetes.nodePortAddresses": kubernetes.NodePortAddresses,
+		"kubernetes.protectHosts": kubernetes.ProtectHosts, "kubernetes.strictIngress": kubernetes.StrictIngress,
+
+		"diskEncryption": shared.DiskEncryption,
 
 		// These are applied elsewhere.
 		"firewall.rules.NAME.action":              "allow",        // by package firewall

@@ -141,7 +141,8 @@ func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
 		if err := r.get(ctx, nodePath(h.Node), &node); err != nil {
 			return err
 		}
-		if err := r.get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+h.Node), &pods); err != nil {
+		own := url.QueryEscape("spec.nodeName=" + h.Node)
+		if err := r.get(ctx, "/api/v1/pods?fieldSelector="+own, &pods); err != nil {
 			return err
 		}
 		return r.get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)

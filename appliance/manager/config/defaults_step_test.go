@@ -120,8 +120,10 @@ func TestMigrationStep(t *testing.T) {
 			site: current + `"dns": []`, change: func(f *migrationFacts) { f.record.Revision = 5 },
 			wantSite: "firewall.mode=off",
 		},
-		"audit ends":     {site: audited, change: due(none), wantSite: "firewall.mode=enforce"},
-		"audit is early": {site: audited, change: due(func(f *migrationFacts) { f.record.Audit.Elapsed-- }), audit: true},
+		"audit ends": {site: audited, change: due(none), wantSite: "firewall.mode=enforce"},
+		"audit is early": {
+			site: audited, change: due(func(f *migrationFacts) { f.record.Audit.Elapsed-- }), audit: true,
+		},
 		"audit ends during an update": {
 			site: audited, change: due(func(f *migrationFacts) { f.ready = false }), audit: true,
 		},

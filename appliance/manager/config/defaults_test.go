@@ -179,7 +179,8 @@ func TestMigration(t *testing.T) {
 
 func TestNewSiteNeedsNoMigration(t *testing.T) {
 	s := newOldSite(t, map[string]string{
-		"c": `"networkDefaults": "netplan", "diskEncryption": "auto", "firewall": {"mode": "enforce"}, "kubernetes": {}`,
+		"c": `"networkDefaults": "netplan", "diskEncryption": "auto", "firewall": {"mode": "enforce"},
+			"kubernetes": {}`,
 	})
 	s.town.config.FormerDefaults = func(*store.Tx) spec.Kubernetes { return spec.Kubernetes{} }
 	s.run(time.Hour)
@@ -218,7 +219,8 @@ func TestAuditLasts(t *testing.T) {
 		t.Errorf("the alarm is %q", s.alarm())
 	}
 	denials := []api.FirewallDenial{
-		{Source: "192.0.2.7", Protocol: "tcp", Port: 9100, Packets: 4}, {Source: "192.0.2.8", Protocol: "gre", Packets: 1},
+		{Source: "192.0.2.7", Protocol: "tcp", Port: 9100, Packets: 4},
+		{Source: "192.0.2.8", Protocol: "gre", Packets: 1},
 	}
 	s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit, Denied: 5, Denials: denials}}
 	s.run(time.Hour)
@@ -315,7 +317,8 @@ func TestOldFileAfterMigration(t *testing.T) {
 		t.Fatal(err)
 	}
 	const defaults = `"networkDefaults": "netplan", "diskEncryption": "auto", "firewall": {"mode": "audit"},
-		"kubernetes": {"podSecurity": "baseline", "nodePortAddresses": "all", "protectHosts": true, "strictIngress": true}`
+		"kubernetes": {"podSecurity": "baseline", "nodePortAddresses": "all", "protectHosts": true,
+		"strictIngress": true}`
 	if got := s.has("c").Site(); !same(got, siteWith(t, defaults)) {
 		t.Errorf("the host has %v", toDocument(got))
 	}

@@ -270,7 +270,9 @@ func appendRevision(tx *store.Tx, have *spec.SiteRevision, by store.Actor, note 
 		kept = kept[1:]
 	}
 	revision := tx.Revision() + 1 // the revision of this transaction, since transactions are serialized
-	putSite(tx, &spec.SiteRevision{Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next})
+	putSite(tx, &spec.SiteRevision{
+		Schema: 1, Revision: revision, Time: tx.Now(), By: by.Name, Note: note, Config: next,
+	})
 	return revision
 }
 
