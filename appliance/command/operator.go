@@ -28,8 +28,8 @@ func Operator() *cobra.Command {
 	return c
 }
 
-// confirmRetirement states that a change of an operator from the site's list also retires the shared credentials, if it
-// does. It asks only on a terminal, because a script that ends someone's access must not fail.
+// confirmRetirement states that a change of an operator from the site's list also retires the shared credentials,
+// if it does. It asks only on a terminal, because a script that ends someone's access must not fail.
 func confirmRetirement(c *cobra.Command, o *api.Operator, yes bool) error {
 	if !o.RetiresShared {
 		return nil

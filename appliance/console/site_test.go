@@ -71,6 +71,20 @@ func TestControllers(t *testing.T) {
 	}
 }
 
+func TestRetirementIsAnnounced(t *testing.T) {
+	h := working()
+	h.role = "admin"
+	h.answers["GET /v1/site/operators"].(*api.List[api.Operator]).Items[0].RetiresShared = true
+	for _, action := range []string{"/remove", "/rotate", "/role"} {
+		for name, want := range map[string]bool{"anna": true, "bert": false} {
+			page := ask(h, "/operators/"+keyOf(name)+action).Body.String()
+			if strings.Contains(page, "of a role share are retired") != want {
+				t.Errorf("%s of %s: %s", action, name, page)
+			}
+		}
+	}
+}
+
 // TestButtons: each is linked from its page, needs its role, and makes its call.
 func TestButtons(t *testing.T) {
 	bert, digest := keyOf("bert"), string(release("2.2.0").Digest)

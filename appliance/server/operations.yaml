@@ -910,8 +910,8 @@ operations:
     tag: Access
     summary: List operators
     description: >-
-      Returns all operators with their roles. Read `retiresShared` before a removal, demotion or rotation: if it is set,
-      that change also retires the credentials for Ceph and OpenStack that all operators of a role share.
+      Returns all operators with their roles. Read `retiresShared` before a removal, demotion or rotation: if it is
+      set, that change also retires the credentials for Ceph and OpenStack that all operators of a role share.
   setOperator:
     tag: Access
     summary: Add or change an operator

@@ -31,7 +31,7 @@ func retireShared(tx *store.Tx, by store.Actor, cause string) bool {
 	return known
 }
 
-// reducesAccess reports whether a key loses its role, or gets a lower one. The maps are values of [api.Site.Operators].
+// reducesAccess reports whether a key loses its role, or gets a lower one. See [api.Site.Operators].
 func reducesAccess(before, after map[images.Digest]string) bool {
 	for key, entry := range before {
 		_, former, _ := api.ParseOperatorEntry(entry)

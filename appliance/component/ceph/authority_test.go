@@ -177,7 +177,8 @@ func TestCertificate(t *testing.T) {
 		"site without gateway": {component.Requester{Host: one, Config: blocks}, certGateway, request, api.Denied},
 		"worker":               {component.Requester{Host: two, Config: objects}, certGateway, request, api.Denied},
 		"administrator": {
-			component.Requester{Role: "admin", Account: &api.Account{}, Config: objects}, certGateway, request, api.Denied,
+			component.Requester{Role: "admin", Account: &api.Account{}, Config: objects},
+			certGateway, request, api.Denied,
 		},
 	} {
 		test.by.Site, test.by.Placement = site, placedOn("id-one")()

@@ -7,8 +7,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// TestRoomBesideCeph has an unprotected controller with 16 GiB. Its pods have 13,212 MiB, of which Ceph's default takes
-// 2,048 and protectHosts 1,024.
+// TestRoomBesideCeph has an unprotected controller with 16 GiB. Its pods have 13,212 MiB, of which Ceph's default
+// takes 2,048 and protectHosts 1,024.
 func TestRoomBesideCeph(t *testing.T) {
 	const unprotected = 13212
 	for name, test := range map[string]struct {

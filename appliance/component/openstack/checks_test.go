@@ -173,6 +173,7 @@ func TestDown(t *testing.T) {
 		"/v2.0/agents": `{"agents": [{"binary": "ovn-controller", "alive": true},
 			{"binary": "neutron-ovn-metadata-agent", "alive": true}]}`,
 		"/v2.1/os-hypervisors/detail": `{"hypervisors": [{"state": "down", "service": {"host": "controller-0"}}]}`,
+		"/v2.1/servers/detail":        `{"servers": []}`,
 	}
 	s := componenttest.NewSigner(t)
 	address := serveAPIs(t, s, answers)

@@ -171,7 +171,8 @@ func (h hypervisor) used() (sum int) {
 
 // hasCPUOf reports whether the host supports all CPU models of another.
 func (h hypervisor) hasCPUOf(other hypervisor) bool {
-	return !slices.ContainsFunc(other.cpuModels, func(model string) bool { return !slices.Contains(h.cpuModels, model) })
+	missing := func(model string) bool { return !slices.Contains(h.cpuModels, model) }
+	return !slices.ContainsFunc(other.cpuModels, missing)
 }
 
 type hypervisors []hypervisor
@@ -206,8 +207,8 @@ func (all hypervisors) roomFor(from hypervisor, sameCPU bool) (before, after []i
 	return before, after
 }
 
-// stranded returns the memory of the VMs that a drain cannot move. Like Nova's scheduler, it puts each on the host with
-// the most free memory. It changes free.
+// stranded returns the memory of the VMs that a drain cannot move. Like Nova's scheduler, it puts each on the host
+// with the most free memory. It changes free.
 func stranded(vms, free []int) (memory int) {
 	for _, size := range vms {
 		if len(free) == 0 || slices.Max(free) < size {

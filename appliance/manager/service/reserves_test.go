@@ -47,7 +47,7 @@ func TestReserves(t *testing.T) {
 		waits          string
 	}{
 		"both fit":           {vms: [][]int{{7000}}, ceph: true, overhead: true},
-		"each fits alone":    {vms: [][]int{{8000}}, ceph: true, waits: "8000 MiB of memory, and it would leave them 7000"},
+		"each fits alone":    {vms: [][]int{{8000}}, ceph: true, waits: "it would leave them 7000 MiB"},
 		"a full host":        {vms: [][]int{{5000, 5000}}, waits: "the VMs of a have 10000 MiB"},
 		"a drain":            {vms: [][]int{{5000}, {4500}}, waits: "no longer have room for the VMs of a"},
 		"no drain before it": {vms: [][]int{{6000}, {6000}}, ceph: true, overhead: true},
