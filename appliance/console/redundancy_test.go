@@ -42,9 +42,9 @@ func TestRedundancy(t *testing.T) {
 		"/hosts/controller-0": {"monitor, manager (joining), OSDs"},
 	} {
 		h := broken()
-		h.answers["GET /v1/hosts/controller-0"].(*api.Host).Roles = map[string]api.State{
-			"ceph-monitor": api.Joined, "ceph-manager": api.Joining,
-		}
+		host := h.answers["GET /v1/hosts/controller-0"].(*api.Host)
+		host.Roles = map[string]api.State{"ceph-monitor": api.Joined, "ceph-manager": api.Joining}
+		host.Data = &api.DataStatus{OSDs: 1}
 		page := ask(h, address).Body.String()
 		for _, want := range texts {
 			if !strings.Contains(page, want) {
