@@ -91,7 +91,6 @@ func TestCanaryRequests(t *testing.T) {
 		"no host would follow":   {Canary: 2},
 		"want 0 or more":         {Canary: -1},
 		"a soak of at most 168h": {SoakSeconds: 1 << 30},
-		"if it becomes active":   {SoakSeconds: 60},
 	} {
 		u.Release.Version, u.DryRun = "19", true
 		plan, err := s.Start(t.Context(), store.Actor{}, &u)

@@ -92,7 +92,7 @@ func TestNewMajorOfCephIsAnnounced(t *testing.T) {
 	m.config.Backup = func(context.Context) error { return errors.New("the disk is full") }
 	_, err = m.Start(t.Context(), store.Actor{}, want)
 	wantText(t, err, "cannot back up the site first: the disk is full")
-	changeHosts(t, s, func(h *api.Host) { h.Software.Running = releases["1"] }, "w0")
+	changeHosts(t, s, func(h *api.Host) { h.Software.Running = releases["9"] }, "w0") // its Ceph has no upgrade
 	wantText(t, planOf(t, m, "15"), "the release on host w0 cannot take part")
 }
 
