@@ -258,14 +258,15 @@ func (b *box) live(ctx context.Context) error {
 	}
 	engine := &updater.Updater{Journal: state, Slots: disk, Boot: b, Gates: b, Host: b, Log: b.lab.log, Now: time.Now,
 		Pause:   time.Millisecond,
-		Fetcher: stage, Deltas: b.deltas()}
+		Fetcher: stage, Deltas: b.deltas(), Declaration: images.Declare(nil)}
 	if err := engine.Start(ctx); err != nil {
 		return err
 	}
 	facts, _ := b.Facts(ctx)
 	agent := &software.Agent{Engine: engine, Files: state, RootHash: facts.RootHash, Slot: daemon.RunningSlot(disk,
 		facts.RootHash),
-		Records: slot.Records{Dir: state}.List, Timeout: time.Second, Stage: stage, Log: b.lab.log}
+		Records: slot.Records{Dir: state}.List, Timeout: time.Second, Stage: stage, Log: b.lab.log,
+		Declaration: engine.Declaration}
 	if err := agent.Load(); err != nil {
 		return err
 	}

@@ -222,6 +222,7 @@ func (m *machine) install(
 		return "", err
 	}
 	m.engine = &engine{lab: m.lab, running: installed(source), name: a.Name}
+	m.engine.running.Declaration = images.Declare(nil)
 	return "", key.Save(dir, a)
 }
 
@@ -274,6 +275,7 @@ func (m *machine) boot(ctx context.Context) error {
 	})
 	agent := &software.Agent{Engine: m.engine, Files: state, RootHash: m.engine.root(), Slot: "a", Log: m.lab.log,
 		Records: func() ([]slot.Installed, error) { return []slot.Installed{m.engine.current()}, nil }}
+	agent.Declaration = images.Declare(nil)
 	if err := agent.Load(); err != nil {
 		return err
 	}

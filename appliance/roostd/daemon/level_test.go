@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"roost/appliance/linux"
@@ -32,7 +33,7 @@ func TestRejectSkip(t *testing.T) {
 		ukis := filepath.Join(labdisk.Path, "esp/EFI/Linux")
 		for name, text := range map[string]string{
 			"proc/sys/kernel/random/boot_id": "b2\n",
-			"proc/1/stat":                    "",
+			"proc/1/stat":                    "1 (init) S" + strings.Repeat(" 0", 50),
 			"proc/uptime":                    "1.00 1.00\n",
 			"run/roost/boot.json":            `{"origin": "container", "rootHash": "bb", "trial": true}`,
 			images.ComponentsPath:            "[]",
