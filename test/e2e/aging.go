@@ -18,7 +18,7 @@ import (
 const ShortLifetime = 12 * time.Minute
 
 // shortAudit replaces the week of a firewall's audit after [Site.ShortenAudit].
-const shortAudit = 3 * time.Minute
+const shortAudit = 4 * time.Minute
 
 // ShortenPeriods is the step after which builds use a copy of the sources with minutes in place of days. Containers
 // share this computer's clock, so that is the only way for their certificates to expire.

@@ -25,7 +25,7 @@ func (s *Site) CheckCeph(ctx context.Context) error {
 	return err
 }
 
-// FetchCeph writes the admin's access to Ceph into the directory access. On a site with personal keys, it uses theirs
+// FetchCeph writes the admin's access to Ceph into the directory access. It uses their personal key
 // to export that of client.admin, which Ceph's libraries use by default.
 func (s *Site) FetchCeph(ctx context.Context) error {
 	if err := s.Roost(ctx, "ceph", "access", "--dir", s.Path("access")); err != nil {
