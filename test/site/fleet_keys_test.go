@@ -16,8 +16,8 @@ func TestFleetKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	m.run("keys rotate start release --keys $/signing", "three phases")
-	m.until("keys rotate status --fleet --keys $/signing", "its release cannot rotate keys")
-	m.run("! keys rotate next --fleet --keys $/signing", "roost build", "not all hosts are ready")
+	m.until("keys rotate status --fleet --keys $/signing", "it has not reported its keys")
+	m.run("! keys rotate next --fleet --keys $/signing", "wait for the host", "not all hosts are ready")
 	m.run("keys rotate next --force --keys $/signing", "phase switch")
 	m.run("! keys rotate next --force --keys $/signing", "cannot be undone", "--yes")
 }

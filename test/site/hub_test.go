@@ -298,7 +298,7 @@ func (m *member) update() {
 	m.run("! campaign start 2.0 --select gruop!=shops", "none of your sites has the label gruop")
 	m.run("! campaign start 2.0 --select state!=silnet", "want planned, calling, connected")
 	m.run("! campaign start 2.0 --site hub:lab", "use --select")
-	m.run("campaign start 2.0 --soak 1s --wait", "continues after Ctrl-C", "1 done")
+	m.run("campaign start 2.0 --soak 1s --wait", "may change its defaults", "continues after Ctrl-C", "1 done")
 	push("3.0", true)
 	m.run("! campaign start 3.0 --soak 1s --wait", "is stopped: canary lab")
 	m.until("update list -o wide", "undo")
