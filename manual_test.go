@@ -186,7 +186,7 @@ func checkBlock(language, block string) error {
 		err = checkScript(block)
 	case "yaml":
 		err = checkYAML(block)
-	case "text", "json", "console":
+	case "text", "json", "console", "go":
 	default:
 		err = fmt.Errorf("unknown language %q", language)
 	}
