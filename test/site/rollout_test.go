@@ -204,8 +204,8 @@ func TestStaging(t *testing.T) {
 	s.expects([]string{"failed", "of the state partition", "not staged on worker-0"},
 		"update", "stage", "edge:2.0", "--only", "worker-0", "--wait=2m")
 	s.worker.full.Store(false)
-	s.expects([]string{"worker-0: staged", "controller-0: unsupported", "not staged on controller-0;"},
-		"update", "stage", "edge:2.0", "--wait=2m")
+	s.succeeds("update stage edge:2.0", "controller-0", "worker-0") // the fake of the controller never stages
+	s.await("worker-0", func(h *api.Host) bool { return h.Software.Staged != nil && h.Software.Staged.Progress == 100 })
 	s.succeeds("update stage --discard", ": 2")
 	s.await("worker-0", func(h *api.Host) bool { return h.Software.Staged == nil })
 	s.succeeds("update stage edge:2.0 --only worker-0 --wait=2m", "staged")
