@@ -50,7 +50,7 @@ func TestAllowlist(t *testing.T) {
 		member(1, "a", "http://127.0.0.1:2379#"+fingerprint(leaf(first).RawSubjectPublicKeyInfo)), {ID: 3},
 	}
 	mixed := list
-	mixed.members = append(slices.Clone(list.members), member(5, "previous release", "http://127.0.0.1:2379"))
+	mixed.members = append(slices.Clone(list.members), member(5, "without a key", "http://127.0.0.1:2379"))
 	for name, test := range map[string]struct {
 		key                   *Peer
 		allowed, duringUpdate bool

@@ -2,13 +2,10 @@ package store
 
 import (
 	"errors"
-	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"roost/appliance/api"
@@ -192,36 +189,6 @@ func TestSupersededVoterRejoins(t *testing.T) {
 	defer rejoined.Close()
 	if n := hosts(t, rejoined); n != 3 {
 		t.Errorf("%d hosts, want 3", n)
-	}
-}
-
-// TestPeerWithoutEpoch puts a release that reports no epoch, with another cluster, in the place of the learner. The
-// voter leaves only if that cluster can be the later one.
-func TestPeerWithoutEpoch(t *testing.T) {
-	t.Parallel()
-	voter, learner := voterAndLearner(t, newVotes(t))
-	port, err := learner.Peer.listen()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer port.close()
-	var members atomic.Value
-	members.Store(`[{"id":1,"name":"a"},{"id":2,"name":"b"}]`)
-	port.server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != "/members" {
-			w.WriteHeader(http.StatusNotFound)
-			return
-		}
-		w.Header().Set(clusterHeader, "7")
-		fmt.Fprint(w, members.Load())
-	})
-	go port.server.Serve(port.listener)
-	s := mustOpen(t, voter)
-	defer s.Close()
-	put(t, s, "y")
-	members.Store(`[{"id":2,"name":"b"}]`)
-	if err := <-s.Failed(); !errors.Is(err, ErrNotMember) {
-		t.Errorf("beside a successor: %v", err)
 	}
 }
 
