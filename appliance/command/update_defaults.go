@@ -25,12 +25,18 @@ import (
 type formerSite struct {
 	config      *spec.SiteConfig
 	controllers []api.Host
-	components  spec.Config // of a controller, whose own configuration may enable them
+	components  spec.Config  // of a controller, whose own configuration may enable them
+	hosts       []formerHost // those in service; nil if the site's configuration enables all components
 	placement   api.Placement
 	alarms      []api.Alarm // including those that are shelved, and those that are pending because they are disabled
 
-	ingresses  []string // see [refusedIngresses]
+	ingresses  affectedIngresses
 	ingressErr error
+}
+
+type formerHost struct {
+	name   string
+	config *spec.Config
 }
 
 // migrationNotes returns what changes for a site with its update to this release.
@@ -46,12 +52,53 @@ func migrationNotes(c *cobra.Command, own *client.Context, site *client.Client, 
 			"defaults. It keeps a value that an admin has set by then")
 	}
 	for _, change := range changes {
-		if change.keep != "" {
-			change.text += "; to keep the present behavior, run roost site config set " + change.keep + siteFlag(c)
+		if change.setting != "" {
+			change.text += "; to " + cmp.Or(change.purpose, "keep the present behavior") + ", run " +
+				s.setCommands(change.setting, siteFlag(c))
 		}
 		notes = append(notes, change.text)
 	}
 	return notes, nil
+}
+
+// setCommands returns the commands that set FIELD=VALUE. A site without the field's component would enable that on all
+// hosts, so they then address each host that has it.
+func (s *formerSite) setCommands(setting, flags string) string {
+	section, _, _ := strings.Cut(setting, ".")
+	var commands []string
+	for _, h := range s.hosts {
+		if s.isOwnComponent(h.config, section) {
+			commands = append(commands, "roost host config set "+h.name+" "+setting+flags)
+		}
+	}
+	return cmp.Or(strings.Join(commands, " and "), "roost site config set "+setting+flags)
+}
+
+// isOwnComponent reports whether a section enables a component in a host's configuration, and not in the site's.
+func (s *formerSite) isOwnComponent(c *spec.Config, section string) bool {
+	switch section {
+	case "kubernetes":
+		return c.Kubernetes != nil && s.config.Kubernetes == nil
+	case "ceph":
+		return c.Ceph != nil && s.config.Ceph == nil
+	case "openstack":
+		return c.OpenStack != nil && s.config.OpenStack == nil
+	}
+	return false
+}
+
+func readFormerHosts(ctx context.Context, site *client.Client, hosts []api.Host) (list []formerHost, err error) {
+	for _, h := range hosts {
+		if h.Phase != api.InService {
+			continue
+		}
+		config, err := site.Config(ctx, h.ID)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, formerHost{h.Name, config})
+	}
+	return list, nil
 }
 
 func readFormerSite(
@@ -77,6 +124,12 @@ func readFormerSite(
 	if s.config, err = site.SiteConfig(ctx, 0); err != nil {
 		return nil, err
 	}
+	isOwn := func(section string) bool { return s.isOwnComponent(&s.components, section) }
+	if isOwn("kubernetes") || isOwn("ceph") || isOwn("openstack") {
+		if s.hosts, err = readFormerHosts(ctx, site, hosts); err != nil {
+			return nil, err
+		}
+	}
 	if s.alarms, _, err = site.Alarms(ctx, true); err != nil {
 		return nil, err
 	}
@@ -88,8 +141,9 @@ func readFormerSite(
 
 // defaultChange describes the change of one default.
 type defaultChange struct {
-	text string
-	keep string // FIELD=VALUE that prevents it; may be empty
+	text    string
+	setting string // FIELD=VALUE that prevents it; may be empty
+	purpose string // of the setting, unless that keeps the present behavior
 }
 
 // serverNotes names the configured servers to which the site no longer connects.
@@ -118,14 +172,14 @@ func (s *formerSite) hostChanges() (list []defaultChange) {
 		list = append(list, defaultChange{
 			text: "the firewall audits for a week, with an alarm that lists what it will deny, and then enforces; " +
 				"allow other ports in firewall.rules",
-			keep: "firewall.mode=off",
+			setting: "firewall.mode=off",
 		})
 	}
 	if s.config.DiskEncryption == "" {
 		list = append(list, defaultChange{
 			text: "diskEncryption becomes auto: new hosts and new disks of Ceph are encrypted where that is " +
 				"possible, and existing ones stay as they are",
-			keep: "diskEncryption=off",
+			setting: "diskEncryption=off",
 		})
 	}
 	return list
@@ -156,14 +210,15 @@ func (s *formerSite) memoryChanges() (list []defaultChange) {
 	if s.placement.AwaitsOSDMemory(&s.components) {
 		list = append(list, defaultChange{
 			text: "ceph.osdMemory becomes auto as soon as the hosts have room: an OSD gets up to 4 GiB, which pods " +
-				"and VMs cannot use; to choose the size, run roost site config set ceph.osdMemory=SIZE",
+				"and VMs cannot use",
+			setting: "ceph.osdMemory=SIZE", purpose: "choose the size",
 		})
 	}
 	if s.placement.AwaitsMemoryOverhead(&s.components) {
 		list = append(list, defaultChange{
 			text: "openstack.memoryOverhead becomes auto as soon as the hosts have room: new VMs cannot use the " +
 				"memory that QEMU and the control plane need",
-			keep: "openstack.memoryOverhead=0MiB",
+			setting: "openstack.memoryOverhead=0MiB",
 		})
 	}
 	return list
@@ -178,7 +233,7 @@ func (s *formerSite) clusterChanges() (list []defaultChange) {
 		list = append(list, defaultChange{
 			text: s.ifOldCluster("kubernetes.protectHosts becomes true as soon as the nodes have room: pods and " +
 				"services then cannot take the memory, the process IDs or the ports of the platform"),
-			keep: "kubernetes.protectHosts=false",
+			setting: "kubernetes.protectHosts=false",
 		})
 	}
 	if k.PodSecurity == "" && s.reports(podSecurityOff) {
@@ -203,21 +258,28 @@ func (s *formerSite) ingressChanges() []defaultChange {
 	text := s.ifOldCluster("kubernetes.strictIngress becomes true: the parts of an Ingress that cannot be served " +
 		"as written answer 503. ")
 	err := s.ingressErr
-	if err == nil && len(s.ingresses) == 0 && s.reports(unprotectedIngress) {
+	switch {
+	case err != nil:
+	case s.reports(kubernetesNotReady): // a server that fails at an earlier step does not renew the events
+		err = errors.New("their events may have expired; first fix the cause of the alarm " + kubernetesNotReady)
+	case len(s.ingresses.refused) == 0 && s.reports(unprotectedIngress):
 		err = errors.New("the cluster has no event for the Ingress of the alarm " + unprotectedIngress)
 	}
 	switch {
 	case err != nil:
 		text += fmt.Sprintf("The affected Ingresses CANNOT BE LISTED (%v); find them with kubectl get events "+
 			"--all-namespaces --field-selector reason=NotRouted", err)
-	case len(s.ingresses) == 0:
+	case len(s.ingresses.refused) == 0:
 		text += "No Ingress is affected now"
 	default:
 		text += "Correct the following ones, which remain in this list for up to an hour afterwards"
 	}
-	list := []defaultChange{{text: text, keep: "kubernetes.strictIngress=false"}}
-	for _, line := range s.ingresses {
+	list := []defaultChange{{text: text, setting: "kubernetes.strictIngress=false"}}
+	for _, line := range s.ingresses.refused {
 		list = append(list, defaultChange{text: "will answer 503: Ingress " + line})
+	}
+	for _, line := range s.ingresses.sharing {
+		list = append(list, defaultChange{text: "may answer 503: Ingress " + line})
 	}
 	return list
 }
@@ -226,6 +288,8 @@ func (s *formerSite) mayRefuseIngresses() bool {
 	k := s.components.Kubernetes
 	return s.mayHaveOldCluster() && k.StrictIngress == nil && !k.Disables(spec.AddonIngress)
 }
+
+const kubernetesNotReady = "kubernetes-not-ready"
 
 // Only a cluster that was created before release 0.4 raises these alarms. Nothing else in the API shows its age.
 const (

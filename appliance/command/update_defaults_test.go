@@ -64,13 +64,19 @@ func newEarlierSite(t *testing.T, running string) *earlierSite {
 		"/v1/hosts/c/config": `{` + oldSettings + `}`,
 		"/v1/alarms": `{"items": [{"kind": "kubernetes-hosts-unprotected", "state": "pending"},
 			{"kind": "kubernetes-ingress-unprotected", "state": "standing"}]}`,
-		ingressesPath: `{"items": [{"metadata": {"namespace": "shop", "name": "admin", "uid": "1"}},
-			{"metadata": {"namespace": "shop", "name": "web", "uid": "2"}},
-			{"metadata": {"namespace": "shop", "name": "again", "uid": "4"}}]}`,
-		"/api/v1/events": `{"items": [
-			{"involvedObject": {"namespace": "shop", "name": "web", "uid": "2"}, "message": "no secret"},
-			{"involvedObject": {"namespace": "shop", "name": "again", "uid": "3"}, "message": "deleted"},
-			{"involvedObject": {"namespace": "shop", "name": "admin", "uid": "1"}, "message": "an annotation"}]}`,
+		ingressesPath: `{"items": [
+			{"metadata": {"namespace": "shop", "name": "admin", "uid": "1"}, "spec": {"ingressClassName": "roost"}},
+			{"metadata": {"namespace": "shop", "name": "web", "uid": "2"},
+				"spec": {"ingressClassName": "roost", "tls": [{"hosts": ["a.site"]}]}},
+			{"metadata": {"namespace": "shop", "name": "again", "uid": "4"},
+				"spec": {"ingressClassName": "roost", "rules": [{"host": "b.site"}]}},
+			{"metadata": {"namespace": "shop", "name": "foreign", "uid": "5"}, "spec": {"rules": [{"host": "a.site"}]}},
+			{"metadata": {"namespace": "shop", "name": "valid", "uid": "6",
+				"annotations": {"kubernetes.io/ingress.class": "roost"}}, "spec": {"rules": [{"host": "a.site"}]}}]}`,
+		"/api/v1/events": `{"type": "ADDED", "object": {"involvedObject": {"uid": "2"}, "message": "no secret"}}
+			{"type": "ADDED", "object": {"involvedObject": {"uid": "3"}, "message": "of a deleted Ingress"}}
+			{"type": "DELETED", "object": {"involvedObject": {"uid": "2"}, "message": "no secret"}}
+			{"type": "ADDED", "object": {"involvedObject": {"uid": "1"}, "message": "an annotation"}}`,
 	}
 	s.publish(s.source, "4")
 	s.publish(s.source, "5")
@@ -211,12 +217,14 @@ func TestPlanListsMigration(t *testing.T) {
 			"ceph.osdMemory", "set openstack.memoryOverhead=0MiB", "set kubernetes.protectHosts=false",
 			"kubernetes.nodePortAddresses", "set kubernetes.strictIngress=false", "shared credentials", "of the site",
 			"Ingress shop/admin: an annotation", "Ingress shop/web: no secret",
+			"may answer 503: Ingress shop/valid: it shares a host with shop/web",
 		} {
 			if !strings.Contains(notes, want) || !strings.Contains(out, want) {
 				t.Errorf("%s: %q is missing in the notes or the JSON:\n%s%s", line, want, notes, out)
 			}
 		}
-		if strings.Contains(notes, "shop/again") || strings.Contains(notes, "if the cluster") {
+		if strings.Contains(notes, "shop/again") || strings.Contains(notes, "shop/foreign") ||
+			strings.Contains(notes, "host config set") || strings.Contains(notes, "if the cluster") {
 			t.Errorf("%s:\n%s", line, notes)
 		}
 	}
@@ -241,6 +249,14 @@ func TestPlanOfOtherSites(t *testing.T) {
 			settings(`"kubernetes": {"protectHosts": true}`),
 			"if the cluster was created before Roost 0.4, kubernetes.strictIngress",
 		},
+		"failed watch": {
+			map[string]string{"/api/v1/events": `{"type": "ERROR", "object": {"message": "gone"}}`}, "API: gone",
+		},
+		"stalled server": {
+			map[string]string{"/v1/alarms": `{"items": [{"kind": "kubernetes-hosts-unprotected", "state": "standing"},
+				{"kind": "kubernetes-not-ready", "state": "standing"}]}`},
+			"CANNOT BE LISTED (their events may have expired",
+		},
 		"forbidden events": {map[string]string{"/api/v1/events": ""}, "CANNOT BE LISTED (cannot read from the Kub"},
 		"missing events":   {map[string]string{"/api/v1/events": "{}"}, "CANNOT BE LISTED (the cluster has no event"},
 	} {
@@ -257,6 +273,44 @@ func TestPlanOfOtherSites(t *testing.T) {
 	}
 }
 
+func TestPlanOfOwnComponents(t *testing.T) {
+	s := newEarlierSite(t, release04)
+	s.responses["/v1/hosts"] = strings.TrimSuffix(s.responses["/v1/hosts"], "]}") + `, {"id": "w", "name": "worker-0",
+		"phase": "in-service", "personality": "worker", "software": {"running": ` + release04 + `}}]}`
+	s.responses["/v1/site/config"] = `{"openstack": {}}`
+	s.responses["/v1/hosts/w/config"] = `{"openstack": {}, "kubernetes": {}}`
+	_, notes, err := s.run("start DEPOT --dry-run")
+	s.check(err)
+	for text, want := range map[string]bool{
+		"host config set controller-0 kubernetes.strictIngress=false": true,
+		"host config set worker-0 kubernetes.protectHosts=false":      true,
+		"host config set controller-0 ceph.osdMemory=SIZE":            true,
+		"site config set openstack.memoryOverhead=0MiB":               true,
+		"site config set firewall.mode=off":                           true,
+		"site config set kubernetes":                                  false,
+		"site config set ceph":                                        false,
+		"host config set worker-0 ceph":                               false,
+	} {
+		if strings.Contains(notes, text) != want {
+			t.Errorf("want %t for %q:\n%s", want, text, notes)
+		}
+	}
+}
+
+func TestIngressSharesHost(t *testing.T) {
+	for hosts, want := range map[[2]string]bool{ // of the valid Ingress and of the faulty one
+		{"a.site", "a.site"}: true, {"a.site", "*.site"}: true, {"*.site", "a.site"}: true, {"", "a.site"}: true,
+		{"a.site", "b.site"}: false, {"a.b.site", "*.site"}: false, {"a.site", ""}: false,
+	} {
+		var valid, faulty clusterIngress
+		valid.Spec.Rules = []struct{ Host string }{{hosts[0]}}
+		faulty.Spec.Rules = []struct{ Host string }{{hosts[1]}}
+		if got := valid.sharesHostWith(faulty); got != want {
+			t.Errorf("%q: got %t", hosts, got)
+		}
+	}
+}
+
 func TestIngressesThroughHub(t *testing.T) {
 	s := newEarlierSite(t, release04)
 	var targets sync.Map
@@ -268,7 +322,7 @@ func TestIngressesThroughHub(t *testing.T) {
 	s.check(err)
 	defer site.Close()
 	list, err := refusedIngresses(t.Context(), s.own, site)
-	if _, called := targets.Load("kubernetes"); err != nil || len(list) != 2 || !called {
+	if _, called := targets.Load("kubernetes"); err != nil || len(list.refused) != 2 || !called {
 		t.Errorf("got %q, %v; through the hub: %t", list, err, called)
 	}
 }
