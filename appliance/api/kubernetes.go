@@ -23,19 +23,22 @@ const (
 	ProtectionUsage     ProtectionBlocker = "usage"
 	ProtectionProcesses ProtectionBlocker = "processes"
 	ProtectionPorts     ProtectionBlocker = "ports"
+	ProtectionHostPort  ProtectionBlocker = "host-port"
 )
 
-// Describe returns the blocker of a node as a clause.
-func (b ProtectionBlocker) Describe(node string) string {
+// Describe returns the blocker as a clause. The name is that of the node, or of the pod for [ProtectionHostPort].
+func (b ProtectionBlocker) Describe(name string) string {
 	switch b {
+	case ProtectionHostPort:
+		return "pod " + name + " has a hostPort that the hosts use, and could not be created again; change that port"
 	case ProtectionRequests:
-		return "the pods on " + node + " request memory that it would reserve"
+		return "the pods on " + name + " request memory that it would reserve"
 	case ProtectionUsage:
-		return "the pods on " + node + " use memory that it would reserve"
+		return "the pods on " + name + " use memory that it would reserve"
 	case ProtectionProcesses:
-		return "a pod on " + node + " needs a higher kubernetes.kubelet.podPidsLimit"
+		return "a pod on " + name + " needs a higher kubernetes.kubelet.podPidsLimit"
 	case ProtectionPorts:
-		return "a LoadBalancer service uses a port of the host " + node
+		return "a LoadBalancer service uses a port of the host " + name
 	}
-	return node + " is locked, or has not checked its pods"
+	return name + " is locked, or has not checked its pods"
 }

@@ -253,7 +253,9 @@ type ServiceStatus struct {
 	// Number of Kubernetes volumes whose only copy is on the host's system disk.
 	LocalVolumes int `json:"localVolumes,omitempty"`
 	// Why kubernetes.protectHosts could disturb the host's pods; absent if it would not, or if it is on.
-	ProtectionBlocker ProtectionBlocker `json:"protectionBlocker,omitempty" enum:"unchecked,requests,usage,processes,ports"`
+	ProtectionBlocker ProtectionBlocker `json:"protectionBlocker,omitempty" enum:"unchecked,requests,usage,processes,ports,host-port"`
+	// NAMESPACE/NAME of the pod, on any node, that causes the blocker host-port.
+	ProtectionPod string `json:"protectionPod,omitempty"`
 	// Why the default of ceph.osdMemory could disturb the host's pods; absent if it would not, or if it is in effect.
 	OSDMemoryBlocker ProtectionBlocker `json:"osdMemoryBlocker,omitempty" enum:"unchecked,requests,usage"`
 	// The host accepts no workloads because of a lock or a planned restart, or has yet to resume after one.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -11,6 +12,12 @@ const DataBackupKind = "data-backup"
 
 // DataBackups has the status of the backups of data. It exists while the site has the setting backup.data.
 func DataBackups() Table[api.DataBackupStatus] { return PerHost[api.DataBackupStatus](DataBackupKind) }
+
+// DataRestoreKind is the kind of the records of [DataRestores].
+const DataRestoreKind = "data-restore" // frozen: stored
+
+// DataRestores has the jobs that restore data.
+func DataRestores() Table[api.BackupJob] { return PerHost[api.BackupJob](DataRestoreKind) }
 
 // DataBackupSummary returns the age of the backups of data, or nil if the site has no target for them.
 func DataBackupSummary(tx *Tx) *api.DataBackupSummary {
@@ -64,4 +71,12 @@ func AwaitsData(tx *Tx) bool {
 	p := Placement(tx)
 	mayStartEmpty := p.Rebuild != nil && p.Rebuild.Force && p.Rebuild.Source == ""
 	return p.Emptied > status.Recovered || mayStartEmpty || AwaitsRebuild(tx)
+}
+
+// AwaitsWorkloads reports whether the site awaits its data, or the restore of that still waits for the workloads. The
+// load of the hosts is not their usual one then.
+func AwaitsWorkloads(tx *Tx) bool {
+	return AwaitsData(tx) || slices.ContainsFunc(DataRestores().Scan(tx), func(job *api.BackupJob) bool {
+		return job.Released && job.State == api.Running
+	})
 }

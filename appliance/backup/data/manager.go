@@ -37,7 +37,7 @@ const (
 
 const (
 	kind        = store.DataBackupKind
-	restoreKind = "data-restore"
+	restoreKind = store.DataRestoreKind
 	maxError    = 400 // bytes
 )
 

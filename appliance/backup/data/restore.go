@@ -17,7 +17,7 @@ import (
 const maxRestores = 20 // records
 
 // restores has the recent restores. Their IDs sort by time.
-func restores() store.Table[api.BackupJob] { return store.PerHost[api.BackupJob](restoreKind) }
+func restores() store.Table[api.BackupJob] { return store.DataRestores() }
 
 // requestEpoch is the site's epoch at the last request for a restore.
 type requestEpoch struct {

@@ -166,7 +166,7 @@ func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
 	}
 	inImage := slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
 	if inImage {
-		out.ProtectionBlocker = h.protectionBlocker(c)
+		out.ProtectionBlocker, out.ProtectionPod = h.protectionBlocker(c)
 		out.OSDMemoryBlocker = h.osdMemoryBlocker(c)
 	}
 	if h.Store == nil || !inImage || c != nil && !h.Wanted(c) {

@@ -62,6 +62,8 @@ type room struct {
 	used        int64 // working set of all pods
 	processes   int64 // of the largest pod that would get the default limit
 	takesPort   bool  // a load balancer has a port of the platform at this node's address
+
+	refusedPod string // NAMESPACE/NAME of a pod that this host's API server would not admit again
 }
 
 func (r room) blocker() api.ProtectionBlocker {
@@ -77,6 +79,8 @@ func (r room) blocker() api.ProtectionBlocker {
 		return api.ProtectionProcesses
 	case r.takesPort:
 		return api.ProtectionPorts
+	case r.refusedPod != "":
+		return api.ProtectionHostPort
 	}
 	return ""
 }
@@ -84,14 +88,18 @@ func (r room) blocker() api.ProtectionBlocker {
 // roomVerdict is the result of the latest checks of a node's room.
 type roomVerdict struct {
 	last   api.ProtectionBlocker
-	passed int // consecutive checks without a blocker
+	pod    string // that causes it, if it is [api.ProtectionHostPort]
+	passed int    // consecutive checks without a blocker
 }
 
-func (v *roomVerdict) record(blocker api.ProtectionBlocker) {
-	v.last = blocker
+func (v *roomVerdict) record(r room) {
+	v.last, v.pod = r.blocker(), ""
 	v.passed++
-	if blocker != "" {
+	if v.last != "" {
 		v.passed = 0
+	}
+	if v.last == api.ProtectionHostPort {
+		v.pod = r.refusedPod
 	}
 }
 
@@ -110,20 +118,23 @@ func (h *Host) checkRoom(ctx context.Context, c *spec.Config, _ *component.Fault
 	if c.Kubernetes.ProtectHosts == nil && !*h.resolve(c.Kubernetes).ProtectHosts {
 		r, err = h.measureRoom(ctx, c)
 	}
+	if err == nil && r.allocatable > 0 {
+		r, err = h.withRefusedPod(ctx, c, r)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.protectionRoom.record(r.blocker())
+	h.protectionRoom.record(r)
 	return err
 }
 
 // protectionBlocker returns why kubernetes.protectHosts must wait, or "".
-func (h *Host) protectionBlocker(c *spec.Config) api.ProtectionBlocker {
+func (h *Host) protectionBlocker(c *spec.Config) (blocker api.ProtectionBlocker, pod string) {
 	if c != nil && (!h.Wanted(c) || *h.resolve(c.Kubernetes).ProtectHosts) {
-		return ""
+		return "", ""
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.protectionRoom.blocker()
+	return h.protectionRoom.blocker(), h.protectionRoom.pod
 }
 
 // measureRoom returns the zero value after an error.

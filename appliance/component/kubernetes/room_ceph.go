@@ -21,7 +21,7 @@ func (h *Host) checkCephRoom(ctx context.Context, c *spec.Config, _ *component.F
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.cephRoom.record(r.blocker())
+	h.cephRoom.record(r)
 	return err
 }
 
@@ -54,9 +54,18 @@ func (h *Host) besideCeph(c *spec.Config, measured room) (room, error) {
 	out.allocatable = min(measured.allocatable, now.allocatable(c.HugePages))
 	next.protected = next.protected || c.Kubernetes.ProtectHosts == nil
 	if next.platform > now.platform { // otherwise Ceph needs no more on this host
-		out.reserve = int64(next.reservedMemory()-now.reservedMemory()) << 20
+		out.reserve = int64(max(next.reservedMemory()-now.reservedMemory(), now.lossTo(next))) << 20
 	}
 	return out, nil
+}
+
+// lossTo returns the MiB that pods lose to a larger need of the platform. The kubelet's reservation does not show that
+// if an admin has set it, or if it has reached its cap.
+func (p plan) lossTo(next plan) int {
+	if p.withVMs { // the VMs lose the rest, which the site checks
+		return next.reserved - p.reserved
+	}
+	return next.platform - p.platform
 }
 
 // allocatable returns the bytes that a kubelet with this plan gives to pods; see Kubernetes' "Node Allocatable".

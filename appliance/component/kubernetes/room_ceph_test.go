@@ -11,9 +11,11 @@ import (
 // takes 2,048 and protectHosts 1,024.
 func TestRoomBesideCeph(t *testing.T) {
 	const unprotected = 13212
+	set := &parse[spec.Kubelet](t, `[{"systemReserved":{"memory":"4Gi"}}]`)[0]
 	for name, test := range map[string]struct {
 		protect                      *bool
 		unchanged, vms               bool
+		storage                      int64 // GiB that Ceph needs in addition
 		kubelet                      *spec.Kubelet
 		allocatable, requested, used int64 // MiB
 		want                         api.ProtectionBlocker
@@ -30,15 +32,21 @@ func TestRoomBesideCeph(t *testing.T) {
 			kubelet: &spec.Kubelet{EvictionHard: map[string]string{"memory.available": "25%"}},
 			protect: new(true), allocatable: unprotected, requested: 6145, want: api.ProtectionRequests,
 		},
+		"an admin's reservation": {kubelet: set, allocatable: 12188, requested: 10140},
+		"too much beside an admin's reservation": {
+			kubelet: set, allocatable: 12188, requested: 10141, want: api.ProtectionRequests,
+		},
+		"at the cap":          {storage: 6, allocatable: 8092, requested: 6044},
+		"too much at the cap": {storage: 6, allocatable: 8092, requested: 6045, want: api.ProtectionRequests},
 		"beside VMs":          {vms: true, allocatable: 6044, requested: 5020},
 		"too much beside VMs": {vms: true, allocatable: 6044, requested: 5021, want: api.ProtectionRequests},
 	} {
 		h, _ := newHost(t)
 		h.Storage = func(c *spec.Config, _ int64) int64 {
 			if c.Ceph.OSDMemory == "" || test.unchanged {
-				return 2 << 30
+				return (2 + test.storage) << 30
 			}
-			return 4 << 30
+			return (4 + test.storage) << 30
 		}
 		c := configured(spec.Kubernetes{ProtectHosts: test.protect, Kubelet: test.kubelet})
 		c.Ceph = &spec.Ceph{}

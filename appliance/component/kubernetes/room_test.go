@@ -27,6 +27,30 @@ func TestPodRequests(t *testing.T) {
 	}
 }
 
+func TestRefusedPods(t *testing.T) {
+	var p plan
+	p.takenPorts = parse[images.Port](t, `[{"port":6800,"last":7568,"protocol":"tcp"}]`)
+	p.loopbackPorts = []images.Port{{Number: 2379, Protocol: "tcp", Local: true}}
+	ports := func(text string) string { return `[{"ports":[{"protocol":"TCP",` + text + `}]}]` }
+	for text, want := range map[string]bool{
+		`"containers":` + ports(`"containerPort":22`):                   false,
+		`"containers":` + ports(`"hostPort":8080`):                      false,
+		`"containers":` + ports(`"hostPort":67`):                        false, // the hosts use UDP
+		`"containers":` + ports(`"hostPort":22,"hostIP":"10.0.0.1"`):    true,
+		`"containers":` + ports(`"hostPort":7000`):                      true,
+		`"containers":` + ports(`"hostPort":53`):                        true,
+		`"containers":` + ports(`"hostPort":53,"hostIP":"0.0.0.0"`):     true,
+		`"containers":` + ports(`"hostPort":53,"hostIP":"10.0.0.1"`):    false,
+		`"containers":` + ports(`"hostPort":2379,"hostIP":"127.0.0.1"`): true,
+		`"initContainers":` + ports(`"hostPort":22`):                    true,
+		`"hostNetwork":true,"containers":` + ports(`"hostPort":22`):     false,
+	} {
+		if got := p.refusesPod(parse[podPorts](t, `[{"spec":{`+text+`}}]`)[0]); got != want {
+			t.Errorf("%s: refused is %t", text, got)
+		}
+	}
+}
+
 // TestRoom checks an old cluster's controller with 16 GiB, of which the protection would reserve 2.
 func TestRoom(t *testing.T) {
 	h, _, c := newHostOf(t)
@@ -69,6 +93,16 @@ func TestRoom(t *testing.T) {
 		if err := h.checkRoom(t.Context(), wanted(), nil); err != nil || reported(wanted()) != test.want {
 			t.Errorf("%+v: the node reports %q, %v", test, reported(wanted()), err)
 		}
+	}
+	c.put("/api/v1/pods", `{"items":[{"metadata":{"namespace":"shop","name":"dns"},
+		"spec":{"nodeName":"two","containers":[{"ports":[{"hostPort":53,"protocol":"UDP"}]}]}}]}`)
+	if err := h.checkRoom(t.Context(), wanted(), nil); err != nil {
+		t.Fatal(err)
+	}
+	var status api.ServiceStatus
+	h.Report(wanted(), &status)
+	if status.ProtectionBlocker != api.ProtectionHostPort || status.ProtectionPod != "shop/dns" {
+		t.Errorf("with a hostPort, the node reports %q for %q", status.ProtectionBlocker, status.ProtectionPod)
 	}
 	c.put("/api/v1/pods", "not JSON")
 	if err := h.checkRoom(t.Context(), wanted(), nil); err == nil || reported(wanted()) != api.ProtectionUnchecked {

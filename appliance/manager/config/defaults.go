@@ -141,6 +141,7 @@ func (g *Migration) readFacts(tx *store.Tx, now time.Time) *migrationFacts {
 		former:       g.Configs.config.FormerDefaults(tx),
 		ready:        committed && (update == nil || update.State == api.Done) && !g.TriesOrder(tx),
 		awaitsChecks: g.readySince.IsZero() || now.Sub(g.readySince) < checkWait,
+		restoring:    store.AwaitsWorkloads(tx),
 		wouldDeny:    g.Firewalls.WouldDeny,
 	}
 	if audit := f.record.Audit; audit != nil {

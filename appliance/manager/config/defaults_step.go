@@ -18,6 +18,7 @@ type migrationFacts struct {
 
 	ready        bool         // all hosts have committed this release, and no update or order is unfinished
 	awaitsChecks bool         // nodes that have not checked their pods are about to
+	restoring    bool         // see [store.AwaitsWorkloads]
 	modeChanged  bool         // a revision of the site since the start of the audit has another firewall.mode
 	sample       *auditSample // nil if none is due
 	wouldDeny    func(*spec.Config, api.FirewallDenial) bool
@@ -58,9 +59,16 @@ func (f *migrationFacts) decide() migrationStep {
 	if blocker == api.ProtectionUnchecked && f.awaitsChecks && f.record.Revision == 0 {
 		return idle
 	}
-	next := f.migrate(idle, blocker == "")
-	if blocker != "" {
-		next.record.Pending = pending("Kubernetes", "kubernetes.protectHosts waits, because "+blocker.Describe(crowded))
+	var why string
+	switch {
+	case f.restoring && slices.ContainsFunc(f.hosts, f.awaitsProtection):
+		why = "the site has not restored its workloads; see roost backup restore --all"
+	case blocker != "":
+		why = blocker.Describe(crowded)
+	}
+	next := f.migrate(idle, why == "")
+	if why != "" {
+		next.record.Pending = pending("Kubernetes", "kubernetes.protectHosts waits, because "+why)
 	}
 	if name := f.unsettledHost(); name != "" && next.changesSettings(f) {
 		idle.record.Pending = pending("configuration",
@@ -74,21 +82,23 @@ func pending(subject, step string) []api.Operation {
 	return []api.Operation{{Kind: api.PendingChange, Subject: subject, Step: step}}
 }
 
-// protectionBlocker returns a node whose pods kubernetes.protectHosts would disturb, or else an unchecked one.
+// protectionBlocker returns a node or a pod that kubernetes.protectHosts would disturb, or else an unchecked node.
 func (f *migrationFacts) protectionBlocker() (name string, blocker api.ProtectionBlocker) {
-	if optsOutOfProtection(f.site.Kubernetes) {
-		return "", ""
-	}
 	for _, h := range f.hosts {
-		k := h.config.Kubernetes
-		if k == nil || k.ProtectHosts != nil || f.former.ProtectHosts == nil || h.ProtectionBlocker == "" {
+		if !f.awaitsProtection(h) || h.ProtectionBlocker == "" {
 			continue
 		}
 		if blocker == "" || blocker == api.ProtectionUnchecked {
-			name, blocker = h.Name, h.ProtectionBlocker
+			name, blocker = cmp.Or(h.ProtectionPod, h.Name), h.ProtectionBlocker
 		}
 	}
 	return name, blocker
+}
+
+// awaitsProtection reports whether the migration has yet to turn on kubernetes.protectHosts for a host.
+func (f *migrationFacts) awaitsProtection(h migrant) bool {
+	k := h.config.Kubernetes
+	return k != nil && k.ProtectHosts == nil && f.former.ProtectHosts != nil && !optsOutOfProtection(f.site.Kubernetes)
 }
 
 func optsOutOfProtection(k *spec.Kubernetes) bool {

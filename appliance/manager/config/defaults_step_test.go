@@ -99,6 +99,13 @@ func TestMigrationStep(t *testing.T) {
 			site: cluster, change: blocked(api.ProtectionRequests, true),
 			wantSite: written + "kubernetes.strictIngress=true", pending: "the pods on h0 request memory",
 		},
+		"pod with a hostPort": {
+			site: cluster, wantSite: written + "kubernetes.strictIngress=true", pending: "pod shop/dns has a hostPort",
+			change: func(f *migrationFacts) {
+				blocked(api.ProtectionHostPort, true)(f)
+				f.hosts[0].ProtectionPod = "shop/dns"
+			},
+		},
 		"node is about to check": {site: cluster, change: blocked(api.ProtectionUnchecked, true)},
 		"node never checks": {
 			site: cluster, change: blocked(api.ProtectionUnchecked, false),

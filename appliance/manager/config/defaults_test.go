@@ -212,6 +212,33 @@ func TestProtectionWaitsForRoom(t *testing.T) {
 	}
 }
 
+// TestProtectionWaitsForRestore has a node that reports room, because its workloads are missing.
+func TestProtectionWaitsForRestore(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": `"kubernetes": {}`})
+	for _, stage := range []struct {
+		recovered int64
+		job       api.BackupJob
+		protected bool
+	}{
+		{},
+		{recovered: 1, job: api.BackupJob{State: api.Running, Released: true}},
+		{recovered: 1, job: api.BackupJob{State: api.Done, Released: true}, protected: true},
+	} {
+		s.update(func(tx *store.Tx) {
+			store.Placements().Put(tx, &api.Placement{Emptied: 1})
+			store.DataBackups().PutAs(tx, store.DataBackupKind, &api.DataBackupStatus{Recovered: stage.recovered})
+			store.DataRestores().PutAs(tx, "1", &stage.job)
+		})
+		s.run(time.Hour)
+		var pending []api.Operation
+		s.update(func(tx *store.Tx) { pending = PendingDefaults(tx) })
+		k := s.has("c").Kubernetes
+		if (k.ProtectHosts != nil) != stage.protected || (pending == nil) != stage.protected {
+			t.Errorf("%+v: the controller has %+v, and the site waits for %+v", stage, k, pending)
+		}
+	}
+}
+
 // TestAuditLasts counts only the time in which a controller of this release is active, and the hosts audit.
 func TestAuditLasts(t *testing.T) {
 	s := newOldSite(t, map[string]string{"c": ""})

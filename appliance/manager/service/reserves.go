@@ -48,6 +48,7 @@ type configuredHost struct {
 type memoryFacts struct {
 	hosts     []configuredHost
 	committed bool // all hosts have committed this release, and no update is unfinished
+	restoring bool // see [store.AwaitsWorkloads]
 	offered   func(*api.Host, *api.Placement, *spec.Config) int
 }
 
@@ -57,7 +58,7 @@ func (m *Manager) memoryFacts(tx *store.Tx, p *api.Placement) *memoryFacts {
 		return nil
 	}
 	hosts, update := store.Hosts().Scan(tx), store.Updates().Last(tx)
-	f := &memoryFacts{offered: m.config.Offered}
+	f := &memoryFacts{offered: m.config.Offered, restoring: store.AwaitsWorkloads(tx)}
 	f.committed = api.AllCommitted(hosts) && (update == nil || update.State == api.Done)
 	for _, h := range hosts {
 		if c := store.Configs().Peek(tx, h.ID); c != nil && h.Phase == api.InService {
@@ -112,6 +113,8 @@ func (f *memoryFacts) obstacle(p *api.Placement, r reserve) string {
 		return ""
 	case !f.committed:
 		return "not all hosts have completed the update; see roost update status"
+	case f.restoring:
+		return "the site has not restored its workloads; see roost backup restore --all"
 	case p.Secrets.Rotation.Active():
 		return "secrets are being rotated; see roost site secrets"
 	}

@@ -66,6 +66,9 @@ func TestReserves(t *testing.T) {
 		"an update": {
 			vms: [][]int{{}}, waits: "update", change: func(f *memoryFacts) { f.committed = false },
 		},
+		"a restore": {
+			vms: [][]int{{}}, waits: "backup restore", change: func(f *memoryFacts) { f.restoring = true },
+		},
 		"no list of VMs": {
 			vms: [][]int{{}}, waits: "not listed", change: func(f *memoryFacts) { f.hosts[0].OpenStack.Load = nil },
 		},
