@@ -26,6 +26,9 @@ import (
 // SiteFile is the public description of a new site. roost site init writes it as site.yaml, and the seed reads it to
 // install the first controller. It contains no secrets and can be kept in version control.
 type SiteFile struct {
+	// Schema is the version of the format, 2. In a file without it, omitted fields of config.network keep the meanings
+	// of the release that wrote the file.
+	Schema int `json:"schema,omitempty" example:"2"`
 	// Name is the name of the site: up to 63 of a-z, 0-9 and inner hyphens.
 	Name string `json:"name" example:"harbor"`
 	// Controller is the API URL of the first controller. With static addresses in config, it must use one of them.
@@ -39,6 +42,9 @@ type SiteFile struct {
 	// Config is the host configuration of the first controller. It also becomes the initial site configuration.
 	Config spec.Config `json:"config" required:"false"`
 }
+
+// siteSchema is the format of site files that have netplan's defaults without the marker networkDefaults.
+const siteSchema = 2
 
 // Operator is a user of the API.
 type Operator struct {
@@ -97,8 +103,16 @@ func ParseSite(text []byte) (*SiteFile, error) {
 	if err := document.Read(text, out); err != nil {
 		return nil, fmt.Errorf("cannot read site file: %w", err)
 	}
+	switch out.Schema {
+	case 0: // it has the marker, or else the legacy meanings
+	case siteSchema:
+		out.Config.NetworkDefaults = cmp.Or(out.Config.NetworkDefaults, spec.NetplanDefaults)
+	default:
+		return nil, fmt.Errorf("cannot read site file: it has schema %d, want %d; use the roost that wrote it",
+			out.Schema, siteSchema)
+	}
 	out.trimKeys()
-	out.Config.NetworkDefaults = cmp.Or(out.Config.NetworkDefaults, spec.NetplanDefaults)
+	out.Schema = siteSchema
 	out.Config = *out.Config.WithNetplanDefaults()
 	return out, document.Locate(text, out.validate())
 }
@@ -301,6 +315,7 @@ func (f *SiteFile) Problems() []string {
 // Encode writes site.yaml.
 func (f *SiteFile) Encode() ([]byte, error) {
 	file := *f
+	file.Schema = siteSchema
 	file.Config = *f.Config.WithNetplanDefaults()
 	file.Config.NetworkDefaults = "" // only stored configurations need the marker
 	b, err := json.Marshal(&file)
@@ -360,6 +375,7 @@ func NewSite(file *SiteFile, operator string, now time.Time) (*Secrets, error) {
 	if err != nil {
 		return nil, err
 	}
+	file.Schema = siteSchema
 	file.Root = root.RootPEM()
 	file.Operators = []Operator{{Name: operator, Key: Fingerprint(operatorKey.Public()), Role: "admin"}}
 	if err := file.validate(); err != nil {

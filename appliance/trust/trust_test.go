@@ -277,17 +277,28 @@ func TestSiteFileNetworkDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	text, _ := file.Encode()
-	for marker, want := range map[string]string{`""`: "slow", "netplan": "slow", "legacy": "fast"} {
-		marked := strings.Replace(string(text), "\nconfig:\n", "\nconfig:\n    networkDefaults: "+marker+"\n", 1)
-		read, err := trust.ParseSite([]byte(marked))
+	_, body, _ := strings.Cut(string(text), "schema: 2\n")
+	if _, err := trust.ParseSite([]byte("schema: 3\n" + body)); err == nil {
+		t.Error("a later format is accepted")
+	}
+	withMarker := func(marker string) string {
+		return strings.Replace(body, "\nconfig:\n", "\nconfig:\n    networkDefaults: "+marker+"\n", 1)
+	}
+	for name, test := range map[string]struct{ text, want string }{
+		"release 0.3":           {body, "fast"},
+		"release 0.4":           {withMarker("netplan"), "slow"},
+		"release 0.4 as legacy": {withMarker("legacy"), "fast"},
+		"this release":          {string(text), "slow"},
+	} {
+		read, err := trust.ParseSite([]byte(test.text))
 		if err != nil {
 			t.Fatal(err)
 		}
 		written, _ := read.Encode()
 		again, err := trust.ParseSite(written)
-		if err != nil || again.Config.Links().Named("bond0").Bond.LACPRate != want ||
+		if err != nil || again.Config.Links().Named("bond0").Bond.LACPRate != test.want ||
 			strings.Contains(string(written), "networkDefaults") {
-			t.Errorf("%s: want lacp-rate %s, and no marker: %v\n%s", marker, want, err, written)
+			t.Errorf("%s: want lacp-rate %s, and no marker: %v\n%s", name, test.want, err, written)
 		}
 	}
 }
