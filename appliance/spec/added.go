@@ -13,7 +13,11 @@ import (
 
 // Release 0.4 is the last one that drops the settings that it does not know. An added setting is any that it does not
 // have, so a new field is protected without being listed anywhere. Like an unknown setting, an added one lasts as long
-// as the section, entry or item that contains it. A new value of an existing setting is not protected.
+// as the section, entry or item that contains it. A new value of an existing setting is not protected, except for
+// the value false of [ignoreCarrier].
+
+// ignoreCarrier is a setting of links of which release 0.4 keeps only the value true.
+const ignoreCarrier = "ignore-carrier"
 
 // AddedSettings is the part of a configuration that release 0.4 drops, as a JSON object. It is empty if there is none.
 // It may contain secrets.
@@ -98,7 +102,7 @@ func (f *format) restrict(t reflect.Type, listed []string, path string, names []
 			route := append(slices.Clip(names), field.Name)
 			switch {
 			case settingName(field) == "":
-			case slices.Contains(listed, below):
+			case slices.Contains(listed, below) && settingName(field) != ignoreCarrier:
 				kept := f.restrict(field.Type, listed, below, route)
 				fields = append(fields, reflect.StructField{Name: field.Name, Tag: field.Tag, Type: kept})
 			default:
@@ -115,12 +119,26 @@ func (f *format) addedIn(config any, unknown unknownSettings) AddedSettings {
 	if unknown.source == "" && !slices.ContainsFunc(f.added, used) {
 		return ""
 	}
-	added, found := unknownPart(toObject(config), f.known)
+	settings := toObject(config)
+	dropIgnoredCarriers(settings)
+	added, found := unknownPart(settings, f.known)
 	if !found {
 		return ""
 	}
 	text, _ := json.Marshal(added) // it was decoded from JSON
 	return AddedSettings(text)
+}
+
+// dropIgnoredCarriers removes the value true of [ignoreCarrier], which an admin can unset with release 0.4.
+func dropIgnoredCarriers(settings patch.Object) {
+	for _, kind := range section(settings, "network") {
+		links, _ := kind.(patch.Object)
+		for _, entry := range links {
+			if link, _ := entry.(patch.Object); link[ignoreCarrier] == true {
+				delete(link, ignoreCarrier)
+			}
+		}
+	}
 }
 
 // isSet reports whether a series of fields leads to a value, in any item or entry on its way.

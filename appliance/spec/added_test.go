@@ -81,3 +81,17 @@ func TestAddedSettingsYieldToRequest(t *testing.T) {
 		}
 	}
 }
+
+func TestIgnoreCarrierFalseReturns(t *testing.T) {
+	bonds := func(a, b, c string) *Config {
+		return hostWith(t, `{"network": {"bonds": {"a": {`+a+`}, "b": {`+b+`}, "c": {`+c+`}}}}`)
+	}
+	const on, off = `"ignore-carrier": true`, `"ignore-carrier": false`
+	if added := bonds(on, "", "").Added(); added != "" {
+		t.Errorf("release 0.4 keeps %s", added)
+	}
+	got, err := bonds("", "", on).WithAdded(bonds(off, on, off).Added()) // an admin has changed b and c with 0.4
+	if err != nil || !reflect.DeepEqual(got, bonds(off, "", on)) {
+		t.Errorf("got %v, %v", toObject(got), err)
+	}
+}
