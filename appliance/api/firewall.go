@@ -11,7 +11,8 @@ type FirewallStatus struct {
 	Rules []FirewallEntry `json:"rules,omitempty"` // effective rules; the first match decides
 	// Addresses and networks of the named sources in the rules, such as hosts.
 	Sources map[string][]string `json:"sources,omitempty"`
-	// Traffic that was denied in the last hour and since the rules last changed, the most frequent first.
+	// Traffic that was denied in the last hour and since the rules last changed, the most frequent first. In audit
+	// mode, it includes the open TCP connections that would be denied, each as one packet.
 	Denials []FirewallDenial `json:"denials,omitempty"`
 }
 

@@ -193,6 +193,9 @@ func (a *Agent) status() (s status) {
 	}
 	if s.Query = a.query; s.Query != "" && a.loaded.config != nil {
 		a.seen.describe(a.loaded, &s.FirewallStatus)
+		if s.Mode == spec.FirewallAudit {
+			s.Denials = a.loaded.withConnected(s.Denials, readSockets(a.Root))
+		}
 	}
 	return s
 }

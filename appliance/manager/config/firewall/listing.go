@@ -101,10 +101,17 @@ func denialsOf(elements []element) (list []api.FirewallDenial) {
 		d.Packets = n
 		list = append(list, d)
 	}
-	slices.SortFunc(list, func(a, b api.FirewallDenial) int {
-		return cmp.Or(cmp.Compare(b.Packets, a.Packets), cmp.Compare(a.Source, b.Source), a.Port-b.Port)
-	})
+	return mostFrequent(list)
+}
+
+// mostFrequent sorts a list, and returns its first [maxDenials].
+func mostFrequent(list []api.FirewallDenial) []api.FirewallDenial {
+	slices.SortFunc(list, byFrequency)
 	return list[:min(len(list), maxDenials)]
+}
+
+func byFrequency(a, b api.FirewallDenial) int {
+	return cmp.Or(cmp.Compare(b.Packets, a.Packets), cmp.Compare(a.Source, b.Source), a.Port-b.Port)
 }
 
 // describe adds the details of a loaded policy to a status.

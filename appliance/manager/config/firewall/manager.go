@@ -147,9 +147,7 @@ func (m *Manager) WouldDeny(c *spec.Config, d api.FirewallDenial) bool {
 	if err != nil {
 		return false
 	}
-	enforced := *c
-	enforced.Firewall = c.Firewall.WithMode(spec.FirewallEnforce)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return !policy{config: &enforced, ports: m.ports, members: m.members}.admits(source, d.Protocol, d.Port)
+	return !policy{config: c, ports: m.ports, members: m.members}.enforced().admits(source, d.Protocol, d.Port)
 }
