@@ -278,6 +278,7 @@ type Operation struct {
 const RemoveHost = "remove-host"
 
 // PendingChange is the kind of an operation that has not started, and that starts by itself. Its step has the reason.
+// It has a blocker only if a host must be updated first.
 const PendingChange = "pending"
 
 // Describe returns the step with its progress and blocker.

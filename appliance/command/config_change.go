@@ -60,9 +60,6 @@ func applyConfigFile[T spec.Config | spec.SiteConfig, P configuration[T]](
 			return err
 		}
 		if f.replace {
-			if site, isSite := any(want).(*spec.SiteConfig); isSite {
-				site.Firewall.NameMode()
-			}
 			P(want).ClearSections(have)
 			return apply(want)
 		}

@@ -29,7 +29,8 @@ func TestKeepAudit(t *testing.T) {
 		{"admin", http.MethodPut, "", http.StatusOK, true},
 		{"admin", http.MethodPost, "/plan?keepAudit=true", http.StatusOK, true},
 		{"operator", http.MethodPut, "?keepAudit=true", http.StatusForbidden, true},
-		{"admin", http.MethodPut, "?keepAudit=true", http.StatusOK, false},
+		{"admin", http.MethodPut, "?keepAudit=true", http.StatusConflict, true},
+		{"admin", http.MethodPut, "?keepAudit=true&confirmRemoval=firewall.enforce", http.StatusOK, false},
 	} {
 		response := o.call(step.caller, step.method, "/v1/site/config"+step.path, `{"firewall": {"mode": "audit"}}`)
 		var alarm string

@@ -72,7 +72,7 @@ parameters:
     type: boolean
     description: >-
       The value `audit` of `firewall.mode` is the caller's choice. It cancels the enforcement that the alarm
-      `firewall-audit` announces.
+      `firewall-audit` announces, and so needs `confirmRemoval`.
   wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
   Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
   Roost-Backup-Key:

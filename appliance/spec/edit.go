@@ -29,9 +29,6 @@ func (s *SiteConfig) Patched(changes []byte) (*SiteConfig, error) {
 	want.Revision = cmp.Or(want.Revision, s.Revision)
 	want.keepFirewallOn(&s.Shared)
 	want.ClearSections(s)
-	if named, _ := patch.Parse(changes); section(named, "firewall")["mode"] != nil { // it has been parsed before
-		want.Firewall.NameMode()
-	}
 	return want, nil
 }
 

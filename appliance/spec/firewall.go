@@ -25,7 +25,7 @@ type Firewall struct {
 	// release's ports. No rule denies the site's hosts or pods.
 	Rules map[string]FirewallRule `json:"rules,omitempty"`
 
-	// ModeNamed marks a request whose author has written the mode, instead of copying it from the stored section.
+	// ModeNamed marks a request whose author has chosen the mode. A file may only repeat the stored one.
 	ModeNamed bool `json:"-"`
 }
 

@@ -69,16 +69,14 @@ type Migration struct {
 	TriesOrder func(*store.Tx) bool
 	Monotonic  func() time.Time // a clock that is never set, such as [time.Now]
 
-	sampled    time.Time         // end of the time that the audit has counted
-	readySince time.Time         // zero while the hosts have not all committed this release
-	denied     map[string]uint64 // count of each host's denials at its last sample
+	sampled    time.Time // end of the time that the audit has counted
+	readySince time.Time // zero while the hosts have not all committed this release
 }
 
 // TakeOver discards the time during which this controller was not active.
 func (g *Migration) TakeOver() {
 	g.sampled = time.Time{}
 	g.readySince = time.Time{}
-	g.denied = nil
 }
 
 // Ensure makes the changes that are due.
@@ -91,7 +89,7 @@ func (g *Migration) Ensure(ctx context.Context) error {
 	if facts == nil {
 		return nil
 	}
-	if !facts.ready || g.readySince.IsZero() {
+	if !facts.isReady() || g.readySince.IsZero() {
 		g.readySince = now
 	}
 	sample := g.sample(ctx, facts, now)
@@ -139,7 +137,8 @@ func (g *Migration) readFacts(tx *store.Tx, now time.Time) *migrationFacts {
 	f := &migrationFacts{
 		revision: tx.Revision() + 1, site: site.Config, record: readMigration(tx),
 		former:       g.Configs.config.FormerDefaults(tx),
-		ready:        committed && (update == nil || update.State == api.Done) && !g.TriesOrder(tx),
+		committed:    committed,
+		triesOrder:   g.TriesOrder(tx),
 		awaitsChecks: g.readySince.IsZero() || now.Sub(g.readySince) < checkWait,
 		restoring:    store.AwaitsWorkloads(tx),
 		wouldDeny:    g.Firewalls.WouldDeny,
@@ -149,25 +148,25 @@ func (g *Migration) readFacts(tx *store.Tx, now time.Time) *migrationFacts {
 			return r.Revision > audit.Revision && !audits(&r.Config.Shared)
 		})
 	}
+	if update != nil && update.State != api.Done {
+		f.update = update.ID
+	}
+	if f.record.Revision == 0 && audits(&site.Config.Shared) {
+		f.lostAudit = auditsByMigration(store.SiteRevisions().Scan(tx))
+	}
 	store.Configs().Scan(tx) // fills the cache
 	for _, h := range hosts {
 		if c := store.Configs().Peek(tx, h.ID); c != nil {
-			f.hosts = append(f.hosts, readMigrant(tx, h, c, f.record))
+			f.hosts = append(f.hosts, readMigrant(tx, h, c))
 		}
 	}
 	return f
 }
 
-func readMigrant(tx *store.Tx, h *api.Host, c *spec.Config, record migrationRecord) migrant {
+func readMigrant(tx *store.Tx, h *api.Host, c *spec.Config) migrant {
 	out := migrant{Host: h, config: c}
-	if recorded := store.Differences().Peek(tx, h.ID); recorded != nil && record.Audit != nil {
+	if recorded := store.Differences().Peek(tx, h.ID); recorded != nil && audits(&c.Shared) {
 		out.ownMode = lookup(parse(recorded.Patch), "firewall.mode") != nil
-	}
-	if c.Firewall.IsEmpty() && record.Revision != 0 {
-		history := store.HostHistories().Get(tx, h.ID)
-		out.edited = history != nil && slices.ContainsFunc(history.Revisions, func(r store.HostRevision) bool {
-			return r.Revision > record.Revision && r.By != initialAuthor
-		})
 	}
 	return out
 }

@@ -28,6 +28,9 @@ type firewallAudit struct {
 	Site     bool     `json:"site,omitempty"`  // it covers the site, and the hosts that follow its mode
 	Hosts    []string `json:"hosts,omitempty"` // IDs of further hosts
 	Revision int64    `json:"revision"`        // of the store, at its start
+	// Exempt lists the IDs of the hosts that had the mode audit of their own at its start. Their overrides cannot show
+	// that for long, because a change of a host drops those that equal the site's values.
+	Exempt []string `json:"exempt,omitempty"`
 	// Elapsed is the time that active controllers have counted, in nanoseconds. It does not depend on the date.
 	Elapsed time.Duration `json:"elapsed,omitempty"`
 	// Stalled is the name of a host that has not loaded its rules, which stops that count.
@@ -54,7 +57,38 @@ func audits(s *spec.Shared) bool { return s.Firewall.EffectiveMode() == spec.Fir
 
 // covers reports whether the end of the audit enforces a host's firewall. a may be nil.
 func (a *firewallAudit) covers(h migrant) bool {
-	return a != nil && audits(&h.config.Shared) && (a.Site && !h.ownMode || slices.Contains(a.Hosts, h.ID))
+	if a == nil || !audits(&h.config.Shared) {
+		return false
+	}
+	return a.Site && !h.ownMode && !slices.Contains(a.Exempt, h.ID) || slices.Contains(a.Hosts, h.ID)
+}
+
+// startAudit returns a new audit of the site. It takes over the further hosts of an earlier one, which may be nil.
+func (f *migrationFacts) startAudit(earlier *firewallAudit) *firewallAudit {
+	next := &firewallAudit{Site: true, Revision: f.revision}
+	if earlier != nil {
+		next.Hosts = earlier.Hosts
+	}
+	for _, h := range f.hosts {
+		follows := audits(&f.site.Shared) && !h.ownMode
+		if audits(&h.config.Shared) && !follows && !slices.Contains(next.Hosts, h.ID) {
+			next.Exempt = append(next.Exempt, h.ID)
+		}
+	}
+	return next
+}
+
+// auditsByMigration reports whether the last change of firewall.mode in the revisions of a site, which are in
+// ascending order, is the start of an audit by the migration.
+func auditsByMigration(revisions []*spec.SiteRevision) bool {
+	var author string
+	for _, r := range slices.Backward(revisions) {
+		if !audits(&r.Config.Shared) {
+			return author == migrationAuthor
+		}
+		author = r.By
+	}
+	return false
 }
 
 // withHost returns an audit that also covers a host, for the entire period. a may be nil.
@@ -94,6 +128,9 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	for _, h := range f.hosts {
 		if slices.Contains(have.Hosts, h.ID) && audits(&h.config.Shared) {
 			next.Hosts = append(next.Hosts, h.ID)
+		}
+		if slices.Contains(have.Exempt, h.ID) && audits(&h.config.Shared) {
+			next.Exempt = append(next.Exempt, h.ID)
 		}
 		if next.covers(h) {
 			covered[h.ID] = h.config
@@ -140,10 +177,10 @@ func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observe
 	return list
 }
 
-// sample queries the hosts that have denied packets since the last sample. It returns nil unless one is due.
+// sample queries all hosts, because their counts of denials omit open connections. It returns nil unless one is due.
 func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time) *auditSample {
 	if f.record.Audit == nil || g.sampled.IsZero() {
-		g.sampled, g.denied = now, map[string]uint64{}
+		g.sampled = now
 	}
 	out := &auditSample{elapsed: now.Sub(g.sampled)}
 	if out.elapsed < auditStep {
@@ -160,12 +197,11 @@ func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time
 		case !connected || !f.record.Audit.covers(h):
 		case summary.Mode == spec.FirewallOff:
 			out.stalled = max(out.stalled, h.Name)
-		case summary.Denied != g.denied[h.ID]:
+		default:
 			status, err := g.Firewalls.Show(ctx, h.ID)
 			if err != nil {
 				continue // the host keeps its denials for the next samples
 			}
-			g.denied[h.ID] = summary.Denied
 			for _, d := range status.Denials {
 				out.denials = append(out.denials, observedDenial{FirewallDenial: d, Host: h.ID})
 			}

@@ -16,7 +16,10 @@ type migrationFacts struct {
 	record   migrationRecord
 	former   spec.Kubernetes // see [Config.FormerDefaults]
 
-	ready        bool         // all hosts have committed this release, and no update or order is unfinished
+	committed    bool         // all hosts have committed this release
+	update       string       // ID of an unfinished update
+	triesOrder   bool         // an order of the hub is on trial
+	lostAudit    bool         // release 0.4 has restored a backup during the audit, which drops the record
 	awaitsChecks bool         // nodes that have not checked their pods are about to
 	restoring    bool         // see [store.AwaitsWorkloads]
 	modeChanged  bool         // a revision of the site since the start of the audit has another firewall.mode
@@ -29,7 +32,6 @@ type migrant struct {
 	*api.Host
 	config  *spec.Config
 	ownMode bool // it overrides firewall.mode
-	edited  bool // an operator has changed its configuration since the migration
 }
 
 // migrationStep is the state after a step. A configuration that does not change is the one of the facts.
@@ -52,10 +54,11 @@ func (f *migrationFacts) decide() migrationStep {
 	for _, h := range f.hosts {
 		idle.hosts = append(idle.hosts, h.config)
 	}
-	if !f.ready {
+	crowded, blocker := f.protectionBlocker()
+	if !f.isReady() {
+		idle.record.Pending = f.describeWait(f.migrate(idle, blocker == ""))
 		return idle
 	}
-	crowded, blocker := f.protectionBlocker()
 	if blocker == api.ProtectionUnchecked && f.awaitsChecks && f.record.Revision == 0 {
 		return idle
 	}
@@ -76,6 +79,37 @@ func (f *migrationFacts) decide() migrationStep {
 		return idle
 	}
 	return next
+}
+
+func (f *migrationFacts) isReady() bool { return f.committed && f.update == "" && !f.triesOrder }
+
+// describeWait returns the operation of a step for which the site is not ready, unless the step changes no setting. A
+// host of an earlier release is its blocker, and so raises an alarm, if no update will end the wait.
+func (f *migrationFacts) describeWait(next migrationStep) []api.Operation {
+	if !next.changesSettings(f) {
+		return nil
+	}
+	waits := "the change of defaults waits "
+	if f.site.Firewall.IsEmpty() {
+		waits = "the site has no firewall, because " + waits
+	}
+	if f.update != "" {
+		return pending("configuration", waits+"for update "+f.update)
+	}
+	for _, h := range f.hosts {
+		if api.AllCommitted([]*api.Host{h.Host}) {
+			continue
+		}
+		list := pending("configuration", waits+"for "+h.Name)
+		if !h.IsCurrent() && h.IsCommitted() && h.Software.Running != nil {
+			list[0].Blocker = "its image was built with an earlier Roost; build its recipe again, and update it"
+		}
+		return list
+	}
+	if f.triesOrder {
+		return pending("configuration", waits+"for the trial of the hub's order")
+	}
+	return nil // no host has reported yet
 }
 
 func pending(subject, step string) []api.Operation {
@@ -139,12 +173,11 @@ func (f *migrationFacts) migrate(idle migrationStep, protect bool) migrationStep
 	switch {
 	case ends && audit.Site:
 		shared.Firewall = shared.Firewall.WithMode(spec.FirewallEnforce)
-	case !shared.Firewall.IsEmpty():
-	case f.record.Revision != 0: // an admin has removed it with release 0.4
-		shared.Firewall = &spec.Firewall{Mode: spec.FirewallOff}
-	default:
+	case shared.Firewall.IsEmpty():
 		shared.Firewall = &spec.Firewall{Mode: spec.FirewallAudit}
-		next.record.Audit = &firewallAudit{Site: true, Revision: f.revision}
+		next.record.Audit = f.startAudit(next.record.Audit)
+	case f.lostAudit:
+		next.record.Audit = f.startAudit(next.record.Audit)
 	}
 	if next.site = site; differs(&shared, &site.Shared) {
 		next.site = new(*site)
@@ -183,8 +216,6 @@ func (f *migrationFacts) migrateHost(h migrant, values spec.Shared, enforce bool
 	case enforce:
 		shared.Firewall = shared.Firewall.WithMode(spec.FirewallEnforce)
 	case !shared.Firewall.IsEmpty():
-	case h.edited: // an admin has removed it with release 0.4
-		shared.Firewall = &spec.Firewall{Mode: spec.FirewallOff}
 	case values.Firewall.EffectiveMode() == spec.FirewallEnforce:
 		shared.Firewall = values.Firewall.WithMode(spec.FirewallAudit)
 		startsAudit = true

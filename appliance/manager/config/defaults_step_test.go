@@ -28,7 +28,7 @@ func oldCluster() spec.Kubernetes {
 func factsOf(t *testing.T, site string, hosts ...string) *migrationFacts {
 	t.Helper()
 	f := &migrationFacts{
-		revision: 10, site: siteWith(t, site), record: migrationRecord{Schema: 1}, ready: true,
+		revision: 10, site: siteWith(t, site), record: migrationRecord{Schema: 1}, committed: true,
 		wouldDeny: func(*spec.Config, api.FirewallDenial) bool { return true },
 	}
 	for i, fields := range hosts {
@@ -86,7 +86,9 @@ func TestMigrationStep(t *testing.T) {
 	}{
 		"new site":      {site: cluster, change: none},
 		"old site":      {change: none, wantSite: "diskEncryption=auto firewall.mode=audit", audit: true},
-		"not committed": {change: func(f *migrationFacts) { f.ready = false }},
+		"not committed": {change: func(f *migrationFacts) { f.committed = false }, pending: "waits for h0"},
+		"update runs":   {change: func(f *migrationFacts) { f.update = "u1" }, pending: "waits for update u1"},
+		"nothing waits": {site: cluster, change: func(f *migrationFacts) { f.committed = false }},
 		"opted out": {
 			site: `"diskEncryption": "off", "firewall": {"mode": "off"}, "kubernetes": {"podSecurity": "baseline",
 				"nodePortAddresses": "all", "protectHosts": false, "strictIngress": false}`, change: old,
@@ -125,14 +127,14 @@ func TestMigrationStep(t *testing.T) {
 		},
 		"section removed after a rollback": {
 			site: current + `"dns": []`, change: func(f *migrationFacts) { f.record.Revision = 5 },
-			wantSite: "firewall.mode=off",
+			wantSite: "firewall.mode=audit", audit: true,
 		},
 		"audit ends": {site: audited, change: due(none), wantSite: "firewall.mode=enforce"},
 		"audit is early": {
 			site: audited, change: due(func(f *migrationFacts) { f.record.Audit.Elapsed-- }), audit: true,
 		},
 		"audit ends during an update": {
-			site: audited, change: due(func(f *migrationFacts) { f.ready = false }), audit: true,
+			site: audited, change: due(func(f *migrationFacts) { f.update = "u1" }), audit: true, pending: "update u1",
 		},
 		"admin has chosen off":        {site: current + `"firewall": {"mode": "off"}`, change: due(none)},
 		"admin has returned to audit": {site: audited, change: due(func(f *migrationFacts) { f.modeChanged = true })},
@@ -215,9 +217,6 @@ func TestMigrationProperties(t *testing.T) {
 		migrated.sample = &auditSample{elapsed: auditPeriod - 1}
 		if migrated.decide().changesSettings(migrated) {
 			t.Fatalf("%q: the audit ends early", texts)
-		}
-		for i := range migrated.hosts { // the store derives this from the overrides
-			migrated.hosts[i].ownMode = audits(&first.hosts[i].config.Shared)
 		}
 		migrated.sample.elapsed++
 		last := migrated.after(migrated.decide())

@@ -115,10 +115,17 @@ func (s *oldSite) edit(file string) {
 	}
 }
 
+// choosingAudit returns the request of roost site config set firewall.mode=audit during the audit.
+func (s *oldSite) choosingAudit() *spec.SiteConfig {
+	want, _ := s.ShowSite(s.t.Context(), 0)
+	want.Firewall = &spec.Firewall{Mode: spec.FirewallAudit, ModeNamed: true}
+	return want
+}
+
 // editWithFourth stores a revision as release 0.4 does.
 func (s *oldSite) editWithFourth(change func(*spec.SiteConfig)) {
 	s.update(func(tx *store.Tx) {
-		next := store.SiteRevisions().Last(tx)
+		next := new(*store.SiteRevisions().Last(tx))
 		next.Config = new(*next.Config)
 		change(next.Config)
 		next.Revision, next.By = tx.Revision()+1, ann.Name
@@ -249,7 +256,7 @@ func TestAuditLasts(t *testing.T) {
 		{Source: "192.0.2.7", Protocol: "tcp", Port: 9100, Packets: 4},
 		{Source: "192.0.2.8", Protocol: "gre", Packets: 1},
 	}
-	s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit, Denied: 5, Denials: denials}}
+	s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit, Denials: denials}} // open connections
 	s.run(time.Hour)
 	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallAudit} // the host has restarted
 	s.clock = s.clock.Add(10 * auditPeriod)
@@ -283,9 +290,27 @@ func TestChoicesDuringAudit(t *testing.T) {
 		act      func(*oldSite)
 		now, end string
 	}{
-		"names audit": {func(s *oldSite) { s.edit(`{"firewall": {"mode": "audit"}}`) }, "audit", "audit"},
-		"sets off":    {func(s *oldSite) { s.edit(`{"firewall": {"mode": "off"}}`) }, "off", "off"},
-		"unsets":      {func(s *oldSite) { s.edit(`{"firewall": null}`) }, "audit", "enforce"},
+		"chooses audit": {func(s *oldSite) {
+			plan, err := s.PlanSite(t.Context(), s.choosingAudit())
+			if err != nil || !slices.Equal(plan.Removes, []string{"firewall.enforce"}) {
+				t.Errorf("the plan is %+v, %v", plan, err)
+			}
+			if _, err := s.ChangeSite(t.Context(), ann, s.choosingAudit()); err != nil {
+				t.Error(err)
+			}
+		}, "audit", "audit"},
+		"applies an export": {func(s *oldSite) { s.edit(`{"firewall": {"mode": "audit"}}`) }, "audit", "enforce"},
+		"restores a backup with 0.4": {func(s *oldSite) {
+			s.editWithFourth(func(c *spec.SiteConfig) { c.DNS = servers("10.0.0.1") })
+			s.update(func(tx *store.Tx) { migrationRecords().Delete(tx, siteID) })
+		}, "audit", "enforce"},
+		"chooses audit and restores a backup with 0.4": {func(s *oldSite) {
+			s.editWithFourth(withMode(spec.FirewallEnforce))
+			s.editWithFourth(withMode(spec.FirewallAudit))
+			s.update(func(tx *store.Tx) { migrationRecords().Delete(tx, siteID) })
+		}, "audit", "audit"},
+		"sets off": {func(s *oldSite) { s.edit(`{"firewall": {"mode": "off"}}`) }, "off", "off"},
+		"unsets":   {func(s *oldSite) { s.edit(`{"firewall": null}`) }, "audit", "enforce"},
 		"puts rules without a mode": {func(s *oldSite) {
 			s.wantOfSite(func(c *spec.SiteConfig) { c.Firewall = &spec.Firewall{Storage: servers("hosts")} }, "")
 		}, "audit", "enforce"},
@@ -301,10 +326,9 @@ func TestChoicesDuringAudit(t *testing.T) {
 		}, "audit", "audit"},
 		"removes the section with 0.4": {func(s *oldSite) {
 			s.editWithFourth(func(c *spec.SiteConfig) { c.Firewall = nil })
-		}, "off", "off"},
+		}, "audit", "enforce"},
 		"is only an operator": {func(s *oldSite) {
-			have, _ := s.ShowSite(t.Context(), 0)
-			want, _ := have.Patched([]byte(`{"firewall": {"mode": "audit"}}`))
+			want := s.choosingAudit()
 			if _, err := s.ChangeSite(t.Context(), store.Actor{Role: "operator"}, want); !api.Denied.In(err) {
 				t.Errorf("an operator cancels the enforcement: %v", err)
 			}
@@ -385,4 +409,49 @@ func TestOldBackupDuringAudit(t *testing.T) {
 			t.Errorf("the restored cluster has %+v", k)
 		}
 	}
+}
+
+func TestExportAfterAuditNeedsConfirmation(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": ""})
+	s.run(auditPeriod)
+	s.expectModes("c=enforce")
+	have, _ := s.ShowSite(t.Context(), 0)
+	want, _ := have.Patched([]byte(`{"firewall": {"mode": "audit"}}`))
+	if _, err := s.ChangeSite(t.Context(), ann, want, ConfirmedRemovals("")); !api.Conflict.In(err) {
+		t.Errorf("without confirmation: %v", err)
+	}
+}
+
+// TestOwnAuditOfHost changes hosts whose own mode equals that of the site during its audit.
+func TestOwnAuditOfHost(t *testing.T) {
+	const own = `"firewall": {"mode": "audit"}`
+	s := newOldSite(t, map[string]string{"c": "", "keeps": own, "follows": own})
+	s.run(time.Hour)
+	want := s.has("keeps")
+	want.DNS = servers("10.0.0.1")
+	_, errChange := s.Change(t.Context(), ann, "keeps", want)
+	_, errFollow := s.Follow(t.Context(), ann, "follows", []string{"firewall"})
+	if err := cmp.Or(errChange, errFollow); err != nil {
+		t.Fatal(err)
+	}
+	s.run(auditPeriod)
+	s.expectModes("c=enforce", "keeps=audit", "follows=enforce")
+}
+
+func TestEarlierHostBlocksMigration(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": "", "w": ""})
+	expect := func(step string, blocked bool) {
+		t.Helper()
+		s.run(time.Hour)
+		s.update(func(tx *store.Tx) {
+			list := PendingDefaults(tx)
+			if len(list) != 1 || !strings.HasSuffix(list[0].Step, step) || (list[0].Blocker != "") != blocked {
+				t.Errorf("the site waits for %+v, want %s", list, step)
+			}
+		})
+	}
+	s.report("w", func(h *api.Host) { h.Level, h.Software.Running = 0, &api.Release{Name: "other"} })
+	expect("waits for w", true)
+	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Running}) })
+	expect("waits for update 1", false)
 }

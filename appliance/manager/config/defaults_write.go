@@ -50,7 +50,15 @@ func isAudited(tx *store.Tx, id string, have *spec.Shared) bool {
 		return false
 	}
 	audit := readMigration(tx).Audit
-	return audit != nil && (audit.Site || slices.Contains(audit.Hosts, id))
+	return audit != nil && (audit.Site && !slices.Contains(audit.Exempt, id) || slices.Contains(audit.Hosts, id))
+}
+
+// followAudit ends the exemption of a host that gives up its own firewall.mode.
+func followAudit(tx *store.Tx, id string) {
+	if record := readMigration(tx); record.Audit != nil && slices.Contains(record.Audit.Exempt, id) {
+		record.Audit.Exempt = slices.DeleteFunc(record.Audit.Exempt, func(other string) bool { return other == id })
+		migrationRecords().PutAs(tx, siteID, &record)
+	}
 }
 
 // choosesAudit reports whether a request names the mode that the migration has set, which its values cannot show.
@@ -58,8 +66,11 @@ func choosesAudit(tx *store.Tx, have, want *spec.SiteConfig) bool {
 	return audits(&want.Shared) && want.Firewall.ModeNamed && isAudited(tx, siteID, &have.Shared)
 }
 
+// cancelledEnforcement returns the loss of a request that [choosesAudit].
+func cancelledEnforcement() removals { return removals{"firewall.enforce": true} }
+
 // keepingAudit extends a source of the site configuration, so that an admin's choice of the mode audit lasts.
-func keepingAudit(by store.Actor, want *spec.SiteConfig, source siteSource) siteSource {
+func keepingAudit(by store.Actor, want *spec.SiteConfig, source siteSource, checks []Precondition) siteSource {
 	return func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		if !choosesAudit(tx, have.Config, want) {
 			return source(tx, have)
@@ -67,6 +78,11 @@ func keepingAudit(by store.Actor, want *spec.SiteConfig, source siteSource) site
 		if !isAdmin(by) {
 			return nil, api.Denied.Errorf("cannot set firewall.mode with the role %s: the firewall would not be "+
 				"enforced after its audit; omit the mode, or ask an admin", cmp.Or(by.Role, "none"))
+		}
+		plan := &api.ConfigPlan{Revision: have.Revision}
+		cancelledEnforcement().addTo(plan)
+		if err := checkAll(checks, plan); err != nil {
+			return nil, err
 		}
 		record := readMigration(tx)
 		record.Audit.Site = false

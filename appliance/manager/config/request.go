@@ -125,6 +125,9 @@ func (m *Manager) following(fields []string) hostSource {
 			default:
 				patch = without(patch, field)
 			}
+			if field == "all" || field == "firewall" || field == "firewall.mode" {
+				followAudit(tx, h.ID)
+			}
 		}
 		next, err := derive(site.Config, patch, h.Personality.RunsControlPlane())
 		if err == nil && store.SiteRevisions().Last(tx) != nil {

@@ -68,8 +68,8 @@ func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.Con
 		plan.Warnings = append(plan.Warnings, "The omitted update window is kept; to remove it, write window: {}.")
 	}
 	if err == nil && keepsAudit {
-		plan.Warnings = append(plan.Warnings,
-			"Setting firewall.mode cancels the enforcement after the audit; to keep that, omit the mode.")
+		cancelledEnforcement().addTo(plan)
+		plan.Warnings = append(plan.Warnings, "Setting firewall.mode=audit cancels the enforcement after the audit.")
 	}
 	return plan, err
 }
@@ -98,7 +98,8 @@ func (m *Manager) ChangeSite(
 	if err := CheckSecrets(by, want); err != nil {
 		return nil, err
 	}
-	return m.changeSite(ctx, by, "", keepingAudit(by, want, m.checkingServers(replacingSite(want))), checks...)
+	source := keepingAudit(by, want, m.checkingServers(replacingSite(want)), checks)
+	return m.changeSite(ctx, by, "", source, checks...)
 }
 
 // Restore makes an earlier revision of the site configuration the current one.

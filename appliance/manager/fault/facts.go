@@ -243,10 +243,17 @@ func expiryOf(certificate string) time.Time {
 
 func (f *collector) daysUntil(end time.Time) float64 { return end.Sub(f.facts.Time).Hours() / 24 }
 
-// releases reports hosts that run different versions of a recipe while no update is in progress.
+// releases reports hosts that run different versions of a recipe, or whose release blocks a pending change, while no
+// update is in progress.
 func (f *collector) releases() {
 	if u := f.facts.Update; u != nil && u.State != api.Done && u.PausedBy == "" { // an operator may forget to resume
 		return
+	}
+	for _, o := range f.facts.Operations {
+		if o.Kind == api.PendingChange && o.Blocker != "" { // operation-stuck would prevent the update that ends it
+			f.add(fromRecords, "releases-differ", "site", nil, o.Describe())
+			return
+		}
 	}
 	versions := map[string][]images.Version{} // by release name
 	for _, h := range f.facts.Hosts {

@@ -79,6 +79,9 @@ func TestConditions(t *testing.T) {
 			other.ID, other.Software.Running = "b", &api.Release{Name: "edge", Version: "2.0.0"}
 			f.Hosts = append(f.Hosts, &other)
 		}, []string{"warning releases-differ site: roost host list"}},
+		{"a host's release blocks a change", func(f *Facts, _ *api.Host) {
+			f.Operations = []api.Operation{{Kind: api.PendingChange, Step: "waits for b", Blocker: "update it"}}
+		}, []string{"warning releases-differ site: roost host list"}},
 		{"hosts differ during an update", func(f *Facts, h *api.Host) {
 			other := *h
 			other.ID, other.Software.Running = "b", &api.Release{Name: "edge", Version: "2.0.0"}

@@ -15,7 +15,7 @@ func (f *collector) operations() {
 		if o.Kind == api.PendingUpgrade {
 			f.add(fromOperations, "ceph-upgrade-pending", "ceph", nil, o.Step)
 		}
-		if o.Blocker != "" && o.Kind != "replicate" && o.Kind != "retire-disk" {
+		if o.Blocker != "" && o.Kind != "replicate" && o.Kind != "retire-disk" && o.Kind != api.PendingChange {
 			f.add(fromOperations, "operation-stuck", "site/operation/"+o.Kind+"-"+o.Subject, nil,
 				o.Subject+": "+o.Describe())
 		}

@@ -69,8 +69,8 @@
       entity: site
       severity: warning
       after: 24h
-      means: The hosts run different versions, and no update is in progress.
-      effect: Everything works, but mixed versions make problems harder to diagnose.
+      means: The hosts run different versions of a recipe or of Roost, and no update is in progress.
+      effect: Problems are harder to diagnose, and safer defaults, such as the firewall, wait for the last host.
       remedy:
         - do: List the release of each host.
           run: roost host list
