@@ -34,6 +34,9 @@ func kits() store.Table[kitRecord] { return store.PerHost[kitRecord](KitKind) }
 func targetsDigest(section *spec.BackupTarget) images.Digest {
 	own := *section
 	own.Data = nil
+	if own.SMB != nil {
+		own.Directory = "" // a placeholder, which a controller of release 0.4 may add
+	}
 	text, _ := json.Marshal([]*spec.BackupTarget{&own, section.Data.Target()}) // these types always encode
 	return images.DigestOf(text)
 }

@@ -39,3 +39,21 @@ func TestKitIsOutdatedWhenItsControllerLeaves(t *testing.T) {
 		}
 	}
 }
+
+func TestKitIgnoresPlaceholderOfShare(t *testing.T) {
+	t.Parallel()
+	c := only(t, slog.New(slog.DiscardHandler))
+	defer c.Close()
+	_, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
+		section := &spec.BackupTarget{SMB: &spec.SMBShare{Server: "nas", Share: "backups"}}
+		backup.RecordKit(tx, store.Actor{Name: "operator/ann"}, section, images.DigestOf([]byte("signer")))
+		section.Directory = "/smb-needs-a-later-release"
+		if backup.KitStatus(tx, section).Outdated {
+			t.Error("a write of release 0.4 outdates the kit")
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -90,7 +90,8 @@ const (
 	// writableDir is the only directory that the control plane's unit may write to.
 	writableDir = "/var/lib/roost/control/"
 
-	// smbPlaceholder is the directory that releases up to 0.4 store beside an SMB target. They do not need it.
+	// smbPlaceholder is the directory that is stored beside an SMB target. A controller of release 0.4 adds it at every
+	// write, and would refuse that as a change of the target to anyone but an admin.
 	smbPlaceholder = "/smb-needs-a-later-release"
 )
 
@@ -237,6 +238,10 @@ func (t *BackupTarget) keepOwnPassword(have *BackupTarget) (*BackupTarget, error
 			return nil, fmt.Errorf("cannot send backups: want the password of smb user %q", share.Username)
 		}
 		share.Password, out.SMB = was.Password, &share
+	}
+	out.Directory = cmp.Or(t.Directory, smbPlaceholder)
+	if out.Directory == smbPlaceholder && have.SMB != nil && *have.SMB == *out.SMB {
+		out.Directory = have.Directory // an unchanged target keeps its stored form, with or without the placeholder
 	}
 	return &out, nil
 }

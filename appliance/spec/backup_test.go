@@ -49,15 +49,26 @@ func TestStoredShare(t *testing.T) {
 	if want := `{"smb":{"server":"nas.example","share":"backups","username":"roost"}}`; string(text) != want {
 		t.Errorf("shown as %s, %v", text, err)
 	}
-	if kept, err := shown.keepPassword(stored); err != nil || *kept.SMB != share || kept.Directory != "" {
+	if kept, err := shown.keepPassword(stored); err != nil || *kept.SMB != share || kept.Directory != smbPlaceholder {
 		t.Errorf("%+v becomes %+v, %v", shown, kept, err)
 	}
 	shown.SMB.Server = "elsewhere.example"
 	if kept, err := shown.keepPassword(stored); err == nil {
 		t.Errorf("the password goes to another server: %+v", kept.SMB)
 	}
-	stored.Directory = smbPlaceholder
-	if err := stored.validate(); err != nil || stored.problems() != nil || stored.public().Directory != "" {
-		t.Errorf("as release 0.4 stores it: %v, %q", err, stored.problems())
+}
+
+// TestUnchangedShare writes back what a site shows. That is no change, so it needs no admin.
+func TestUnchangedShare(t *testing.T) {
+	const share = `"smb": {"server": "nas", "share": "b", "username": "u", "password": "p"}`
+	for _, stored := range []string{`"directory": "/smb-needs-a-later-release", ` + share, share} {
+		have := &SiteConfig{}
+		if err := json.Unmarshal([]byte(`{"backup": {`+stored+`}}`), have); err != nil {
+			t.Fatal(err)
+		}
+		next, err := have.Public().KeepPasswords(have)
+		if err != nil || have.AdminOnly(next) != "" || next.Backup.Directory != have.Backup.Directory {
+			t.Errorf("%s becomes %+v, %v", stored, next, err)
+		}
 	}
 }

@@ -92,8 +92,8 @@ func TestSectionWithoutTarget(t *testing.T) {
 		}
 	}
 	o.update(func(tx *store.Tx) {
-		if stored := o.BackupTarget(tx); stored.SMB == nil || stored.Directory != "" {
-			t.Errorf("the stored target has the directory %q", stored.Directory)
+		if stored := o.BackupTarget(tx); stored.SMB == nil {
+			t.Errorf("the stored target is %+v", stored)
 		}
 	})
 }
