@@ -12,6 +12,7 @@ import (
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
+	"roost/images"
 )
 
 // cloudAccess returns the names of the Keystone users that an operator gets.
@@ -154,6 +155,30 @@ func TestFleetRetiresSharedCredentials(t *testing.T) {
 	r.update(func(tx *store.Tx) { r.trust.SetFleetOperators(tx, r.ann, people) })
 	r.wantRetired(false)
 	r.update(func(tx *store.Tx) { r.trust.SetFleetOperators(tx, r.ann, nil) })
+	r.wantRetired(true)
+}
+
+func TestRetirementWaitsForOutdatedHost(t *testing.T) {
+	r := newSharedRig(t)
+	run := func(d *images.Declaration) {
+		r.update(func(tx *store.Tx) {
+			h := &api.Host{Schema: 1, ID: "old", Name: "old", Phase: api.InService, Personality: "worker"}
+			h.Software.Running = &api.Release{Declaration: d}
+			store.Hosts().Put(tx, h)
+		})
+	}
+	run(nil)
+	_, err := r.trust.RemoveOperator(t.Context(), r.ann, "sha256:e")
+	r.check(err)
+	if r.placement().Accounts.Retired {
+		t.Error("the retirement has started beside a host that cannot follow it")
+	}
+	r.update(func(tx *store.Tx) {
+		if got := fmt.Sprint(r.operations(tx)); !strings.Contains(got, "the update of old to Roost 0.4") {
+			t.Errorf("the site has the operations %s", got)
+		}
+	})
+	run(images.Declare(nil))
 	r.wantRetired(true)
 }
 

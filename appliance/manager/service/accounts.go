@@ -91,6 +91,11 @@ func retirementDelay(tx *store.Tx, p *api.Placement) string {
 	case p.Rebuild != nil:
 		return "the rebuild of Ceph's monitors"
 	}
+	for _, h := range store.Hosts().Scan(tx) {
+		if h.Phase == api.InService && h.IsOutdated() { // it would not get the new keys
+			return "the update of " + h.Name + " to Roost 0.4; start it with roost update start"
+		}
+	}
 	return ""
 }
 

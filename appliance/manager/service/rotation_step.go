@@ -69,6 +69,8 @@ func notReady(h *api.Host) string {
 	switch {
 	case !online(h):
 		return fmt.Sprintf("%s is offline; power it on, or remove it with roost host forget %[1]s", h.Name)
+	case h.IsOutdated():
+		return h.Name + " runs a release before Roost 0.4; update it with roost update start"
 	case h.Restart != nil || h.ShutdownStage != "":
 		return h.Name + " is restarting or shutting down; see roost host show " + h.Name
 	}

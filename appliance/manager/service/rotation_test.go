@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
+	"roost/images"
 )
 
 // TestRotationOrder lets hosts fail, return and report in random order.
@@ -44,6 +46,26 @@ func TestRotationOrder(t *testing.T) {
 				t.Fatalf("seed %d: the restarts are %q", seed, restarts)
 			}
 		}
+	}
+}
+
+func TestRotationWaitsForOutdatedHost(t *testing.T) {
+	h := &api.Host{ID: "a", Name: "a", Phase: api.InService, Personality: "controller"}
+	h.Availability, h.Software.Running = api.Available, &api.Release{}
+	p, f := &api.Placement{}, &facts{config: &spec.Config{}, hosts: []*api.Host{h}}
+	f.config.Kubernetes = &spec.Kubernetes{}
+	const want = "a runs a release before Roost 0.4"
+	if got := fmt.Sprint(rotationBlockers(p, f)); !strings.Contains(got, want) {
+		t.Errorf("the blockers are %s", got)
+	}
+	p.Secrets.Rotation.Stage = api.SecretsDistributing
+	h.SecretsStep = p.Secrets.Rotation.Step()
+	if got := rotationWait(p, f); !strings.Contains(got, want) {
+		t.Errorf("the rotation waits for %q", got)
+	}
+	h.Software.Running.Declaration = images.Declare(nil)
+	if got := rotationWait(p, f); got != "" {
+		t.Errorf("after the update, the rotation waits for %q", got)
 	}
 }
 
