@@ -29,6 +29,25 @@ func CheckUpdateFrom(running, to *Release) *Problem {
 	return &Problem{Kind: Conflict, Detail: images.ErrSkippedRelease.Error()}
 }
 
+// CheckOutdated returns why new machines cannot install a release beside the hosts, or nil. An installation must not
+// skip release 0.4 either. The caller prefixes the action and the release.
+//
+// An offline host does not count. After the loss of a site, its hosts are replaced one by one, and a host that had to
+// be forgotten first could not leave its disks to its replacement.
+func CheckOutdated(release *Release, hosts []*Host) *Problem {
+	if release.BuiltBy() <= images.PreviousLevel {
+		return nil
+	}
+	for _, h := range hosts {
+		if h.Phase == InService && h.Availability != Offline && h.IsOutdated() {
+			why := Conflict.Errorf("host %s runs %s, and %v", h.Name, h.Software.Running.Ref(), images.ErrSkippedRelease)
+			why.Hint = "until then, install an image that was built with Roost 0.4"
+			return why
+		}
+	}
+	return nil
+}
+
 // IsCurrent reports whether the host runs this release of Roost or a later one, possibly on trial.
 func (h *Host) IsCurrent() bool { return h.Level >= images.CurrentLevel }
 

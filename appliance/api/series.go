@@ -63,6 +63,9 @@ func (d SiteData) Check(release *Release, depot []Release) *Problem {
 // CheckInstall returns why a new machine cannot join the site with a release, or nil. It must have the series that a
 // controller runs, because it takes no part in an upgrade. The caller prefixes the action and the release.
 func CheckInstall(release *Release, hosts []*Host) *Problem {
+	if why := CheckOutdated(release, hosts); why != nil {
+		return why
+	}
 	running := map[string][]images.Version{}
 	for _, h := range hosts {
 		for component, series := range h.AllSeries() {

@@ -50,6 +50,11 @@ func hostApproveCommand() *cobra.Command {
 			if approval.Release, err = findRelease(c, site, install); err != nil {
 				return nil, err
 			}
+			if approval.Release != "" {
+				if err := (releaseArg{ref: string(approval.Release)}).checkInstall(c, site); err != nil {
+					return nil, err
+				}
+			}
 			if rootKey != "" {
 				if approval.Authority, err = signAuthority(c, site, host, rootKey, approval.Fingerprint); err != nil {
 					return nil, err

@@ -47,6 +47,9 @@ func releasePushCommand() *cobra.Command {
 			return err
 		}
 		if current {
+			if err := (releaseArg{ref: string(copied.Manifest.Digest)}).checkInstall(c, site); err != nil {
+				return err
+			}
 			if _, err := site.SetCurrent(c.Context(), copied.Manifest.Digest); err != nil {
 				return err
 			}

@@ -23,6 +23,9 @@ func releaseUseCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := (releaseArg{ref: string(digest)}).checkInstall(c, site); err != nil {
+				return err
+			}
 			before, err := site.Site(c.Context())
 			if err != nil {
 				return err

@@ -17,7 +17,7 @@ import (
 	"roost/images/depot"
 )
 
-// releaseArg is the release that the command line names for an update or for staging.
+// releaseArg is the release that the command line names for an update, for staging or for new machines.
 type releaseArg struct {
 	ref      string // NAME:VERSION or a digest in the site's depot, or another depot
 	selector string // of a release in that other depot
@@ -27,16 +27,10 @@ type releaseArg struct {
 // inspect reads the description of the release, and refuses it if the update would skip a release of Roost. The result
 // has no declaration if the release is in the site's depot and the site can judge it alone, or if it is missing there.
 func (a releaseArg) inspect(c *cobra.Command, site *client.Client, hosts []api.Host) (to api.Release, err error) {
-	switch {
-	case isDepot(a.ref):
-		err = depotarg.WithRelease(c, a.ref, a.selector, func(r *depot.Release) error {
-			to = descriptionOf(r)
-			return nil
-		})
-	case !allCurrent(hosts):
-		to, err = readFromRegistry(c.Context(), site, a.ref)
+	if !isDepot(a.ref) && allCurrent(hosts) {
+		return to, nil
 	}
-	if err != nil {
+	if to, err = a.read(c, site); err != nil {
 		return to, err
 	}
 	for _, h := range hosts {
@@ -48,6 +42,44 @@ func (a releaseArg) inspect(c *cobra.Command, site *client.Client, hosts []api.H
 		}
 	}
 	return to, nil
+}
+
+// checkInstall refuses a release for new machines if that would skip a release of Roost. An earlier controller accepts
+// it.
+func (a releaseArg) checkInstall(c *cobra.Command, site *client.Client) error {
+	hosts, _, err := site.Hosts(c.Context())
+	if err != nil {
+		return err
+	}
+	var outdated []*api.Host
+	for _, h := range hosts {
+		if h.IsOutdated() {
+			outdated = append(outdated, &h)
+		}
+	}
+	if len(outdated) == 0 {
+		return nil
+	}
+	release, err := a.read(c, site)
+	if err != nil {
+		return err
+	}
+	if why := api.CheckOutdated(&release, outdated); why != nil {
+		return fmt.Errorf("cannot use %s for new machines: %w", release.Ref(), why)
+	}
+	return nil
+}
+
+// read describes the release. It returns the zero value for one that is missing in the site's depot.
+func (a releaseArg) read(c *cobra.Command, site *client.Client) (out api.Release, err error) {
+	if !isDepot(a.ref) {
+		return readFromRegistry(c.Context(), site, a.ref)
+	}
+	err = depotarg.WithRelease(c, a.ref, a.selector, func(r *depot.Release) error {
+		out = descriptionOf(r)
+		return nil
+	})
+	return out, err
 }
 
 // provide returns a reference to the release in the site's depot. It first copies a release of another depot.

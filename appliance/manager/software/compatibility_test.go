@@ -200,6 +200,28 @@ func TestOutdatedHost(t *testing.T) {
 	wantText(t, planOf(t, m, "11"), "[c1 c0 w0]")
 }
 
+// TestInstallationBesideOutdatedHost accepts only an image of 0.4 for new machines, unless that host is lost.
+func TestInstallationBesideOutdatedHost(t *testing.T) {
+	m, s, releases := cloudSite(t)
+	releases["10"].Declaration.Level = 0 // as release 0.4 builds it
+	changeHosts(t, s, func(h *api.Host) { h.Software.Running = releases["1"] }, "w0")
+	install := func(version images.Version) (why *api.Problem) {
+		write(t, s, func(tx *store.Tx) { why = api.CheckInstall(releases[version], store.Hosts().Scan(tx)) })
+		return why
+	}
+	refusal := "host w0 runs cloud 1, and " + images.ErrSkippedRelease.Error()
+	_, err := m.SetCurrent(t.Context(), store.Actor{}, "v11")
+	wantText(t, err, refusal)
+	wantText(t, install("11"), refusal)
+	if why := install("10"); why != nil {
+		t.Error(why)
+	}
+	changeHosts(t, s, func(h *api.Host) { h.Availability = api.Offline }, "w0")
+	if _, err := m.SetCurrent(t.Context(), store.Actor{}, "v11"); err != nil || install("11") != nil {
+		t.Errorf("after the loss of the host: %v, %v", err, install("11"))
+	}
+}
+
 func TestHostChecksReleases(t *testing.T) {
 	placement := &api.Placement{}
 	accept := Accept(releaseWith("2", "kubernetes=1.37.1", "ceph=18.2.7", "openstack-compute=33.0.0").Declaration,
