@@ -48,7 +48,9 @@ func personAddCommand() *cobra.Command {
 		Use:   "add NAME",
 		Short: "Add a person, or change their role or groups",
 		Long: "Give a person a role at the hub, and in each site of their groups that allows people. You sign the " +
-			"new list with your key, so you must be an admin of the charter.",
+			"new list with your key, so you must be an admin of the charter.\n\n" +
+			"A lower role, fewer groups or another key also retires the credentials which all operators of a role " +
+			"share, at each affected site that still has them.",
 		Example: "  roost fleet person add bob --role operator --group shops --key roost-key-…",
 		Args:    cli.Exact(1),
 	}
@@ -87,6 +89,7 @@ func withoutPerson(people []api.Person, name string) []api.Person {
 
 // publishPeople prints the entire list, so that the signer sees what they have signed.
 func publishPeople(c *cobra.Command, hub *hubclient.Client, people []api.Person, renew ...string) error {
+	announceFleetRetirement(c, hub.Fleet, hub.Fleet.Charter, people)
 	if err := hub.Publish(c.Context(), hub.Fleet, people, renew...); err != nil {
 		return err
 	}

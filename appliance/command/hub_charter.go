@@ -107,6 +107,7 @@ func (h *charterChange) fromOutside(c *cobra.Command) (done bool, err error) {
 		err = showSigned(c, next, nil, nil)
 	}
 	if err == nil {
+		announceFleetRetirement(c, hub.Fleet, next, hub.Fleet.People.People)
 		err = confirm(c, h.yes, "Sign this charter?")
 	}
 	if err != nil {
@@ -145,6 +146,7 @@ func (h *charterChange) run(c *cobra.Command, hub *hubclient.Client) (err error)
 		return err
 	}
 	signed.warnOfVoid(c)
+	announceFleetRetirement(c, hub.Fleet, next, signed.people)
 	fmt.Fprintln(c.ErrOrStderr(), "Correct a wrong entry with roost fleet person or roost site join.")
 	if err := confirm(c, h.yes, "Sign all of this?"); err != nil {
 		return err

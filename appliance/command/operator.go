@@ -34,7 +34,13 @@ func confirmRetirement(c *cobra.Command, o *api.Operator, yes bool) error {
 	if !o.RetiresShared {
 		return nil
 	}
-	fmt.Fprintf(c.OutOrStdout(), "With this change, %s. That cannot be undone.\n", api.RetirementEffect)
+	fmt.Fprintln(c.OutOrStdout(), "With this change, "+retirementNotice)
+	return confirmOnTerminal(c, yes)
+}
+
+const retirementNotice = api.RetirementEffect + ". That cannot be undone."
+
+func confirmOnTerminal(c *cobra.Command, yes bool) error {
 	return confirm(c, yes || terminal(c) == nil, "Proceed?")
 }
 

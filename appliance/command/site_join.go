@@ -64,7 +64,7 @@ func siteJoinCommand() *cobra.Command {
 	f.BoolVar(&j.force, "force", false, "through the hub, make a change that only direct access can undo")
 	f.StringVar(&j.moveTo, "move-to", "", "URL of the hub of another fleet, to which the site moves")
 	f.StringVar(&j.fleet, "fleet", "", "public key of that fleet, as printed by roost hub charter")
-	f.BoolVar(&j.yes, "yes", false, "do not ask for confirmation of a move")
+	f.BoolVar(&j.yes, "yes", false, "do not ask for confirmation")
 	c.MarkFlagsRequiredTogether("move-to", "fleet")
 	c.MarkFlagsMutuallyExclusive("move-to", "offline")
 	j.wait.Define(c, "wait until the site has its link, and fail otherwise")
@@ -120,6 +120,11 @@ func (j *joining) join(
 	name, group := cmp.Or(j.name, have.Name, own.Site), cmp.Or(j.group, have.Group)
 	if err := cmp.Or(charter.CheckName("site", name), charter.CheckName("group", group)); err != nil {
 		return nil, cli.Usage(c, fmt.Errorf("%w; see --group and --as", err))
+	}
+	if m.Documents.Admission != nil && announceRetirement(c, site, peopleAt(hub.Fleet, m, group)) {
+		if err := confirmOnTerminal(c, j.yes); err != nil { // before the hub can deliver the admission
+			return nil, err
+		}
 	}
 	known, want := m.Documents, api.Admission{Root: own.Root, Name: name, Group: group}
 	if known.Admission != nil { // only a member has a report
@@ -296,6 +301,7 @@ func siteLeaveCommand() *cobra.Command {
 		if m, err := site.Membership(c.Context()); err == nil {
 			warnOfEscrow(c, m.Documents.Admission)
 		}
+		announceRetirement(c, site, nil)
 		err = confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
 		if err != nil {
 			return err
