@@ -10,10 +10,11 @@ import (
 	"roost/images"
 )
 
-// skipsRelease reports whether a site needs release 0.4 before it can be updated to one of the releases.
+// skipsRelease reports whether a site needs release 0.4 before it can be updated to the releases. Only those
+// count that one of its hosts would get.
 func (h *Hub) skipsRelease(s *site, releases []api.ReleaseRef) bool {
 	lowest := h.lowestLevel(s.Report)
-	return slices.ContainsFunc(releases, func(ref api.ReleaseRef) bool {
+	return slices.ContainsFunc(s.Report.Behind(releases), func(ref api.ReleaseRef) bool {
 		to, known := h.levelOf(&ref)
 		return known && lowest.Skips(to)
 	})

@@ -56,6 +56,27 @@ func TestOutdatedSite(t *testing.T) {
 	})
 }
 
+// TestOutdatedSiteBesideOtherRecipe gives a site its image of 0.4, although this release has built the image of another
+// recipe with the same version.
+func TestOutdatedSiteBesideOtherRecipe(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	outdated := f.pushDeclared("1.1", &images.Declaration{Features: []string{"placement"}})
+	target := f.pushDeclared("1.2", &images.Declaration{Features: images.Declare(nil).Features})
+	other := imagestest.Release("gateway", "1.2")
+	other.Declaration = images.Declare(nil)
+	must(f.depot().Publish(t.Context(), depottest.Publication(t, other, releasetest.Key(t))))
+	old := f.site("old", "shops")
+	old.With(func(s *hubtest.State) { s.Running = outdated })
+	old.Start()
+	f.awaitSites("version=1.1", 1)
+	f.roost("campaign start 1.2 --soak 1s")
+	await(t, "the update", func() (any, bool) {
+		s := old.State()
+		return s.Running, s.Running == target
+	})
+}
+
 // TestOutdatedLatecomer has a site that first reports after the campaign, as release 0.3 does. The hub has never had
 // its release.
 func TestOutdatedLatecomer(t *testing.T) {
