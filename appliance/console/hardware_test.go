@@ -50,7 +50,7 @@ func (h *harbour) equip(host *api.Host) {
 	case host.Availability == api.Degraded:
 		c.HugePages[1].Count, supply = 16, "critical"
 		inventory.Disks = append(inventory.Disks, api.Disk{Path: "/dev/sda", Size: 32e9, Model: "<b>Stick</b>"})
-	case host.Phase == api.Discovered: // an earlier release on a small machine
+	case host.Phase == api.Discovered: // a small machine that reports little
 		inventory = hardware()
 		inventory.CPU.Threads = 32
 	}

@@ -128,9 +128,11 @@ type allowlist struct {
 	removed func(types.ID) bool
 }
 
-// allows accepts a key that a member has published, or endorsed for a member that was not removed. The membership can
-// list a started member without a key: one that was last started by release 0.2, and must be able to return for its
-// update. Any other key could be that member's, and is accepted too.
+// allows accepts a key that a member has published, or endorsed for a member that was not removed.
+//
+// A stored log can list a started member without a key: a site's only controller publishes none, and release 0.2
+// published none. A member whose copy ends at such an entry must accept its leader to get the later ones. Any other key
+// could be the leader's, and is accepted too.
 func (a allowlist) allows(cert *x509.Certificate) bool {
 	key := cert.RawSubjectPublicKeyInfo
 	if a.published(key) {

@@ -18,8 +18,7 @@ type authorityRecord struct {
 	Retired     time.Time     `json:"retired,omitzero"`
 }
 
-// authorities is keyed by the hexadecimal fingerprint. It is not part of the site record, because an earlier release
-// would drop it when rewriting that.
+// authorities is keyed by the hexadecimal fingerprint.
 func authorities() store.Table[authorityRecord] { return store.PerHost[authorityRecord]("authority") }
 
 // Fingerprint returns the fingerprint of the CA's key.

@@ -35,7 +35,7 @@ type result struct {
 	Store   storeResult        `json:"store,omitzero"`
 }
 
-// errNoHost reports that a host takes no orders: it is down, or its release is too old.
+// errNoHost reports that a host takes no orders, because it is down or cannot reach this controller.
 var errNoHost = errors.New("its host does not respond")
 
 // findHost returns the ID of the host with a name, if it takes orders. After a failover it waits for that, because the

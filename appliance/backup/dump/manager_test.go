@@ -116,7 +116,7 @@ func wantError(t *testing.T, err error, want string) {
 
 func TestFailedDumpKeepsTheLastOne(t *testing.T) {
 	s, good := newSite(t), dumptest.New("db")
-	wantError(t, s.Refresh(t.Context()), "a does not respond") // at once, as for an earlier release
+	wantError(t, s.Refresh(t.Context()), "a does not respond") // at once
 	s.connect().dumps <- bytes.NewReader(good)
 	if err := s.Refresh(t.Context()); err != nil {
 		t.Fatal(err)

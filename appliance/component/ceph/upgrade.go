@@ -43,9 +43,11 @@ func (h *Host) opened() images.Version {
 	return images.Version(text)
 }
 
-// inherited returns the series after [api.FirstCephSeries] that the data has from a release of Roost that recorded
-// none, or "". It reads Ceph's own markers: the name of the monitor's last version (src/mon/MonmapMonitor.cc), and the
-// number of the oldest that may open an OSD (src/osd/OSD.cc). Either proves that an earlier version cannot return.
+// inherited returns the series after [api.FirstCephSeries] that the data has although none is recorded, or "". That is
+// the case for disks and backups of releases 0.1 and 0.2, which a restored site may have.
+//
+// It reads Ceph's own markers: the name of the monitor's last version (src/mon/MonmapMonitor.cc), and the number of the
+// oldest that may open an OSD (src/osd/OSD.cc). Either proves that an earlier version cannot return.
 func (h *Host) inherited(p *api.Placement) images.Version {
 	if p.Ceph.Series != "" || h.Series.Compare(api.FirstCephSeries) <= 0 || h.opened() != api.FirstCephSeries {
 		return ""

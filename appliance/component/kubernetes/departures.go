@@ -10,7 +10,7 @@ import (
 	"roost/appliance/api"
 )
 
-// owns reports whether a node belongs to a departed host. A node that release 0.2 registered may have no label.
+// owns reports whether a node belongs to a departed host. A stored node of release 0.2 may have no label.
 func owns(d *api.Departure, n *node) bool {
 	owner := n.Metadata.Labels[hostLabel]
 	return !d.Replaced && (owner == d.Host || owner == "")

@@ -31,11 +31,8 @@ func (f *collector) configuration(h *api.Host) {
 		return
 	}
 	text := fmt.Sprintf("%s: configuration revision %d is not applied", h.Name, wanted)
-	switch {
-	case h.ConfigError != "":
+	if h.ConfigError != "" {
 		text += ": " + h.ConfigError
-	case h.Reason != "":
-		text += "; host status: " + h.Reason
 	}
 	f.add(fromRecords, kind, entity, placeholders{"HOST": h.Name}, text)
 }

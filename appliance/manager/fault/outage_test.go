@@ -108,9 +108,9 @@ func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
 			ConfigStatus: api.ConfigStatus{Config: 6, ConfigError: "it cut this host off"},
 			HostStatus:   api.HostStatus{Reason: "locked by ann"},
 		},
-		"; host status: it is invalid": {
+		"is not applied": {
 			ConfigStatus: api.ConfigStatus{Config: 6},
-			HostStatus:   api.HostStatus{Reason: "it is invalid"},
+			HostStatus:   api.HostStatus{Reason: "locked by ann"},
 		},
 	} {
 		h.ID, h.Phase, h.Availability = "a", api.InService, api.Available

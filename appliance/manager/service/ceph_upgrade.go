@@ -120,8 +120,8 @@ func stepCephSeries(p *api.Placement, f *facts) string {
 	return "a new Ceph cluster has version " + string(p.Ceph.Series)
 }
 
-// stepInheritedCeph records the series of a cluster that an earlier release of Roost ran. It is no upgrade: the data
-// has that series already.
+// stepInheritedCeph records the series of a cluster whose placement has none, as after the restore of a backup of
+// release 0.1 or 0.2. It is no upgrade: the data has that series already.
 func stepInheritedCeph(p *api.Placement, f *facts) string {
 	for _, h := range f.hosts {
 		if p.Ceph.Series == "" && h.CephInherited != "" {

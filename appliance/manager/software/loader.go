@@ -11,15 +11,11 @@ import (
 // loaderDuration is the expected duration of the restart that tries a boot loader.
 const loaderDuration = 5 * time.Minute
 
-// changesLoader reports whether an update may restart a host a second time, for the boot loader of its release. That is
-// assumed for a host with a disk that reports no loader.
+// changesLoader reports whether an update may restart a host a second time, for the boot loader of its release.
 func changesLoader(u *api.Update, h *api.Host) bool {
 	want, have := u.Release.Declaration.LoaderDigest(), h.Software.Loader
-	switch {
-	case want == "" || runs(h, u):
+	if want == "" || have == nil || runs(h, u) {
 		return false
-	case have == nil:
-		return h.Origin == "disk"
 	}
 	return have.Digest != want && have.Refused != want
 }

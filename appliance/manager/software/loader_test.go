@@ -21,10 +21,10 @@ func TestTurnIncludesTheLoader(t *testing.T) {
 	h := &api.Host{Software: api.Software{Loader: &api.BootLoader{Digest: "a"}}}
 	u := &api.Update{Release: release, Hosts: make([]api.HostUpdate, 4)}
 	planLoader(u, []*api.Host{
-		h, {HostStatus: api.HostStatus{Origin: "disk"}}, {HostStatus: api.HostStatus{Origin: "container"}},
+		h, {Software: api.Software{Loader: &api.BootLoader{Digest: "b"}}}, {},
 		{Software: api.Software{Loader: &api.BootLoader{Digest: "a", Refused: "b"}}},
 	})
-	if !strings.HasPrefix(u.Notes[0], "up to 2 of 4") || u.Hosts[0].Expected() != defaultDuration+loaderDuration {
+	if !strings.HasPrefix(u.Notes[0], "up to 1 of 4") || u.Hosts[0].Expected() != defaultDuration+loaderDuration {
 		t.Errorf("the plan has %q and %s", u.Notes, u.Hosts[0].Expected())
 	}
 	h.Availability, h.Software.Running, h.Software.Phase = api.Available, &release, api.UpdateCommitted

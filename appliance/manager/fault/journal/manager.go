@@ -183,7 +183,7 @@ func (m *Manager) dispatch(ctx context.Context, r *session, h *api.Host) error {
 		return &api.Problem{
 			Kind:   api.Conflict,
 			Detail: "cannot read the journal of host " + h.Name + ": the host is not polling for journal requests",
-			Hint:   "its release may be too old; if it has just started, try again in a minute",
+			Hint:   "if it has just started, try again in a minute",
 		}
 	}
 	timeout.Reset(m.limits.Host)
