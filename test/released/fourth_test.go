@@ -42,6 +42,10 @@ func openFourth(t *testing.T) *storedSite {
 	trusted["items"] = slices.DeleteFunc(trusted["items"].([]any), func(key any) bool {
 		return key.(map[string]any)["state"] == "built-in" // it is in the image
 	})
+	// The test's images have no declaration, so release 0.4 took them for older ones and added lines on that.
+	secrets := s.answers.byPath["/v1/site/secrets"].(map[string]any)
+	secrets["blockers"] = secrets["blockers"].([]any)[:1]
+	secrets["effects"] = slices.Delete(secrets["effects"].([]any), 1, 2)
 	return s
 }
 
