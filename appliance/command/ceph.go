@@ -32,7 +32,6 @@ func Ceph() *cobra.Command {
 		Args: cli.PathArg("dir", &dir),
 	}
 	get.Flags().StringVar(&dir, "dir", ".", "output directory, same as DIR; the keys are readable only by you")
-	acceptPersonal(get)
 	get.RunE = func(c *cobra.Command, _ []string) error {
 		site, err := connect(c)
 		if err != nil {

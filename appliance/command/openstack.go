@@ -51,7 +51,6 @@ func OpenStack() *cobra.Command {
 			return saveCredentials(dir, cloud)
 		},
 	}
-	acceptPersonal(credentials)
 	return cli.Noun("openstack", "Access and restore the site's OpenStack cloud",
 		credentials, openstackRestoreCommand(), openstackMoveDisksCommand())
 }

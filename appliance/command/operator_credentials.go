@@ -46,12 +46,6 @@ func operatorRotateCommand() *cobra.Command {
 const retirementHelp = "If the site still has credentials that all operators of a role share, this also retires " +
 	"them. The command states that first, and asks for confirmation on a terminal."
 
-// acceptPersonal defines a flag without effect, which scripts for release 0.4 pass.
-func acceptPersonal(c *cobra.Command) {
-	c.Flags().Bool("personal", true, "has no effect, because all credentials are personal")
-	c.Flags().Lookup("personal").Hidden = true
-}
-
 // requestAccess returns the caller's personal credentials for Ceph or OpenStack.
 func requestAccess(c *cobra.Command, site *client.Client, component string) (*api.Credentials, error) {
 	return site.Access(c.Context(), component, api.CredentialRequest{Schema: 1, Personal: true})
