@@ -102,6 +102,8 @@ type Report struct {
 	// The committed configuration has none of the settings that release 0.4 does not have. That release may have dropped
 	// them, so the site sends the same revision again if that has any.
 	NoAddedSettings bool `json:"noAddedSettings,omitempty"`
+	// The same for the section firewall. Release 0.4 sends it, also after an update from a release that dropped that.
+	NoFirewall bool `json:"noFirewall,omitempty"`
 	// Source is the address from which the report arrived. The site sets it.
 	Source string `json:"-"`
 

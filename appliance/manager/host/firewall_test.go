@@ -8,6 +8,16 @@ import (
 	"roost/appliance/spec"
 )
 
+// TestFirewallAfterUpdate sends the section again once a host can store it, and not before.
+func TestFirewallAfterUpdate(t *testing.T) {
+	c := &spec.Config{Shared: spec.Shared{Firewall: &spec.Firewall{Mode: spec.FirewallEnforce}}}
+	for _, r := range []*api.Report{{}, {NoFirewall: true}} {
+		if sent := orders(&api.Host{}, c, r, time.Second).Config != nil; sent != r.NoFirewall {
+			t.Errorf("noFirewall %t: sent %t", r.NoFirewall, sent)
+		}
+	}
+}
+
 func TestNATAddress(t *testing.T) {
 	for source, want := range map[string]string{"10.0.0.2": "", "127.0.0.1": "", "hub": "", "192.0.2.1": "192.0.2.1"} {
 		r := &api.Report{Source: source, HostReport: api.HostReport{Addresses: []string{"10.0.0.2"}}}

@@ -159,8 +159,8 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 	if isOff(h) {
 		out.Restart, out.Shutdown = nil, h.Restart
 	}
-	if config != nil &&
-		(config.Revision != r.Config || r.NoAddedSettings && h.Personality.ConfigFor(config).Added() != "") {
+	if config != nil && (config.Revision != r.Config || r.NoFirewall && config.Firewall != nil ||
+		r.NoAddedSettings && h.Personality.ConfigFor(config).Added() != "") {
 		out.Config = h.Personality.ConfigFor(config)
 	}
 	if out.Wanted != nil && h.Software.Running != nil && h.Software.Running.Digest == out.Wanted.Digest {

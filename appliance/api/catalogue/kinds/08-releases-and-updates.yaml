@@ -87,8 +87,6 @@
       remedy:
         - do: Update this host to an image that was built with Roost 0.4, and then to the release of the site.
           run: roost update start RELEASE --only HOST
-        - do: Then change one of its settings, so that it also gets those that the old release has dropped.
-          run: roost host config HOST --edit
 
     - id: fallback-missing
       title: No fallback release
