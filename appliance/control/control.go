@@ -385,7 +385,8 @@ func (c *Control) listManagers() {
 
 func (c *Control) newConfigs() *config.Manager {
 	out := config.Config{Store: c.store, Initial: c.config.Config, Restarts: plannedRestarts, Log: c.config.Log}
-	out.Allow, out.FormerDefaults = c.config.Allow, kubernetes.FormerDefaults
+	out.Allow = c.config.Allow
+	out.FormerDefaults = kubernetes.FormerDefaults
 	out.Released, out.Trial = software.Released, trialWarnings
 	if c.config.Self != nil {
 		out.Host, out.Root = c.config.Self.ID, c.config.root

@@ -93,7 +93,8 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 	p := h.configured(c, memory)
 	p.place(h.Placement(), h.ID, h.Store != nil)
 	p.setSafeguards(h.resolve(c.Kubernetes))
-	p.witness, p.tasks = h.Witness, h.maxTasks()
+	p.witness = h.Witness
+	p.tasks = h.maxTasks()
 	address, err := component.Address(c, h.Machine)
 	if err != nil {
 		return p, err

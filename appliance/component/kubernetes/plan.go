@@ -44,8 +44,10 @@ type plan struct {
 
 // setSafeguards applies the safeguards of resolved settings.
 func (p *plan) setSafeguards(k spec.Kubernetes) {
-	p.security, p.nodePorts = k.PodSecurity, k.NodePortAddresses
-	p.protected, p.strictIngress = *k.ProtectHosts, *k.StrictIngress
+	p.security = k.PodSecurity
+	p.nodePorts = k.NodePortAddresses
+	p.protected = *k.ProtectHosts
+	p.strictIngress = *k.StrictIngress
 }
 
 // Paths on the machine, relative to its root.

@@ -84,7 +84,8 @@ func (a *Agent) setError(err error) {
 func (a *Agent) Report(_ context.Context, r *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	r.Config, r.NetworkTrial = a.revision, a.trial != nil
+	r.Config = a.revision
+	r.NetworkTrial = a.trial != nil
 	if a.trial != nil {
 		r.AddReason("its network is on trial")
 	}

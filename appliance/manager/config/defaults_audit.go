@@ -141,7 +141,8 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	}
 	denials := have.Denials
 	if f.sample != nil {
-		if next.Stalled = f.sample.stalled; next.Stalled == "" {
+		next.Stalled = f.sample.stalled
+		if next.Stalled == "" {
 			next.Elapsed += f.sample.elapsed
 		}
 		denials = mergeDenials(denials, f.sample.denials, next.Elapsed)
@@ -157,7 +158,8 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 // mergeDenials returns the denials of both lists, the most frequent first.
 func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observedDenial {
 	key := func(d observedDenial) observedDenial {
-		d.Packets, d.Seen = 0, 0
+		d.Packets = 0
+		d.Seen = 0
 		return d
 	}
 	list, index := slices.Clone(earlier), map[observedDenial]int{}

@@ -19,7 +19,8 @@ import (
 // any revision, [Manager.Ensure] derives the configurations of the hosts.
 func (m *Manager) writeMigration(tx *store.Tx, f *migrationFacts, step migrationStep) error {
 	have, next := m.site(tx), new(*step.site)
-	next.Schema, next.Revision = 1, 0
+	next.Schema = 1
+	next.Revision = 0
 	if err := next.Validate(); err != nil && have.Config.Validate() == nil {
 		return fmt.Errorf("cannot migrate the site's defaults: %w", err)
 	}

@@ -179,7 +179,8 @@ func (f *migrationFacts) migrate(idle migrationStep, protect bool) migrationStep
 	case f.lostAudit:
 		next.record.Audit = f.startAudit(next.record.Audit)
 	}
-	if next.site = site; differs(&shared, &site.Shared) {
+	next.site = site
+	if differs(&shared, &site.Shared) {
 		next.site = new(*site)
 		next.site.Shared = shared
 	}
@@ -187,7 +188,8 @@ func (f *migrationFacts) migrate(idle migrationStep, protect bool) migrationStep
 	values = hostValues(values, &shared)
 	for _, h := range f.hosts {
 		c, startsAudit := f.migrateHost(h, values, ends && audit.covers(h))
-		if next.hosts = append(next.hosts, c); startsAudit {
+		next.hosts = append(next.hosts, c)
+		if startsAudit {
 			next.record.Audit = next.record.Audit.withHost(h.ID, f.revision)
 		}
 	}

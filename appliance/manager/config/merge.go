@@ -107,7 +107,8 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 // keepSiteNetwork gives a backup's configuration the current section network, with the settings that name its subnets.
 func keepSiteNetwork(backup, now *spec.SiteConfig) {
 	unchanged := reflect.DeepEqual(backup.WithNetplanDefaults().Network, now.WithNetplanDefaults().Network)
-	backup.Network, backup.NetworkDefaults = now.Network, now.NetworkDefaults
+	backup.Network = now.Network
+	backup.NetworkDefaults = now.NetworkDefaults
 	if unchanged {
 		return
 	}

@@ -14,7 +14,7 @@ import (
 type Access struct {
 	Site  *AccessSettings           `json:"site,omitempty"`  // nil if the site has no configuration
 	Hosts map[string]AccessSettings `json:"hosts,omitempty"` // by host ID
-	// Migration tells an audit of the firewall that will end from one that an admin has chosen. It has no progress.
+	// Migration distinguishes a temporary audit of the firewall from one that an admin has chosen. It has no progress.
 	Migration *migrationRecord `json:"migration,omitempty"`
 }
 
@@ -92,7 +92,8 @@ func (m *Manager) KeepAccess(ctx context.Context, by store.Actor, access Access)
 func keepMigration(tx *store.Tx, saved migrationRecord) {
 	if saved.Audit != nil {
 		audit := *cmp.Or(readMigration(tx).Audit, &firewallAudit{})
-		audit.Site, audit.Hosts = saved.Audit.Site, saved.Audit.Hosts
+		audit.Site = saved.Audit.Site
+		audit.Hosts = saved.Audit.Hosts
 		audit.Revision = tx.Revision()
 		saved.Audit = &audit
 	}

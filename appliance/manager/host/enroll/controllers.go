@@ -178,7 +178,9 @@ func inherit(had, own *spec.Config) *spec.Config {
 	if own.Provisioning != had.Provisioning || otherNICs { // a different machine
 		out.Hostname, out.Interfaces, out.Provisioning = own.Hostname, own.Interfaces, own.Provisioning
 		out.PXE, out.Range, out.Resources = own.PXE, own.Range, own.Resources
-		out.Network, out.NetworkDefaults, out.SubnetAddresses = own.Network, own.NetworkDefaults, own.SubnetAddresses
+		out.Network = own.Network
+		out.NetworkDefaults = own.NetworkDefaults
+		out.SubnetAddresses = own.SubnetAddresses
 		inheritSubnets(&out, had)
 	}
 	return &out
