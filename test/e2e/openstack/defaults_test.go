@@ -146,7 +146,7 @@ func (s *site) awaitMigration(ctx context.Context) error {
 	return errors.Join(err, s.Roost(ctx, "site", "config", "history"), s.Roost(ctx, "site", "status"))
 }
 
-const sharedStatus = "ceph --conf shared/ceph.conf --keyring shared/ceph.client.admin.keyring status"
+const sharedStatus = "CEPH_ARGS= ceph --conf shared/ceph.conf --keyring shared/ceph.client.admin.keyring status"
 
 func (s *site) issueSharedKey(ctx context.Context) error {
 	return errors.Join(s.Roost(ctx, "operator", "add", "bob", "--role", "admin", "--file", s.Path("bob.json")),
