@@ -99,8 +99,8 @@ type Report struct {
 	Level images.Level `json:"level,omitempty"`
 	// Supports lists the features that depend on the machine or on the recipe of its release, and [Release04Features].
 	Supports []string `json:"supports,omitempty"`
-	// The committed configuration has none of the settings that release 0.4 does not have. That release may have dropped
-	// them, so the site sends the same revision again if that has any.
+	// The committed configuration has none of the settings that release 0.4 does not have. That release may have
+	// dropped them, so the site sends the same revision again if that has any.
 	NoAddedSettings bool `json:"noAddedSettings,omitempty"`
 	// The same for the section firewall. Release 0.4 sends it, also after an update from a release that dropped that.
 	NoFirewall bool `json:"noFirewall,omitempty"`

@@ -40,7 +40,8 @@ func CheckOutdated(release *Release, hosts []*Host) *Problem {
 	}
 	for _, h := range hosts {
 		if h.Phase == InService && h.Availability != Offline && h.IsOutdated() {
-			why := Conflict.Errorf("host %s runs %s, and %v", h.Name, h.Software.Running.Ref(), images.ErrSkippedRelease)
+			why := Conflict.Errorf("host %s runs %s, and %v",
+				h.Name, h.Software.Running.Ref(), images.ErrSkippedRelease)
 			why.Hint = "until then, install an image that was built with Roost 0.4"
 			return why
 		}

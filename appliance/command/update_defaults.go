@@ -46,7 +46,8 @@ func migrationNotes(c *cobra.Command, own *client.Context, site *client.Client, 
 		return nil, fmt.Errorf("cannot list the consequences of the update: %w", err)
 	}
 	notes := slices.Concat(s.serverNotes(), s.credentialNotes())
-	changes := slices.Concat(s.hostChanges(), s.networkChanges(), s.memoryChanges(), s.clusterChanges(), s.ingressChanges())
+	changes := slices.Concat(s.hostChanges(), s.networkChanges(), s.memoryChanges(), s.clusterChanges(),
+		s.ingressChanges())
 	if len(changes) > 0 {
 		notes = append(notes, "once all hosts have committed this release, the site changes the following "+
 			"defaults. It keeps a value that an admin has set by then")

@@ -52,8 +52,8 @@ func TestLateReader(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.share(t.Context(), "c"); !api.Conflict.In(err) {
-		t.Errorf("one whose release cannot read them: %v", err)
+	if err := c.share(t.Context(), "c"); !api.Busy.In(err) {
+		t.Errorf("one that has not reported its key: %v", err)
 	}
 	if err := c.ensureControllers(t.Context()); err != nil {
 		t.Fatal(err)

@@ -82,7 +82,7 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 	signer, cert := pair.SecureBootDB()
 	a, err := pack.Image(t.Context(), pack.Input{
 		Name: "small", Version: "1.0", Architecture: "amd64", Created: time.Unix(1_790_000_000, 0),
-		Lock: images.DigestOf(nil), Tree: made, Store: store,
+		Lock: images.DigestOf(nil), Tree: made, Store: store, Declaration: images.Declare(nil),
 		Kernel: pack.Kernel{Version: kernel, Image: image}, Init: filepath.Join(dir, "init"),
 		Stub: efi + "linuxx64.efi.stub", Loader: efi + "systemd-bootx64.efi",
 		Slot: 64 << 20, Verity: 4 << 20, State: 128 << 20, Memory: 1 << 30,

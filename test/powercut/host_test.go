@@ -82,9 +82,6 @@ func unsignedKernel(version string) []byte {
 func release(version string) images.Release {
 	r := imagestest.Release("edge", images.Version(version))
 	r.UKI, r.Declaration = part(kernel(version)), &images.Declaration{Loader: r.Loader.Digest}
-	if version == "0.3" {
-		r.Declaration = nil
-	}
 	r.Addons, r.Gates = images.Addons{{Name: "nosmt", File: []byte("nosmt")}}, nil
 	r.Signers, r.KeyUpdates = rotation()[version].signers, rotation()[version].updates
 	return *r

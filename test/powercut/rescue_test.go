@@ -170,8 +170,6 @@ func TestRescueFollowsTheCommittedRelease(t *testing.T) {
 	h.advance()
 	h.reconcile()
 	has("edge_1.efi")
-	h.update("0.3")
-	has("")
 }
 
 func TestLoaderTrialKeepsPendingAddons(t *testing.T) {

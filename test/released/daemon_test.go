@@ -212,33 +212,6 @@ func (d *daemon) Reboot(context.Context) error {
 	return nil
 }
 
-// rename has the host commit a configuration with another name. Sites give none, but the daemon takes it.
-func (d *daemon) rename(t *testing.T, name string) {
-	t.Helper()
-	committed, err := config.Committed(d.state.Read)
-	if err != nil {
-		t.Fatal(err)
-	}
-	next := *committed
-	next.Hostname, next.Revision = name, committed.Revision+1
-	if err := d.settings.Apply(t.Context(), &api.Orders{Config: &next}); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// saveESP writes the files of the EFI system partition, whose names say what starts next.
-func (d *daemon) saveESP(t *testing.T, dir string) {
-	t.Helper()
-	if err := os.Mkdir(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	for name, content := range d.esp.Files() {
-		if err := os.WriteFile(filepath.Join(dir, name), content, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
-
 // await waits for a report after which check holds.
 func (d *daemon) await(t *testing.T, trouble string, check func(*api.Report) bool) {
 	t.Helper()

@@ -14,6 +14,7 @@ import (
 // testdata/returned.tar.zst is the store of the site in first.tar.zst after a later release gave the site a
 // configuration (name server 10.77.0.53, time server 10.77.0.1, Kubernetes with a registry), and after that the first
 // version gave worker-0 the name server 10.77.0.54, and with it no registry, of which that version knows nothing.
+// Each host keeps what is stored for it.
 func TestReturn(t *testing.T) {
 	dir := unpackFile(t, "returned.tar.zst")
 	s, err := store.Open(t.Context(), store.Config{Dir: dir, Name: "controller", Existing: true})
@@ -25,16 +26,16 @@ func TestReturn(t *testing.T) {
 	if err := m.Ensure(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	check := func(host, dns, ntp string) {
+	check := func(host, dns, ntp string, registries int) {
 		t.Helper()
 		c, err := m.Show(t.Context(), host)
 		if err != nil || !slices.Equal(c.DNS, []string{dns}) || !slices.Equal(c.NTP, []string{ntp}) ||
-			c.Kubernetes == nil || len(c.Kubernetes.Registries) != 1 || len(c.AuthorizedKeys) != 1 {
+			c.Kubernetes == nil || len(c.Kubernetes.Registries) != registries || len(c.AuthorizedKeys) != 1 {
 			t.Errorf("%s has %+v, %v", host, c, err)
 		}
 	}
-	check("controller-0", "10.77.0.53", "10.77.0.1")
-	check("worker-0", "10.77.0.54", "10.77.0.1")
+	check("controller-0", "10.77.0.53", "10.77.0.1", 1)
+	check("worker-0", "10.77.0.54", "10.77.0.1", 0)
 
 	site, err := m.ShowSite(t.Context(), 0)
 	if err != nil {
@@ -44,8 +45,8 @@ func TestReturn(t *testing.T) {
 	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann", Role: "admin"}, site); err != nil {
 		t.Fatal(err)
 	}
-	check("controller-0", "10.77.0.55", "10.77.0.2")
-	check("worker-0", "10.77.0.54", "10.77.0.2")
+	check("controller-0", "10.77.0.55", "10.77.0.2", 1)
+	check("worker-0", "10.77.0.54", "10.77.0.2", 0)
 }
 
 // TestTakenOver gives a site of the first released version a configuration: its hosts keep what they have differently.

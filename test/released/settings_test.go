@@ -9,7 +9,7 @@ import (
 // TestSettingsOfFourthRelease checks the list from which package spec learns which settings release 0.4 drops.
 func TestSettingsOfFourthRelease(t *testing.T) {
 	frozen, _, _ := strings.Cut(string(readFile(t, namesFile)), "# Audit actions of release 0.4")
-	var want []string
+	want := []string{"kubernetes.encryptForWitness", "networkDefaults"} // removed since
 	for line := range strings.Lines(frozen) {
 		if words := strings.Fields(line); len(words) == 2 && (words[0] == "site-config" || words[0] == "host-config") {
 			want = append(want, words[1])

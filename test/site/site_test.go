@@ -79,6 +79,10 @@ func newLab(t *testing.T) *lab {
 	l.file.Config.AuthorizedKeys = []string{
 		"ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB ann",
 	}
+	// As roost site init writes them. Without these values, the site would migrate its defaults during the test.
+	l.file.Config.NetworkDefaults = spec.NetplanDefaults
+	l.file.Config.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
+	l.file.Config.DiskEncryption = spec.EncryptionAuto
 	secrets, err := trust.NewSite(l.file, "ann", time.Now())
 	if err != nil {
 		t.Fatal(err)

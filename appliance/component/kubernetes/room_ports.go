@@ -35,7 +35,8 @@ func (h *Host) withRefusedPod(ctx context.Context, c *spec.Config, measured room
 	}
 	var pods list[podPorts]
 	b := &reconciler{Host: h, plan: p}
-	if err := b.withClient(certRoost, func(r *apiClient) error { return r.get(ctx, "/api/v1/pods", &pods) }); err != nil {
+	listPods := func(r *apiClient) error { return r.get(ctx, "/api/v1/pods", &pods) }
+	if err := b.withClient(certRoost, listPods); err != nil {
 		return room{}, err
 	}
 	if i := slices.IndexFunc(pods.Items, p.refusesPod); i >= 0 {

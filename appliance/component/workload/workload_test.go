@@ -136,7 +136,7 @@ func TestFailuresKeepTheLastList(t *testing.T) {
 		stop()
 		check("a", "b", "db", "a does not respond", queryTimeout)
 		time.Sleep(poll.Interval)
-		check("a", "b", "db", "or runs a release that cannot list workloads", 0)
+		check("a", "b", "db", "a does not respond", 0)
 		check("", "b", "db", "no host runs the control plane of openstack", 0)
 		check("b", "b", "new", "", 0)
 	})

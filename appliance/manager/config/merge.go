@@ -17,7 +17,8 @@ import (
 // deny today's operators.
 func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
 	now, name := m.site(current), store.Sites().Get(current, "site").Name
-	m.deriveAll(ctx)                                                            // against the backup's revisions, before the later ones are imported
+	// Against the backup's revisions, before the later ones are imported.
+	m.deriveAll(ctx)
 	if err := m.config.Store.Replace(ctx, current, MigrationKind); err != nil { // it belongs to the firewall
 		return nil, err
 	}

@@ -225,8 +225,8 @@ func TestOnlyNamedSettingsChange(t *testing.T) {
 // checkEffect checks that an accepted input has set or removed its setting.
 func (in input) checkEffect(t *testing.T, step string, settings patch.Object) {
 	t.Helper()
-	if in.path == "" || slices.Contains(servers("diskEncryption firewall firewall.mode"), in.path) { // these keep a default
-		return
+	if in.path == "" || slices.Contains(servers("diskEncryption firewall firewall.mode"), in.path) {
+		return // these keep a default
 	}
 	var isSet bool
 	for path := range settings {
