@@ -87,8 +87,8 @@ func TestManyMachines(t *testing.T) {
 	spent = processorTime(t) - spent
 	t.Logf("%d machines in %s, %s of processor time for both sides; resident memory %d MB before, %d MB after",
 		machines, took.Round(time.Millisecond), spent.Round(time.Millisecond), before>>20, after>>20)
-	if after > 600<<20 {
-		t.Errorf("both sides hold %d MB", after>>20)
+	if after > before+500<<20 { // earlier tests leave a varying amount
+		t.Errorf("both sides hold %d MB", (after-before)>>20)
 	}
 	if _, err := l.admin.Approve(
 		context.Background(), hosts[machines/2].ID, api.Approval{Personality: "worker"},
