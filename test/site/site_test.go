@@ -261,7 +261,8 @@ func (m *machine) boot(ctx context.Context) error {
 		return fmt.Errorf("no identity: %v", err)
 	}
 	if m.boots == 2 { // the installer leaves the first configuration
-		if err := state.Write(linux.ConfigFile, []byte(`{"schema":1,"hostname":"x"}`)); err != nil {
+		const first = `{"schema":1,"hostname":"x","networkDefaults":"netplan","firewall":{"mode":"enforce"}}`
+		if err := state.Write(linux.ConfigFile, []byte(first)); err != nil {
 			return err
 		}
 	}
