@@ -178,10 +178,10 @@ func TestDamagedRelease(t *testing.T) {
 			}
 			for verb := range verbs {
 				want, known := needed[filepath.Base(file)]
+				mayOmitPapers := filepath.Base(file) == "index.json" && (verb == "inspect" || verb == "iso")
 				status, result := attempt(verb)
 				switch {
-				case status == 0 && result != sound[verb] && (verb != "inspect" || filepath.Base(file) != "index.json"):
-					// may list no papers
+				case status == 0 && result != sound[verb] && !mayOmitPapers:
 					t.Errorf("%s: %s: %s of it goes wrong in silence: %s", file, damage, verb, result)
 				case status == 0 && known && strings.Contains(want, verb):
 					t.Errorf("%s: %s: %s does not notice", file, damage, verb)
@@ -249,7 +249,7 @@ func TestMediumInstructions(t *testing.T) {
 		want string
 	}{
 		{[]string{"image", "disk", depotDir, file}, "belongs to no site"},
-		{[]string{"image", "iso", depotDir, file}, "discovers its site"},
+		{[]string{"image", "iso", depotDir, file}, "Next: roost site medium"},
 		{[]string{"keys", "enroll", set, depotDir, file}, "Setup Mode"},
 	} {
 		var out, said strings.Builder
@@ -304,7 +304,7 @@ func neededBy(t *testing.T, depotDir string) (files []string, needed map[string]
 		needed[images.DigestOf(s.Payload).Hex()] = "inspect verify disk iso"
 	}
 	for _, paper := range papers {
-		needed[images.DigestOf(paper).Hex()] = "inspect verify"
+		needed[images.DigestOf(paper).Hex()] = "inspect verify iso"
 	}
 	for _, pattern := range []string{"oci-layout", "index.json", "blobs/sha256/*"} {
 		found, err := filepath.Glob(filepath.Join(depotDir, pattern))
