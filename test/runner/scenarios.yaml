@@ -157,7 +157,7 @@
        packages: [./test/e2e/openstack], tests: [TestOldDefaults],
        shows: "a site of 0.3 with a pod, a VM and ingresses is updated through 0.4, migrates its defaults, ends with a
                firewall, and rolls back to 0.4"}
-    - {name: bond, tier: qualify, where: VM, limit: 75m,
+    - {name: bond, tier: qualify, where: VM, limit: 75m, programs: [openvswitch],
        packages: [./test/e2e/site], tests: [TestOldBond],
        shows: "a VM of 0.3 cannot skip 0.4; its bond stays the same through the migration and a rollback"}
     - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,

@@ -41,11 +41,7 @@ func TestOldBond(t *testing.T) {
 	s.ShortenAudit()
 	s.Build("2", "edge-next")
 	s.WithReleased(e2e.OlderRelease, func() {
-		s.Step("write the network", func(context.Context) error {
-			return os.WriteFile(s.Path("bond.yaml"), []byte(oldBond), 0o600)
-		})
-		s.MakeSite([]e2e.Machine{e2e.VM(lab.Spec{Name: "m1", ExtraNICs: 1})},
-			"--network", s.Path("bond.yaml"), "--ssh-key", s.AuthorizedKey())
+		s.Step("make the switch, the lab and the site file", s.makeBondedSite)
 		s.Step("install the controller with release 0.3", s.InstallController)
 	})
 	s.Step("the command of these sources refuses to skip 0.4", s.refuseSkip)
@@ -83,6 +79,20 @@ func TestOldBond(t *testing.T) {
 		s.Step("the firewall still enforces", s.AwaitFirewall(spec.FirewallEnforce))
 		s.Step("the bond is still the same", s.expectBond(bond))
 	})
+}
+
+func (s *site) makeBondedSite(ctx context.Context) (err error) {
+	if err := s.makeSwitchedLab(ctx); err != nil {
+		return err
+	}
+	s.Controller, err = s.addToSwitch(ctx, e2e.VM(lab.Spec{Name: "m1", ExtraNICs: 3}))
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.Path("bond.yaml"), []byte(oldBond), 0o600); err != nil {
+		return err
+	}
+	return s.InitSite(ctx, "--network", s.Path("bond.yaml"), "--ssh-key", s.AuthorizedKey())
 }
 
 // describeBond returns the first controller's files for systemd-networkd, and the state of its bond in the kernel.

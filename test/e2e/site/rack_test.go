@@ -49,26 +49,14 @@ func TestRack(t *testing.T) {
 const checkKernelSettings = "grep -x 262145 /proc/sys/vm/max_map_count; grep -x 1 /sys/module/nbd/parameters/nbds_max"
 
 func (s *site) makeRack(ctx context.Context) error {
-	if err := s.MakeLab(ctx); err != nil {
-		return err
-	}
-	s.T.Cleanup(func() {
-		if err := s.onSwitch(context.Background(), "kill $(cat *.pid)"); err != nil {
-			s.T.Error(err)
-		}
-	})
-	if err := s.onSwitch(ctx, switchScript); err != nil {
+	if err := s.makeSwitchedLab(ctx); err != nil {
 		return err
 	}
 	for _, m := range []e2e.Machine{
 		e2e.VM(lab.Spec{Name: "m1", ExtraNICs: 3}), e2e.VM(lab.Spec{Name: "m2", ExtraNICs: 3}),
 		e2e.Container("c3", "1"), e2e.Container("c4", "1"),
 	} {
-		m.ExtraNICs, m.ExtraBridge = max(m.ExtraNICs, 1), managementBridge
-		added, err := s.Add(ctx, m)
-		if err == nil && m.Kind != lab.Container {
-			err = s.onSwitch(ctx, strings.ReplaceAll(portsScript, "VM", m.Name))
-		}
+		added, err := s.addToSwitch(ctx, m)
 		if err != nil {
 			return err
 		}

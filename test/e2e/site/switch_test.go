@@ -11,6 +11,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"roost/appliance/lab"
+	"roost/test/e2e"
 	"roost/test/scenario"
 )
 
@@ -50,6 +51,30 @@ ovs-vsctl add-bond tor VM tap-VM tap-VM-1 lacp=active bond_mode=balance-tcp vlan
 for port in tap-VM-2 tap-VM-3; do
 	ovs-vsctl add-port tor $port trunks=30,40 -- set interface $port lldp:enable=true
 done`
+
+// makeSwitchedLab makes the lab, and starts its switch.
+func (s *site) makeSwitchedLab(ctx context.Context) error {
+	if err := s.MakeLab(ctx); err != nil {
+		return err
+	}
+	s.T.Cleanup(func() {
+		if err := s.onSwitch(context.Background(), "kill $(cat *.pid)"); err != nil {
+			s.T.Error(err)
+		}
+	})
+	return s.onSwitch(ctx, switchScript)
+}
+
+// addToSwitch adds a VM with four NICs, or a container, whose second NIC is an access port.
+func (s *site) addToSwitch(ctx context.Context, m e2e.Machine) (*lab.Machine, error) {
+	m.ExtraNICs = max(m.ExtraNICs, 1)
+	m.ExtraBridge = managementBridge
+	added, err := s.Add(ctx, m)
+	if err != nil || m.Kind == lab.Container {
+		return added, err
+	}
+	return added, s.onSwitch(ctx, strings.ReplaceAll(portsScript, "VM", m.Name))
+}
 
 // onSwitch runs a script in the lab's network, with the programs of Open vSwitch.
 func (s *site) onSwitch(ctx context.Context, script string) error {
