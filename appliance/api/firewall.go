@@ -32,4 +32,7 @@ type FirewallDenial struct {
 	Protocol string `json:"protocol"`       // name or number of the IP protocol
 	Port     int    `json:"port,omitempty"` // destination port, if the protocol has ports
 	Packets  uint64 `json:"packets"`        // number of packets
+
+	// The source has an open TCP connection to the port. Only the mode audit reports that.
+	Connected bool `json:"connected,omitempty"`
 }

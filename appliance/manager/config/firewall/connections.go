@@ -88,17 +88,24 @@ func clientsOf(sockets []socket) map[netip.AddrPort]uint64 {
 	return clients
 }
 
-// withConnected adds the connected clients that the policy would deny, and that are not among the counted denials. Each
-// connection counts as one packet, which is the one that has opened it.
+// withConnected marks the connected clients that the policy would deny, and adds those that are not among the counted
+// denials. Each of their connections counts as one packet, which is the one that has opened it.
 func (p policy) withConnected(counted []api.FirewallDenial, sockets []socket) []api.FirewallDenial {
 	var list []api.FirewallDenial
+	counted = slices.Clone(counted)
 	enforced := p.enforced()
 	for client, n := range clientsOf(sockets) {
-		d := api.FirewallDenial{Source: client.Addr().String(), Protocol: "tcp", Port: int(client.Port()), Packets: n}
-		isCounted := slices.ContainsFunc(counted, func(c api.FirewallDenial) bool {
+		d := api.FirewallDenial{
+			Source: client.Addr().String(), Protocol: "tcp", Port: int(client.Port()), Packets: n, Connected: true,
+		}
+		i := slices.IndexFunc(counted, func(c api.FirewallDenial) bool {
 			return c.Source == d.Source && c.Protocol == d.Protocol && c.Port == d.Port
 		})
-		if !isCounted && !enforced.admits(client.Addr(), d.Protocol, d.Port) {
+		switch {
+		case enforced.admits(client.Addr(), d.Protocol, d.Port):
+		case i >= 0:
+			counted[i].Connected = true
+		default:
 			list = append(list, d)
 		}
 	}

@@ -33,9 +33,9 @@ func TestAuditReportsOpenConnections(t *testing.T) {
 	must(t, os.WriteFile(filepath.Join(root, "proc/net/tcp"), []byte(sockets4), 0o600))
 	must(t, os.WriteFile(filepath.Join(root, "proc/net/tcp6"), []byte(sockets6), 0o600))
 	all := []api.FirewallDenial{
-		{Source: "203.0.113.7", Protocol: "tcp", Port: 9100, Packets: 2},
-		{Source: "2001:db8:0:ffff::7", Protocol: "tcp", Port: 9200, Packets: 1},
-		{Source: "203.0.113.7", Protocol: "tcp", Port: 9200, Packets: 1},
+		{Source: "203.0.113.7", Protocol: "tcp", Port: 9100, Packets: 2, Connected: true},
+		{Source: "2001:db8:0:ffff::7", Protocol: "tcp", Port: 9200, Packets: 1, Connected: true},
+		{Source: "203.0.113.7", Protocol: "tcp", Port: 9200, Packets: 1, Connected: true},
 	}
 	for config, want := range map[string][]api.FirewallDenial{
 		"firewall: {mode: audit}":   all,
@@ -48,7 +48,8 @@ func TestAuditReportsOpenConnections(t *testing.T) {
 			t.Errorf("%s: got %+v", config, got)
 		}
 	}
-	if got := shipped(t, "firewall: {mode: audit}").withConnected(all[:1], readSockets(root)); !slices.Equal(got, all) {
+	counted := []api.FirewallDenial{{Source: "203.0.113.7", Protocol: "tcp", Port: 9100, Packets: 2}}
+	if got := shipped(t, "firewall: {mode: audit}").withConnected(counted, readSockets(root)); !slices.Equal(got, all) {
 		t.Errorf("with a counted denial: got %+v", got)
 	}
 }
