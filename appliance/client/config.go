@@ -32,7 +32,7 @@ func (c *Client) SiteRevisions(ctx context.Context) ([]spec.SiteRevision, error)
 // PlanSite returns what [Client.ConfigureSite] would change.
 func (c *Client) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
 	out := &api.ConfigPlan{}
-	_, err := c.call(ctx, http.MethodPost, siteConfig+"/plan"+withKeepAudit("", want), want, out)
+	_, err := c.call(ctx, http.MethodPost, siteConfig+"/plan"+withKeepAudit("", want.Firewall), want, out)
 	return out, err
 }
 
@@ -59,13 +59,13 @@ func (c *Client) ConfigureSiteConfirmed(
 // ApplySite is [Client.ConfigureSite], and confirms the result of [Client.PlanSite].
 func (c *Client) ApplySite(ctx context.Context, want *spec.SiteConfig, plan *api.ConfigPlan) (*spec.SiteConfig, error) {
 	out := &spec.SiteConfig{}
-	_, err := c.call(ctx, http.MethodPut, siteConfig+withKeepAudit(plan.Query(), want), want, out)
+	_, err := c.call(ctx, http.MethodPut, siteConfig+withKeepAudit(plan.Query(), want.Firewall), want, out)
 	return out, err
 }
 
 // withKeepAudit adds [spec.Firewall.ModeNamed] to a query, which may be empty.
-func withKeepAudit(query string, want *spec.SiteConfig) string {
-	switch f := want.Firewall; {
+func withKeepAudit(query string, f *spec.Firewall) string {
+	switch {
 	case f == nil || !f.ModeNamed || f.Mode != spec.FirewallAudit:
 		return query
 	case query == "":
@@ -111,7 +111,8 @@ func (c *Client) ApplyFollowSite(
 func (c *Client) ApplyConfig(
 	ctx context.Context, host string, want *spec.Config, plan *api.ConfigPlan, force bool,
 ) (*spec.Config, error) {
-	return callHost[spec.Config](ctx, c, http.MethodPut, host, withForce("/config"+plan.Query(), force), want)
+	path := withForce("/config"+withKeepAudit(plan.Query(), want.Firewall), force)
+	return callHost[spec.Config](ctx, c, http.MethodPut, host, path, want)
 }
 
 func withForce(path string, force bool) string {
@@ -124,7 +125,8 @@ func withForce(path string, force bool) string {
 // PlanConfig returns what [Client.Configure] would change.
 func (c *Client) PlanConfig(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
 	out := &api.ConfigPlan{}
-	_, err := c.call(ctx, http.MethodPost, "/v1/hosts/"+url.PathEscape(host)+"/config/plan", want, out)
+	path := "/v1/hosts/" + url.PathEscape(host) + "/config/plan" + withKeepAudit("", want.Firewall)
+	_, err := c.call(ctx, http.MethodPost, path, want, out)
 	return out, err
 }
 

@@ -169,7 +169,7 @@ func (h *hostChange) replace(want *spec.Config) error {
 	ctx := h.command.Context()
 	plan, err := h.site.PlanConfig(ctx, h.host, want)
 	// Sending an unchanged configuration would retry a network that the host has rolled back.
-	unchanged := err == nil && h.partial && len(plan.Hosts[0].Changes) == 0
+	unchanged := err == nil && h.partial && len(plan.Hosts[0].Changes) == 0 && len(plan.Removes) == 0
 	if unchanged {
 		plan.Hosts[0].Warnings = nil
 	}

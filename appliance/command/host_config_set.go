@@ -52,6 +52,9 @@ func editHostSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 			if err := edit.apply(want); err != nil {
 				return err
 			}
+			if edit.setsMode {
+				want.Firewall.NameMode()
+			}
 			if i := slices.IndexFunc(want.Interfaces, func(i spec.Interface) bool { return i.MAC == "" }); i >= 0 {
 				return fmt.Errorf("cannot use interfaces.%d: it names no NIC; also set interfaces.%[1]d.mac=MAC, and "+
 					"interfaces.%[1]d.dhcp=true or its addresses; roost host show %s%s lists the NICs",

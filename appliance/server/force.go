@@ -28,6 +28,7 @@ func (s *Server) configureHost(c *call, in *spec.Config) (*spec.Config, error) {
 	if err := config.CheckSecrets(c.by, in); err != nil {
 		return nil, err
 	}
+	c.readKeepAudit(in.Firewall)
 	if c.forced() {
 		return s.config.Configs.ForceChange(c.ctx, c.by, c.path("host"), in, c.confirmedRemovals())
 	}

@@ -21,7 +21,7 @@ func (s *Server) hostRoutes() []route {
 		on(get, "/v1/hosts/{host}/links", reader, "listLinksOfHost", show("host", configs.Links)),
 		on(get, "/v1/hosts/{host}/config", reader, "showConfigurationOfHost", show("host", configs.Show)),
 		on(put, "/v1/hosts/{host}/config", operator, "configureHost", s.configureHost).
-			audited("configure host").reads("force", "confirmRemoval").maxBody(siteConfigLimit),
+			audited("configure host").reads("force", "confirmRemoval", "keepAudit").maxBody(siteConfigLimit),
 		on(post, "/v1/hosts/{host}/config/follow", operator, "letHostFollowItsSite", s.followSite).
 			audited("let host follow its site").reads("confirmRemoval"),
 		on(post, "/v1/hosts/{host}/approve", operator, "approveHost", change("host", s.config.Enroll.Approve)).

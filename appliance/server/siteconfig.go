@@ -28,7 +28,7 @@ func (s *Server) siteConfigRoutes() []route {
 		on(post, "/v1/site/config/revisions/{revision}/restore", operator, "returnToConfigurationOfSite",
 			s.restoreRevision).audited("return to configuration of site").reads("confirmUpdate", "confirmRemoval"),
 		on(post, "/v1/hosts/{host}/config/plan", reader, "planHostConfig", s.planHost).
-			audited("plan configuration of host").maxBody(siteConfigLimit).plan(),
+			audited("plan configuration of host").reads("keepAudit").maxBody(siteConfigLimit).plan(),
 		on(post, "/v1/hosts/{host}/config/follow/plan", reader, "planHostFollow", s.planFollow).
 			audited("plan removal of host overrides").plan(),
 		on(get, "/v1/hosts/{host}/config/revisions", reader, "listHostConfigRevisions",
@@ -72,14 +72,14 @@ func (c *call) confirmedRemovals() config.Precondition {
 }
 
 // readKeepAudit marks the firewall's mode in a request as its author's choice, if the query states that.
-func (c *call) readKeepAudit(want *spec.SiteConfig) {
+func (c *call) readKeepAudit(want *spec.Firewall) {
 	if c.request.URL.Query().Get("keepAudit") == "true" {
-		want.Firewall.NameMode()
+		want.NameMode()
 	}
 }
 
 func (s *Server) configureSite(c *call, in *spec.SiteConfig) (*spec.SiteConfig, error) {
-	c.readKeepAudit(in)
+	c.readKeepAudit(in.Firewall)
 	return s.config.Configs.ChangeSite(c.ctx, c.by, in, c.confirmedUpdate(), c.confirmedRemovals())
 }
 
@@ -88,7 +88,7 @@ func (s *Server) planSite(c *call, in *spec.SiteConfig) (*api.ConfigPlan, error)
 	if err != nil {
 		return nil, err
 	}
-	c.readKeepAudit(want)
+	c.readKeepAudit(want.Firewall)
 	return s.config.Configs.PlanningFor(c.by).PlanSite(c.ctx, want)
 }
 
@@ -117,6 +117,7 @@ func (s *Server) planHost(c *call, in *spec.Config) (*api.ConfigPlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.readKeepAudit(want.Firewall)
 	return s.config.Configs.PlanningFor(c.by).Plan(c.ctx, c.path("host"), want)
 }
 

@@ -23,26 +23,28 @@ const (
 	cephClientTimeout = time.Hour
 )
 
-// firewallAudit is the audit of the firewalls whose mode nobody has chosen.
+// firewallAudit is the audit of the firewalls whose mode nobody has chosen. It identifies hosts by name, because a
+// reinstalled host keeps its name and its overrides, but gets a new ID.
 type firewallAudit struct {
 	Site     bool     `json:"site,omitempty"`  // it covers the site, and the hosts that follow its mode
-	Hosts    []string `json:"hosts,omitempty"` // IDs of further hosts
+	Hosts    []string `json:"hosts,omitempty"` // further hosts
 	Revision int64    `json:"revision"`        // of the store, at its start
-	// Exempt lists the IDs of the hosts that had the mode audit of their own at its start. Their overrides cannot show
-	// that for long, because a change of a host drops those that equal the site's values.
+	// Exempt lists the hosts for which an admin has chosen the mode audit. Their overrides alone cannot show that,
+	// because a change of a host drops those that equal the site's values.
 	Exempt []string `json:"exempt,omitempty"`
 	// Elapsed is the time that active controllers have counted, in nanoseconds. It does not depend on the date.
 	Elapsed time.Duration `json:"elapsed,omitempty"`
 	// Stalled is the name of a host that has not loaded its rules, which stops that count.
 	Stalled string `json:"stalled,omitempty"`
-	// Denials outlast those of the hosts, which forget them after an hour or a restart. The most frequent are first.
+	// Denials outlast those of the hosts, which forget them after an hour or a restart. [rankDenials] orders them.
 	Denials []observedDenial `json:"denials,omitempty"`
 }
 
-// observedDenial is traffic that a host will deny. Packets is the highest count that the host has reported.
+// observedDenial is traffic that a host will deny. Packets is the highest count that the host has reported, and
+// Connected remains set after the connection has ended.
 type observedDenial struct {
 	api.FirewallDenial
-	Host string        `json:"host"` // host ID
+	Host string        `json:"host"` // name
 	Seen time.Duration `json:"seen"` // value of Elapsed when the host last reported it
 }
 
@@ -60,7 +62,7 @@ func (a *firewallAudit) covers(h migrant) bool {
 	if a == nil || !audits(&h.config.Shared) {
 		return false
 	}
-	return a.Site && !h.ownMode && !slices.Contains(a.Exempt, h.ID) || slices.Contains(a.Hosts, h.ID)
+	return a.Site && !h.ownMode && !slices.Contains(a.Exempt, h.Name) || slices.Contains(a.Hosts, h.Name)
 }
 
 // startAudit returns a new audit of the site. It takes over the further hosts of an earlier one, which may be nil.
@@ -71,8 +73,8 @@ func (f *migrationFacts) startAudit(earlier *firewallAudit) *firewallAudit {
 	}
 	for _, h := range f.hosts {
 		follows := audits(&f.site.Shared) && !h.ownMode
-		if audits(&h.config.Shared) && !follows && !slices.Contains(next.Hosts, h.ID) {
-			next.Exempt = append(next.Exempt, h.ID)
+		if audits(&h.config.Shared) && !follows && !slices.Contains(next.Hosts, h.Name) {
+			next.Exempt = append(next.Exempt, h.Name)
 		}
 	}
 	return next
@@ -92,9 +94,9 @@ func auditsByMigration(revisions []*spec.SiteRevision) bool {
 }
 
 // withHost returns an audit that also covers a host, for the entire period. a may be nil.
-func (a *firewallAudit) withHost(id string, revision int64) *firewallAudit {
+func (a *firewallAudit) withHost(name string, revision int64) *firewallAudit {
 	next := *cmp.Or(a, &firewallAudit{Revision: revision})
-	next.Hosts = append(slices.Clip(next.Hosts), id)
+	next.Hosts = append(slices.Clip(next.Hosts), name)
 	next.Elapsed = 0
 	return &next
 }
@@ -126,14 +128,14 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	next.Site = have.Site && audits(&f.site.Shared) && !f.modeChanged
 	covered := map[string]*spec.Config{}
 	for _, h := range f.hosts {
-		if slices.Contains(have.Hosts, h.ID) && audits(&h.config.Shared) {
-			next.Hosts = append(next.Hosts, h.ID)
+		if slices.Contains(have.Hosts, h.Name) && audits(&h.config.Shared) {
+			next.Hosts = append(next.Hosts, h.Name)
 		}
-		if slices.Contains(have.Exempt, h.ID) && audits(&h.config.Shared) {
-			next.Exempt = append(next.Exempt, h.ID)
+		if slices.Contains(have.Exempt, h.Name) && audits(&h.config.Shared) {
+			next.Exempt = append(next.Exempt, h.Name)
 		}
 		if next.covers(h) {
-			covered[h.ID] = h.config
+			covered[h.Name] = h.config
 		}
 	}
 	if !next.Site && len(next.Hosts) == 0 {
@@ -155,10 +157,11 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	return next
 }
 
-// mergeDenials returns the denials of both lists, the most frequent first.
+// mergeDenials returns the denials of both lists, in the order of [rankDenials].
 func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observedDenial {
 	key := func(d observedDenial) observedDenial {
 		d.Packets = 0
+		d.Connected = false
 		d.Seen = 0
 		return d
 	}
@@ -170,13 +173,36 @@ func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observe
 		d.Seen = now
 		if i, found := index[key(d)]; found {
 			d.Packets = max(d.Packets, list[i].Packets)
+			d.Connected = d.Connected || list[i].Connected
 			list[i] = d
 		} else {
 			list = append(list, d)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b observedDenial) int { return cmp.Compare(b.Packets, a.Packets) })
+	rankDenials(list)
 	return list
+}
+
+// rankDenials sorts a list so that a port scan displaces no client. Connections are first, followed by the sources that
+// have tried the fewest ports. Among equals, the most frequent are first.
+func rankDenials(list []observedDenial) {
+	tried, ports := map[api.FirewallDenial]bool{}, map[string]int{}
+	for _, d := range list {
+		attempt := api.FirewallDenial{Source: d.Source, Protocol: d.Protocol, Port: d.Port}
+		if !tried[attempt] { // on any host
+			tried[attempt] = true
+			ports[d.Source]++
+		}
+	}
+	rank := func(d observedDenial) int {
+		if d.Connected {
+			return 0
+		}
+		return ports[d.Source]
+	}
+	slices.SortStableFunc(list, func(a, b observedDenial) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(b.Packets, a.Packets))
+	})
 }
 
 // sample queries all hosts, because their counts of denials omit open connections. It returns nil unless one is due.
@@ -205,7 +231,7 @@ func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time
 				continue // the host keeps its denials for the next samples
 			}
 			for _, d := range status.Denials {
-				out.denials = append(out.denials, observedDenial{FirewallDenial: d, Host: h.ID})
+				out.denials = append(out.denials, observedDenial{FirewallDenial: d, Host: h.Name})
 			}
 		}
 	}
@@ -232,15 +258,33 @@ func (a *firewallAudit) describe(now time.Time) string {
 	default:
 		when = "once the updates and changes in progress have ended"
 	}
+	text := "the firewall" + a.describeHosts() + " will be enforced " + when
 	if len(a.Denials) == 0 {
-		return "the firewall will be enforced " + when + "; so far it would have denied nothing"
+		return text + "; so far it would have denied nothing"
 	}
-	return "the firewall will be enforced " + when + ", and will deny " + a.describeDenials()
+	return text + ", and will deny " + a.describeDenials()
 }
 
-// describeDenials lists the most frequent denials by source. The result fits into the text of an alarm.
+// describeHosts returns " of " and the names of the hosts, or "" if the audit covers the site.
+func (a *firewallAudit) describeHosts() string {
+	const maxLength = 150
+	if a.Site {
+		return ""
+	}
+	text, separator := "", " of "
+	for i, name := range a.Hosts {
+		if len(text)+len(name) > maxLength {
+			return fmt.Sprintf("%s and %d more", text, len(a.Hosts)-i)
+		}
+		text += separator + name
+		separator = ", "
+	}
+	return text
+}
+
+// describeDenials lists the first denials by source. The result fits into the text of an alarm, beside the hosts.
 func (a *firewallAudit) describeDenials() string {
-	const maxLength = 330
+	maxLength := 330 - len(a.describeHosts())
 	var sources []string
 	ports, length, omitted := map[string][]string{}, 0, map[string]bool{}
 	for _, d := range a.Denials {

@@ -190,7 +190,7 @@ func (f *migrationFacts) migrate(idle migrationStep, protect bool) migrationStep
 		c, startsAudit := f.migrateHost(h, values, ends && audit.covers(h))
 		next.hosts = append(next.hosts, c)
 		if startsAudit {
-			next.record.Audit = next.record.Audit.withHost(h.ID, f.revision)
+			next.record.Audit = next.record.Audit.withHost(h.Name, f.revision)
 		}
 	}
 	return next

@@ -254,6 +254,7 @@ func TestAuditFitsIntoAlarm(t *testing.T) {
 		source := fmt.Sprintf("2001:db8:1234:5678:9abc:def0:1234:%x", 0x1000+n/3)
 		d := api.FirewallDenial{Source: source, Protocol: "tcp", Port: 3300 + n, Packets: 1000}
 		audit.Denials = append(audit.Denials, observedDenial{FirewallDenial: d, Seen: auditPeriod})
+		audit.Hosts = append(audit.Hosts, fmt.Sprint("worker-", n))
 	}
 	if text := audit.describe(time.Time{}); len(text) > 500 || !strings.HasSuffix(text, " more") {
 		t.Errorf("%d bytes: %s", len(text), text)

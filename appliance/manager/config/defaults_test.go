@@ -438,6 +438,87 @@ func TestOwnAuditOfHost(t *testing.T) {
 	s.expectModes("c=enforce", "keeps=audit", "follows=enforce")
 }
 
+// setMode does what roost host config set HOST firewall.mode=MODE does.
+func (s *oldSite) setMode(by store.Actor, host, mode, confirmed string) error {
+	want := s.has(host)
+	want.Firewall = &spec.Firewall{Mode: mode, ModeNamed: true}
+	_, err := s.Change(s.t.Context(), by, host, want, ConfirmedRemovals(confirmed))
+	return err
+}
+
+func TestHostChoosesAudit(t *testing.T) {
+	const off = `"firewall": {"mode": "off"}`
+	for name, end := range map[string]func(*oldSite){
+		"the week ends":     func(s *oldSite) { s.run(auditPeriod) },
+		"an admin enforces": func(s *oldSite) { s.edit(`{"firewall": {"mode": "enforce"}}`) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newOldSite(t, map[string]string{"c": "", "chooses": "", "repeats": "", "off": off, "follows": off})
+			s.run(time.Hour)
+			if err := s.setMode(ann, "c", "audit", ""); !api.Conflict.In(err) {
+				t.Errorf("without confirmation: %v", err)
+			}
+			if err := s.setMode(store.Actor{Role: "operator"}, "c", "audit", "firewall.enforce"); !api.Denied.In(err) {
+				t.Errorf("as an operator: %v", err)
+			}
+			errChoose := s.setMode(ann, "chooses", "audit", "firewall.enforce")
+			errOff := s.setMode(ann, "off", "audit", "")
+			_, errRepeat := s.Change(t.Context(), ann, "repeats", s.has("repeats"))
+			_, errFollow := s.Follow(t.Context(), ann, "follows", []string{"firewall"})
+			if err := cmp.Or(errChoose, errOff, errRepeat, errFollow); err != nil {
+				t.Fatal(err)
+			}
+			end(s)
+			s.expectModes("c=enforce", "chooses=audit", "repeats=enforce", "off=audit", "follows=enforce")
+		})
+	}
+}
+
+// TestAuditOfSingleHosts has hosts without a firewall in a site that enforces. One of them is reinstalled.
+func TestAuditOfSingleHosts(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": `"firewall": {"mode": "enforce"}`, "a": "", "b": ""})
+	if s.run(time.Hour); !strings.HasPrefix(s.alarm(), "the firewall of a, b will be enforced") {
+		t.Errorf("the alarm is %q", s.alarm())
+	}
+	if err := s.setMode(ann, "a", "audit", "firewall.enforce"); err != nil {
+		t.Fatal(err)
+	}
+	s.update(func(tx *store.Tx) {
+		h, c, overrides := store.Hosts().Get(tx, "b"), store.Configs().Get(tx, "b"), store.Differences().Get(tx, "b")
+		store.Forget(tx, "b")
+		h.ID = "new"
+		store.Hosts().Put(tx, h)
+		store.FirstConfig(tx, h.ID, c)
+		store.SetOverrides(tx, h.ID, overrides)
+	})
+	if s.run(time.Hour); !strings.HasPrefix(s.alarm(), "the firewall of b will be enforced") {
+		t.Errorf("after the reinstallation, the alarm is %q", s.alarm())
+	}
+	s.run(auditPeriod)
+	s.expectModes("c=enforce", "a=audit", "new=enforce")
+}
+
+func TestScanDisplacesNoClient(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": ""})
+	s.run(time.Hour)
+	observe := func(denials ...api.FirewallDenial) {
+		s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit, Denials: denials}}
+		s.run(time.Hour)
+	}
+	var scan []api.FirewallDenial
+	for n := range 2 * maxObserved {
+		scan = append(scan, api.FirewallDenial{Source: "192.0.2.1", Protocol: "tcp", Port: 1000 + n, Packets: 5})
+	}
+	open := api.FirewallDenial{Source: "192.0.2.1", Protocol: "tcp", Port: 9100, Packets: 1, Connected: true}
+	observe(scan...)
+	observe(open, api.FirewallDenial{Source: "192.0.2.8", Protocol: "udp", Port: 161, Packets: 1})
+	open.Connected = false
+	observe(append(scan, open)...)
+	if text := s.alarm(); !strings.Contains(text, "9100/tcp") || !strings.Contains(text, "192.0.2.8 to 161/udp") {
+		t.Errorf("the alarm is %q", text)
+	}
+}
+
 func TestEarlierHostBlocksMigration(t *testing.T) {
 	s := newOldSite(t, map[string]string{"c": "", "w": ""})
 	expect := func(step string, blocked bool) {

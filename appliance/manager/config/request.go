@@ -32,19 +32,27 @@ func (m *Manager) Show(ctx context.Context, host string) (c *spec.Config, err er
 func (m *Manager) Change(
 	ctx context.Context, by store.Actor, host string, want *spec.Config, checks ...Precondition,
 ) (*spec.Config, error) {
-	return m.change(ctx, by, host, "", keepingQuorum(replacing(want)), checks...)
+	return m.change(ctx, by, host, "", keepingQuorum(keepingHostAudit(by, want, checks)), checks...)
 }
 
 // ForceChange is [Manager.Change] without the quorum check.
 func (m *Manager) ForceChange(
 	ctx context.Context, by store.Actor, host string, want *spec.Config, checks ...Precondition,
 ) (*spec.Config, error) {
-	return m.change(ctx, by, host, "", replacing(want), checks...)
+	return m.change(ctx, by, host, "", keepingHostAudit(by, want, checks), checks...)
 }
 
 // Plan returns the effects of [Manager.Change], or the error that [Manager.ForceChange] would return.
 func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
-	return m.planChange(ctx, host, replacing(want))
+	var keepsAudit bool
+	plan, err := m.planChange(ctx, host, func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
+		keepsAudit = choosesAudit(tx, h.Name, &have.Shared, &want.Shared)
+		return replacing(want)(tx, h, have)
+	})
+	if err == nil && keepsAudit {
+		addCancellation(plan)
+	}
+	return plan, err
 }
 
 // Follow removes a host's overrides of the given fields, so that they follow the site configuration.
@@ -126,7 +134,7 @@ func (m *Manager) following(fields []string) hostSource {
 				patch = without(patch, field)
 			}
 			if field == "all" || field == "firewall" || field == "firewall.mode" {
-				followAudit(tx, h.ID)
+				followAudit(tx, h.Name)
 			}
 		}
 		next, err := derive(site.Config, patch, h.Personality.RunsControlPlane())
@@ -164,7 +172,7 @@ func (m *Manager) proposeChange(tx *store.Tx, host string, want hostSource) (*ho
 	}
 	next := inFormOf(wanted, have).WithUnknownOf(have)
 	proposal := &hostProposal{hostChange: hostChange{h, have, next}}
-	next.Shared, proposal.omitted = m.complete(tx, h.ID, &have.Shared, next.Shared)
+	next.Shared, proposal.omitted = m.complete(tx, h.Name, &have.Shared, next.Shared)
 	next.Devices = recordCards(tx, h, next.Devices)
 	if next.Schema = 1; same(next, have) {
 		return proposal, nil
@@ -261,9 +269,7 @@ func (m *Manager) change(
 			m.recordChange(tx, h, have, next, spec.HostRevision{By: by.Name, Note: note, Changes: summary})
 		}
 		putHost(tx, h.ID, next)
-		if site := store.SiteRevisions().Last(tx); site != nil {
-			put(tx, h.ID, next, next, site.Revision, diff(sharedSettings(site.Config), hostSettings(next)))
-		}
+		putOverrides(tx, h, next)
 		tx.Audit(by, "configure host", "host/"+h.ID, auditDetail("name "+h.Name, note, cmp.Or(summary, "retry")))
 		return nil
 	})

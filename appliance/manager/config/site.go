@@ -61,15 +61,14 @@ func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.Con
 	plan, err := m.plan(ctx, func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		u := want.Updates
 		keepsWindow = u != nil && u.Window == nil && u.Rate != "" && have.Config.WindowZone() != ""
-		keepsAudit = choosesAudit(tx, have.Config, want)
+		keepsAudit = choosesAudit(tx, "", &have.Config.Shared, &want.Shared)
 		return m.checkingServers(replacingSite(want))(tx, have)
 	})
 	if err == nil && keepsWindow { // it may have been deleted in an editor
 		plan.Warnings = append(plan.Warnings, "The omitted update window is kept; to remove it, write window: {}.")
 	}
 	if err == nil && keepsAudit {
-		cancelledEnforcement().addTo(plan)
-		plan.Warnings = append(plan.Warnings, "Setting firewall.mode=audit cancels the enforcement after the audit.")
+		addCancellation(plan)
 	}
 	return plan, err
 }
@@ -298,7 +297,7 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 	next := *inFormOf(wanted, have.Config).WithUnknownOf(have.Config)
 	next.Schema, next.Revision = 1, 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
-	shared, omitted := m.complete(tx, siteID, &have.Config.Shared, next.Shared)
+	shared, omitted := m.complete(tx, "", &have.Config.Shared, next.Shared)
 	next.Shared = shared
 	omitted.addTo(plan)
 	if err := catalogue.Check(next.Alarms, have.Config.Alarms); err != nil && !m.undo {

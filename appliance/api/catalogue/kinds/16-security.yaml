@@ -115,14 +115,16 @@
       title: Firewall will be enforced
       entity: site
       severity: warning
-      means: The site had no firewall, so it audits one for a week and then enforces it.
+      means: The site, or each named host, had no firewall, so it audits one for a week and then enforces it.
       effect: After the audit, the listed clients and others of undeclared ports cannot connect.
       ends: the firewall is enforced, or an admin sets firewall.mode
       remedy:
         - do: Add firewall.rules for the clients that need access, and firewall.storage for those of Ceph.
           run: roost site config --edit
-        - do: Enforce it now if no client is missing, or set the mode to audit or off to cancel the enforcement.
+        - do: If the alarm names no host, enforce now, or set the site's mode to audit or off to cancel that.
           run: roost site config set firewall.mode=enforce
+        - do: If it names hosts, set the mode of each instead.
+          run: roost host config set HOST firewall.mode=enforce
 
     - id: firewall-failed
       title: Firewall rules cannot be applied
