@@ -42,14 +42,16 @@ func releasePushCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if current {
+			if err := (releaseArg{ref: args[0], selector: selector}).checkInstall(c, site); err != nil {
+				return err
+			}
+		}
 		copied, err := pushRelease(c, site, args[0], selector, o)
 		if err != nil {
 			return err
 		}
 		if current {
-			if err := (releaseArg{ref: string(copied.Manifest.Digest)}).checkInstall(c, site); err != nil {
-				return err
-			}
 			if _, err := site.SetCurrent(c.Context(), copied.Manifest.Digest); err != nil {
 				return err
 			}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
@@ -26,7 +27,7 @@ type formerSite struct {
 	config      *spec.SiteConfig
 	controllers []api.Host
 	components  spec.Config  // of a controller, whose own configuration may enable them
-	hosts       []formerHost // those in service; nil if the site's configuration enables all components
+	hosts       []formerHost // those in service
 	placement   api.Placement
 	alarms      []api.Alarm // including those that are shelved, and those that are pending because they are disabled
 
@@ -46,8 +47,8 @@ func migrationNotes(c *cobra.Command, own *client.Context, site *client.Client, 
 		return nil, fmt.Errorf("cannot list the consequences of the update: %w", err)
 	}
 	notes := slices.Concat(s.serverNotes(), s.credentialNotes())
-	changes := slices.Concat(s.hostChanges(), s.networkChanges(), s.memoryChanges(), s.clusterChanges(),
-		s.ingressChanges())
+	changes := slices.Concat(s.firewallChanges(siteFlag(c)), s.diskChanges(), s.networkChanges(), s.memoryChanges(),
+		s.clusterChanges(), s.ingressChanges())
 	if len(changes) > 0 {
 		notes = append(notes, "once all hosts have committed this release, the site changes the following "+
 			"defaults. It keeps a value that an admin has set by then")
@@ -69,10 +70,14 @@ func (s *formerSite) setCommands(setting, flags string) string {
 	var commands []string
 	for _, h := range s.hosts {
 		if s.isOwnComponent(h.config, section) {
-			commands = append(commands, "roost host config set "+h.name+" "+setting+flags)
+			commands = append(commands, hostSetCommand(h.name, setting, flags))
 		}
 	}
 	return cmp.Or(strings.Join(commands, " and "), "roost site config set "+setting+flags)
+}
+
+func hostSetCommand(host, setting, flags string) string {
+	return "roost host config set " + host + " " + setting + flags
 }
 
 // isOwnComponent reports whether a section enables a component in a host's configuration, and not in the site's.
@@ -88,16 +93,22 @@ func (s *formerSite) isOwnComponent(c *spec.Config, section string) bool {
 	return false
 }
 
-func readFormerHosts(ctx context.Context, site *client.Client, hosts []api.Host) (list []formerHost, err error) {
-	for _, h := range hosts {
-		if h.Phase != api.InService {
-			continue
-		}
-		config, err := site.Config(ctx, h.ID)
-		if err != nil {
-			return nil, err
-		}
-		list = append(list, formerHost{h.Name, config})
+// readFormerHosts returns the hosts in service. Its requests overlap, because a large site may be behind a slow link.
+func readFormerHosts(ctx context.Context, site *client.Client, hosts []api.Host) ([]formerHost, error) {
+	const maxRequests = 16
+	hosts = slices.DeleteFunc(slices.Clone(hosts), func(h api.Host) bool { return h.Phase != api.InService })
+	list := make([]formerHost, len(hosts))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(maxRequests)
+	for i, h := range hosts {
+		group.Go(func() error {
+			config, err := site.Config(ctx, h.ID)
+			list[i] = formerHost{h.Name, config}
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
 	}
 	return list, nil
 }
@@ -125,11 +136,8 @@ func readFormerSite(
 	if s.config, err = site.SiteConfig(ctx, 0); err != nil {
 		return nil, err
 	}
-	isOwn := func(section string) bool { return s.isOwnComponent(&s.components, section) }
-	if isOwn("kubernetes") || isOwn("ceph") || isOwn("openstack") {
-		if s.hosts, err = readFormerHosts(ctx, site, hosts); err != nil {
-			return nil, err
-		}
+	if s.hosts, err = readFormerHosts(ctx, site, hosts); err != nil {
+		return nil, err
 	}
 	if s.alarms, _, err = site.Alarms(ctx, true); err != nil {
 		return nil, err
@@ -168,14 +176,39 @@ func (s *formerSite) credentialNotes() []string {
 		"credentials"}
 }
 
-func (s *formerSite) hostChanges() (list []defaultChange) {
-	if s.config.Firewall.IsEmpty() {
-		list = append(list, defaultChange{
-			text: "the firewall audits for a week, with an alarm that lists what it will deny, and then enforces; " +
-				"allow other ports in firewall.rules",
-			setting: "firewall.mode=off",
-		})
+// firewallChanges describes the audit of a site without a firewall, or of such hosts in a site that enforces.
+func (s *formerSite) firewallChanges(flags string) []defaultChange {
+	const audit = " audits for a week, and then enforces. Add firewall.rules once the alarm firewall-audit lists " +
+		"what it will deny"
+	const keep = "; to keep the present behavior, run "
+	var names, commands []string
+	switch site := s.config.Firewall; {
+	case site.IsEmpty():
+		for _, h := range s.hosts {
+			if own := h.config.Firewall; !own.IsEmpty() && own.Mode == "" { // it would follow the site's mode
+				commands = append(commands, hostSetCommand(h.name, "firewall.mode=enforce", flags))
+			}
+		}
+		commands = append(commands, "roost site config set firewall.mode=off"+flags)
+		return []defaultChange{{text: "the firewall" + audit + ", because an earlier rule without firewall.mode " +
+			"enforces at once" + keep + strings.Join(commands, " and ")}}
+	case site.EffectiveMode() == spec.FirewallEnforce:
+		for _, h := range s.hosts {
+			if h.config.Firewall.IsEmpty() {
+				names = append(names, h.name)
+				commands = append(commands, hostSetCommand(h.name, "firewall.mode=off", flags))
+			}
+		}
 	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []defaultChange{{
+		text: "the firewall of " + strings.Join(names, ", ") + audit + keep + strings.Join(commands, " and "),
+	}}
+}
+
+func (s *formerSite) diskChanges() (list []defaultChange) {
 	if s.config.DiskEncryption == "" {
 		list = append(list, defaultChange{
 			text: "diskEncryption becomes auto: new hosts and new disks of Ceph are encrypted where that is " +

@@ -48,8 +48,8 @@ type earlierSite struct {
 	refuses []string // fields that the site does not know
 
 	mu        sync.Mutex        // guards the fields below
-	responses map[string]string // to GET requests, by path
-	changes   []string          // paths of the other requests
+	responses map[string]string // by path; other GET requests are refused
+	changes   []string          // URIs of the requests other than GET
 }
 
 // newEarlierSite returns a site that was created by release 0.3, and runs a release. The other depot has version 4 of
@@ -163,21 +163,17 @@ func (s *earlierSite) respond(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s.changes = append(s.changes, r.URL.Path)
+	s.changes = append(s.changes, r.URL.RequestURI())
+	if text, found := s.responses[r.URL.Path]; found {
+		fmt.Fprint(w, text)
+		return
+	}
 	fmt.Fprint(w, `{"id": "1", "state": "running", "notes": ["of the site"]}`)
 }
 
 // run runs roost update with arguments, in which DEPOT is the other depot.
 func (s *earlierSite) run(line string) (stdout, stderr string, err error) {
-	var out, notes strings.Builder
-	c := Update()
-	c.PersistentFlags().String("site", s.file, "")
-	c.SilenceUsage, c.SilenceErrors = true, true
-	c.SetOut(&out)
-	c.SetErr(&notes)
-	c.SetArgs(strings.Fields(strings.ReplaceAll(line, "DEPOT", s.source)))
-	err = c.ExecuteContext(s.t.Context())
-	return out.String(), notes.String(), err
+	return s.execute(Update(), strings.Fields(strings.ReplaceAll(line, "DEPOT", s.source))...)
 }
 
 func TestUpdateCannotSkipRelease(t *testing.T) {
@@ -192,6 +188,10 @@ func TestUpdateCannotSkipRelease(t *testing.T) {
 		}
 	}
 	refused("start DEPOT", "start DEPOT --dry-run", "stage DEPOT")
+	_, _, err := s.execute(Release(), "push", s.source, "--current")
+	if err == nil || !strings.Contains(err.Error(), "for new machines") {
+		t.Errorf("push: %v", err)
+	}
 	if blobs, _ := os.ReadDir(filepath.Join(s.depot, "blobs", "sha256")); len(blobs) > 0 {
 		t.Errorf("the site has got %d blobs", len(blobs))
 	}
@@ -294,6 +294,40 @@ func TestPlanOfOwnComponents(t *testing.T) {
 		if strings.Contains(notes, text) != want {
 			t.Errorf("want %t for %q:\n%s", want, text, notes)
 		}
+	}
+}
+
+func TestPlanOfOwnFirewalls(t *testing.T) {
+	const rules, enforce = `{"firewall": {"storage": ["hosts"]}}`, `{"firewall": {"mode": "enforce"}}`
+	for _, test := range []struct{ site, host, want, unwanted string }{
+		{enforce, `{}`, "the firewall of controller-0 audits", "site config set firewall"},
+		{rules, `{}`, "run roost host config set controller-0 firewall.mode=off", "site config set firewall"},
+		{`{}`, rules, "run roost host config set controller-0 firewall.mode=enforce", "controller-0 audits"},
+		{`{}`, enforce, "run roost site config set firewall.mode=off", "host config set"},
+		{`{}`, `{}`, "once the alarm firewall-audit", "host config set"},
+		{enforce, enforce, "", "firewall"},
+	} {
+		s := newEarlierSite(t, release04)
+		s.responses["/v1/site/config"] = test.site
+		s.responses["/v1/hosts/c/config"] = test.host
+		_, notes, err := s.run("start DEPOT --dry-run")
+		if err != nil || !strings.Contains(notes, test.want) || strings.Contains(notes, test.unwanted) {
+			t.Errorf("%+v: %v\n%s", test, err, notes)
+		}
+	}
+}
+
+// TestHostKeepsAudit sets the mode that the host has, which only the query can show.
+func TestHostKeepsAudit(t *testing.T) {
+	s := newEarlierSite(t, release04)
+	s.responses["/v1/hosts/c/config"] = `{"firewall": {"mode": "audit"}}`
+	s.responses["/v1/hosts/c/config/plan"] = `{"hosts": [{"name": "c"}], "removes": ["firewall.enforce"]}`
+	_, _, err := s.execute(hostConfigSetCommand(), "c", "firewall.mode=audit", "--yes")
+	s.check(err)
+	const want = "/v1/hosts/c/config/plan?keepAudit=true " +
+		"/v1/hosts/c/config?confirmRemoval=firewall.enforce&keepAudit=true"
+	if got := strings.Join(s.changes, " "); got != want {
+		t.Errorf("the site has got %s", got)
 	}
 }
 
