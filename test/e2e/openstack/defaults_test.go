@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
@@ -45,7 +46,8 @@ func TestOldDefaults(t *testing.T) {
 	s.AuditSteps()
 	s.Step("the ingress is refused", s.checkGuarded(http.StatusServiceUnavailable))
 	s.Step("the site has the new defaults, and the old ones as settings", s.awaitMigration)
-	s.Step("the pod and the virtual machine have not restarted since the boot", s.checkStarts(3))
+	s.Step("the virtual machine has not restarted since the boot", s.checkStarts(3))
+	s.Step("nor has any pod", s.checkPodsUndisturbed)
 	s.Step("the removal of the operator ends the shared key", s.endSharedKey)
 	s.Step("roll back to 0.4", func(ctx context.Context) error {
 		begin := time.Now()
@@ -71,19 +73,31 @@ func (s *site) updateTo(n string) func(context.Context) error {
 	}
 }
 
-// checkStarts returns the step that checks that the pod and the virtual machine work, and have started n times.
+// checkStarts returns the step that checks that the pods work, and that the virtual machine has started n times.
 func (s *site) checkStarts(n int) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := errors.Join(s.forgetCloud(), s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx)); err != nil {
-			return err
-		}
-		restarts, err := s.Kubectl(ctx, "", "get", "pod", "friend-0", "-o",
-			"jsonpath={.status.containerStatuses[0].restartCount}")
-		if err == nil && restarts != fmt.Sprint(n-1) {
-			err = fmt.Errorf("the pod has restarted %s times, want %d", restarts, n-1)
-		}
+		return errors.Join(s.forgetCloud(), s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx))
+	}
+}
+
+// checkPodsUndisturbed checks that no pod was replaced, and no container has ended, since the end of the update.
+func (s *site) checkPodsUndisturbed(ctx context.Context) error {
+	var u api.Update
+	if err := s.Query(ctx, &u, "update", "status"); err != nil {
 		return err
 	}
+	out, err := s.Kubectl(ctx, "", "get", "pods", "-o", "jsonpath={.items[*].metadata.creationTimestamp} "+
+		"{.items[*].status.containerStatuses[*].lastState.terminated.finishedAt}")
+	if err != nil || out == "" {
+		return fmt.Errorf("there are no pods: %w", err)
+	}
+	for _, text := range strings.Fields(out) {
+		at, err := time.Parse(time.RFC3339, text)
+		if err != nil || at.After(u.Hosts[0].Finished) {
+			return fmt.Errorf("a pod has changed at %s, after the update's end %s: %w", text, u.Hosts[0].Finished, err)
+		}
+	}
+	return nil
 }
 
 // checkGuarded returns the step that expects a status from the ingress that asks for a password, and a page from the
