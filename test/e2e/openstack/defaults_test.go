@@ -126,7 +126,8 @@ func (s *site) checkPlan(ctx context.Context) error {
 	err := s.Run(cmd)
 	fmt.Fprint(s.Out, out.String())
 	for _, want := range []string{
-		"default/guarded", "default/exposed", "firewall", "diskEncryption", "protectHosts", "podSecurity", "shared",
+		"default/guarded", "default/exposed", "firewall", "diskEncryption", "protectHosts", "nodePortAddresses",
+		"osdMemory", "memoryOverhead", "shared",
 	} {
 		if !strings.Contains(out.String(), want) {
 			err = errors.Join(err, fmt.Errorf("the plan does not mention %q", want))
@@ -144,8 +145,8 @@ func (s *site) awaitMigration(ctx context.Context) error {
 		}
 		k, p := c.Kubernetes, status.Placement
 		switch {
-		case c.DiskEncryption != spec.EncryptionAuto || k.PodSecurity != spec.Privileged:
-			return fmt.Errorf("diskEncryption is %q, and podSecurity %q", c.DiskEncryption, k.PodSecurity)
+		case c.DiskEncryption != spec.EncryptionAuto || k.NodePortAddresses != spec.PrimaryAddress:
+			return fmt.Errorf("diskEncryption is %q, and nodePortAddresses %q", c.DiskEncryption, k.NodePortAddresses)
 		case k.ProtectHosts == nil || !*k.ProtectHosts:
 			return errors.New("protectHosts is not true")
 		case !p.AutoOSDMemory || !p.AutoMemoryOverhead:
