@@ -33,15 +33,20 @@ func (a releaseArg) inspect(c *cobra.Command, site *client.Client, hosts []api.H
 	if to, err = a.read(c, site); err != nil {
 		return to, err
 	}
+	return to, checkSkippedRelease(hosts, &to)
+}
+
+// checkSkippedRelease refuses an update that would skip a release of Roost on any installed host.
+func checkSkippedRelease(hosts []api.Host, to *api.Release) error {
 	for _, h := range hosts {
 		if h.Phase != api.InService || h.IsCurrent() {
 			continue
 		}
-		if why := api.CheckUpdateFrom(h.Software.Running, &to); why != nil {
-			return to, fmt.Errorf("cannot update host %s to %s: %w", h.Name, to.Ref(), why)
+		if why := api.CheckUpdateFrom(h.Software.Running, to); why != nil {
+			return fmt.Errorf("cannot update host %s to %s: %w", h.Name, to.Ref(), why)
 		}
 	}
-	return to, nil
+	return nil
 }
 
 // checkInstall refuses a release for new machines if that would skip a release of Roost. An earlier controller accepts

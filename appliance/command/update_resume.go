@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -30,9 +31,14 @@ func updateResumeCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return changeUpdate(c, args,
 			"table", func(site *client.Client, ctx context.Context, id string) (*api.Update, error) {
-				before, unknown := site.Update(ctx, id) // the requests below report the error
+				before, err := site.Update(ctx, id)
+				if err != nil {
+					return nil, err
+				}
+				if err := checkResume(ctx, site, before); err != nil {
+					return nil, err
+				}
 				var u *api.Update
-				var err error
 				if len(despite) > 0 {
 					u, err = site.ContinueUpdate(ctx, id, despite)
 				}
@@ -43,8 +49,7 @@ func updateResumeCommand() *cobra.Command {
 					return nil, err
 				}
 				if u != nil && u.State != api.Paused {
-					if unknown == nil && slices.Equal(before.Despite, u.Despite) && before.Now == u.Now &&
-						before.Soaked == u.Soaked {
+					if slices.Equal(before.Despite, u.Despite) && before.Now == u.Now && before.Soaked == u.Soaked {
 						printUnchanged(c, "update "+u.ID+" is already running with these options")
 					}
 					dropOverriddenReason(u)
@@ -54,6 +59,29 @@ func updateResumeCommand() *cobra.Command {
 			})
 	}
 	return c
+}
+
+// checkResume refuses to continue an update that skips a release of Roost. An earlier roost can start such an update,
+// and an earlier controller resumes it.
+func checkResume(ctx context.Context, site *client.Client, u *api.Update) error {
+	if u.State == api.Done || u.Undoes != "" {
+		return nil
+	}
+	hosts, _, err := site.Hosts(ctx)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(hosts, func(h api.Host) bool { return h.IsOutdated() }) {
+		return nil
+	}
+	to, err := readFromRegistry(ctx, site, string(u.Release.Digest))
+	if err != nil {
+		return err
+	}
+	if err := checkSkippedRelease(hosts, &to); err != nil {
+		return fmt.Errorf("%w; before that, end update %s with roost update abort", err, u.ID)
+	}
+	return nil
 }
 
 // dropOverriddenReason clears the reason of a running update if it names an alarm that the update ignores. The site
