@@ -75,7 +75,9 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 		if shown == "" {
 			fmt.Fprintf(c.ErrOrStderr(), "Waiting for campaign %s; it continues after Ctrl-C.\n", campaign.ID)
 		}
-		if now := describeWave(campaign); now != shown {
+		// The reason is optional, so the wait continues without it after an error.
+		sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](c.Context(), hub, campaignPath(campaign.ID)+"/sites")
+		if now := describeWave(campaign) + describeBlocker(campaign, sites.Items); now != shown {
 			shown = now
 			fmt.Fprintf(c.ErrOrStderr(), "%6s  %s\n", cli.ShortDuration(time.Since(began)), now)
 		}
@@ -115,6 +117,17 @@ func describeWave(c *api.Campaign) string {
 		return "no progress"
 	}
 	return waveName(c, c.Wave) + ": " + dash(countsOf(c.Progress[c.Wave], api.TaskStates()...))
+}
+
+// describeBlocker returns why the first unfinished site of the waves that have begun is waiting, as a suffix for
+// [describeWave], or "".
+func describeBlocker(c *api.Campaign, sites []api.CampaignSite) string {
+	for _, s := range sites {
+		if s.Wave <= c.Wave && !s.State.Finished() && s.Reason != "" {
+			return cli.Printable("; site " + s.Name + ": " + s.Reason)
+		}
+	}
+	return ""
 }
 
 func printCampaign(w io.Writer, format string, c *api.Campaign) error {
