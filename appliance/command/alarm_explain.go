@@ -28,7 +28,11 @@ func alarmExplainCommand() *cobra.Command {
 		if *format != "table" {
 			return cli.Table{Value: kind}.Print(c.OutOrStdout(), *format)
 		}
-		_, err := fmt.Fprint(c.OutOrStdout(), kind.Explain())
+		text := kind.Explain()
+		if kind.Retired {
+			text = "This release of Roost no longer raises this alarm; an earlier release can.\n\n" + text
+		}
+		_, err := fmt.Fprint(c.OutOrStdout(), text)
 		return err
 	}
 	return c

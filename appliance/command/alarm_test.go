@@ -123,3 +123,14 @@ func TestAlarmInItsQuietTimeIsClearing(t *testing.T) {
 		t.Errorf("the table is\n%s%v", &out, err)
 	}
 }
+
+func TestExplainRetiredAlarm(t *testing.T) {
+	s := newEarlierSite(t, release04)
+	for kind, retired := range map[string]bool{"firewall-off": true, "disk-failing": false} {
+		out, _, err := s.execute(Alarm(), "explain", kind)
+		s.check(err)
+		if strings.Contains(out, "no longer raises") != retired || !strings.Contains(out, "What to do:") {
+			t.Errorf("%s is explained as:\n%s", kind, out)
+		}
+	}
+}
