@@ -170,7 +170,7 @@ func siteInstallCommand() *cobra.Command {
 
 // readSiteFile reads the site file at a path, or in that directory. It also returns the directory.
 func readSiteFile(c *cobra.Command, path string) (*trust.SiteFile, string, error) {
-	if info, err := os.Stat(path); err != nil || info.IsDir() {
+	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, "site.yaml")
 	}
 	if strings.EqualFold(filepath.Ext(path), ".iso") {
