@@ -34,6 +34,8 @@ type firewallAudit struct {
 	Exempt []string `json:"exempt,omitempty"`
 	// Elapsed is the time that active controllers have counted, in nanoseconds. It does not depend on the date.
 	Elapsed time.Duration `json:"elapsed,omitempty"`
+	// Starting is set until a sample is complete. Until then, an empty list of denials proves nothing.
+	Starting bool `json:"starting,omitempty"`
 	// Stalled is the name of a host that has not loaded its rules, which stops that count.
 	Stalled string `json:"stalled,omitempty"`
 	// Denials outlast those of the hosts, which forget them after an hour or a restart. [rankDenials] orders them.
@@ -50,9 +52,10 @@ type observedDenial struct {
 
 // auditSample is the result of an interval of the audit.
 type auditSample struct {
-	elapsed time.Duration
-	stalled string
-	denials []observedDenial
+	elapsed  time.Duration
+	stalled  string
+	denials  []observedDenial
+	complete bool // every running host has responded, with its rules loaded
 }
 
 func audits(s *spec.Shared) bool { return s.Firewall.EffectiveMode() == spec.FirewallAudit }
@@ -67,7 +70,7 @@ func (a *firewallAudit) covers(h migrant) bool {
 
 // startAudit returns a new audit of the site. It takes over the further hosts of an earlier one, which may be nil.
 func (f *migrationFacts) startAudit(earlier *firewallAudit) *firewallAudit {
-	next := &firewallAudit{Site: true, Revision: f.revision}
+	next := &firewallAudit{Site: true, Revision: f.revision, Starting: true}
 	if earlier != nil {
 		next.Hosts = earlier.Hosts
 	}
@@ -98,6 +101,7 @@ func (a *firewallAudit) withHost(name string, revision int64) *firewallAudit {
 	next := *cmp.Or(a, &firewallAudit{Revision: revision})
 	next.Hosts = append(slices.Clip(next.Hosts), name)
 	next.Elapsed = 0
+	next.Starting = true
 	return &next
 }
 
@@ -124,7 +128,7 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	if have == nil {
 		return nil
 	}
-	next := &firewallAudit{Revision: have.Revision, Elapsed: have.Elapsed, Stalled: have.Stalled}
+	next := &firewallAudit{Revision: have.Revision, Elapsed: have.Elapsed, Starting: have.Starting, Stalled: have.Stalled}
 	next.Site = have.Site && audits(&f.site.Shared) && !f.modeChanged
 	covered := map[string]*spec.Config{}
 	for _, h := range f.hosts {
@@ -143,6 +147,7 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	}
 	denials := have.Denials
 	if f.sample != nil {
+		next.Starting = have.Starting && !f.sample.complete
 		next.Stalled = f.sample.stalled
 		if next.Stalled == "" {
 			next.Elapsed += f.sample.elapsed
@@ -205,19 +210,37 @@ func rankDenials(list []observedDenial) {
 	})
 }
 
-// sample queries all hosts, because their counts of denials omit open connections. It returns nil unless one is due.
+// sample returns nil unless one is due. At the start of an audit, the first complete one is due at once.
 func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time) *auditSample {
 	if f.record.Audit == nil || g.sampled.IsZero() {
 		g.sampled = now
 	}
-	out := &auditSample{elapsed: now.Sub(g.sampled)}
-	if out.elapsed < auditStep {
+	if f.record.Audit == nil {
 		return nil
 	}
+	summaries, elapsed := g.Firewalls.Summaries(), now.Sub(g.sampled)
+	early := elapsed < auditStep
+	if early && (!f.record.Audit.Starting || !f.allAudit(summaries)) {
+		return nil
+	}
+	out, responses := g.query(ctx, f, summaries)
+	out.complete = f.allAudit(responses)
+	if early && !out.complete {
+		return nil
+	}
+	out.elapsed = elapsed
 	g.sampled = now // before the write, so that no interval counts twice
+	return out
+}
+
+// query asks all hosts for their denials, because their counts omit open connections. It also returns the responses,
+// by host ID.
+func (g *Migration) query(
+	ctx context.Context, f *migrationFacts, summaries map[string]api.FirewallStatus,
+) (*auditSample, map[string]api.FirewallStatus) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	summaries := g.Firewalls.Summaries()
+	out, responses := &auditSample{}, map[string]api.FirewallStatus{}
 	for _, i := range rand.Perm(len(f.hosts)) { // the timeout must not always omit the same hosts
 		h := f.hosts[i]
 		summary, connected := summaries[h.ID]
@@ -230,12 +253,27 @@ func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time
 			if err != nil {
 				continue // the host keeps its denials for the next samples
 			}
+			responses[h.ID] = *status
 			for _, d := range status.Denials {
 				out.denials = append(out.denials, observedDenial{FirewallDenial: d, Host: h.Name})
 			}
 		}
 	}
-	return out
+	return out, responses
+}
+
+// allAudit reports whether the audit has running hosts, and each has a status with its rules loaded.
+func (f *migrationFacts) allAudit(statuses map[string]api.FirewallStatus) (found bool) {
+	for _, h := range f.hosts {
+		if !f.record.Audit.covers(h) || h.Phase != api.InService || h.Availability == api.Offline {
+			continue
+		}
+		if status, ok := statuses[h.ID]; !ok || status.Mode == spec.FirewallOff {
+			return false
+		}
+		found = true
+	}
+	return found
 }
 
 // FirewallAudit describes when the migration enforces the firewall, and what that will deny. It returns "" if no audit
@@ -259,10 +297,29 @@ func (a *firewallAudit) describe(now time.Time) string {
 		when = "once the updates and changes in progress have ended"
 	}
 	text := "the firewall" + a.describeHosts() + " will be enforced " + when
-	if len(a.Denials) == 0 {
-		return text + "; so far it would have denied nothing"
+	switch {
+	case len(a.Denials) > 0:
+		return text + ", and will deny " + a.describeDenials()
+	case a.Starting:
+		return text + "; the hosts are starting to audit, so its denials are not known yet"
 	}
-	return text + ", and will deny " + a.describeDenials()
+	return text + "; in " + describeElapsed(a.Elapsed) + " of the audit, it would have denied nothing"
+}
+
+// describeElapsed rounds the observed time down to a few steps, so that the text of the alarm rarely changes.
+func describeElapsed(elapsed time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case elapsed < time.Hour:
+		return "less than an hour"
+	case elapsed < 3*time.Hour:
+		return "the first hour"
+	case elapsed < day:
+		return "the first 3 hours"
+	case elapsed < 2*day:
+		return "the first day"
+	}
+	return fmt.Sprintf("the first %d days", elapsed/day)
 }
 
 // describeHosts returns " of " and the names of the hosts, or "" if the audit covers the site.

@@ -249,7 +249,7 @@ func TestProtectionWaitsForRestore(t *testing.T) {
 // TestAuditLasts counts only the time in which a controller of this release is active, and the hosts audit.
 func TestAuditLasts(t *testing.T) {
 	s := newOldSite(t, map[string]string{"c": ""})
-	if s.run(time.Hour); !strings.Contains(s.alarm(), "would have denied nothing") {
+	if s.run(time.Hour); !strings.Contains(s.alarm(), "starting to audit") {
 		t.Errorf("the alarm is %q", s.alarm())
 	}
 	denials := []api.FirewallDenial{
@@ -535,4 +535,45 @@ func TestEarlierHostBlocksMigration(t *testing.T) {
 	expect("waits for w", true)
 	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Running}) })
 	expect("waits for update 1", false)
+}
+
+// TestStartOfAudit has hosts that load their rules in turns.
+func TestStartOfAudit(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": "", "w": "", "offline": ""})
+	s.report("offline", func(h *api.Host) { h.Availability = api.Offline })
+	step := func(want string, wantWrite bool) {
+		t.Helper()
+		before, _ := s.History(t.Context())
+		s.run(10 * time.Second)
+		after, _ := s.History(t.Context())
+		if text := s.alarm(); !strings.Contains(text, want) || (after.Revision != before.Revision) != wantWrite {
+			t.Errorf("the alarm is %q, want %q; revisions %d and %d", text, want, before.Revision, after.Revision)
+		}
+	}
+	step("starting to audit", true)
+	denials := []api.FirewallDenial{{Source: "192.0.2.7", Protocol: "tcp", Port: 9100, Packets: 4}}
+	s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit, Denials: denials}}
+	step("starting to audit", false)
+	s.statuses["w"] = api.FirewallStatus{Mode: spec.FirewallOff}
+	step("starting to audit", false)
+	s.statuses["w"] = api.FirewallStatus{Mode: spec.FirewallAudit}
+	step("will deny 192.0.2.7 to 9100/tcp", true)
+	step("will deny 192.0.2.7 to 9100/tcp", false)
+}
+
+func TestAuditReportsObservedTime(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": ""})
+	s.statuses = map[string]api.FirewallStatus{"c": {Mode: spec.FirewallAudit}}
+	for _, step := range []struct {
+		period time.Duration
+		want   string
+	}{
+		{time.Second, "less than an hour"}, {time.Hour, "the first hour"}, {3 * time.Hour, "the first 3 hours"},
+		{19 * time.Hour, "the first 3 hours"}, {time.Hour, "the first day"}, {60 * time.Hour, "the first 3 days"},
+	} {
+		s.run(step.period)
+		if text := s.alarm(); !strings.HasSuffix(text, "; in "+step.want+" of the audit, it would have denied nothing") {
+			t.Errorf("the alarm is %q, want %s", text, step.want)
+		}
+	}
 }
