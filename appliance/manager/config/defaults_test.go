@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/manager/config/firewall"
 	"roost/appliance/spec"
+	specdocument "roost/appliance/spec/document"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -575,5 +576,36 @@ func TestAuditReportsObservedTime(t *testing.T) {
 		if text := s.alarm(); !strings.HasSuffix(text, "; in "+step.want+" of the audit, it would have denied nothing") {
 			t.Errorf("the alarm is %q, want %s", text, step.want)
 		}
+	}
+}
+
+func TestPlanExplainsUnsetDuringAudit(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": ""})
+	s.run(time.Hour)
+	expect := func(request string, plan *api.ConfigPlan, err error, command string) {
+		t.Helper()
+		if err != nil || len(plan.Warnings) != 1 || !strings.HasSuffix(plan.Warnings[0], command+" firewall.mode=enforce.") {
+			t.Errorf("%s: the plan is %+v, %v", request, plan, err)
+		}
+	}
+	s.edit(`{"firewall": {"storage": ["hosts"]}}`) // a client enforces a section that loses its last field
+	have, _ := s.ShowSite(t.Context(), 0)
+	for _, path := range []string{"firewall", "firewall.mode"} {
+		want, _ := s.ShowSite(t.Context(), 0)
+		want.Firewall = new(*want.Firewall)
+		if err := specdocument.Unset(want, path); err != nil {
+			t.Fatal(err)
+		}
+		plan, err := s.PlanSite(t.Context(), want.AsEditOf(have))
+		expect("unset "+path, plan, err, "roost site config set")
+	}
+	want, _ := have.Patched([]byte(`{"firewall": null}`))
+	plan, err := s.PlanSite(t.Context(), want)
+	expect("a file", plan, err, "roost site config set")
+	ofHost, _ := s.has("c").Patched([]byte(`{"firewall": null}`))
+	plan, err = s.Plan(t.Context(), "c", ofHost)
+	expect("a host's file", plan, err, "roost host config set c")
+	if plan, err := s.PlanSite(t.Context(), have); err != nil || len(plan.Warnings) > 0 {
+		t.Errorf("an export has the plan %+v, %v", plan, err)
 	}
 }

@@ -67,6 +67,19 @@ func choosesAudit(tx *store.Tx, name string, have, want *spec.Shared) bool {
 	return audits(want) && want.Firewall.ModeNamed && isAudited(tx, name, have)
 }
 
+// omittedModeWarnings explains why a request that removes the mode of a host, or with "" the site's, does not enforce.
+func omittedModeWarnings(tx *store.Tx, name string, have, want *spec.Shared) []string {
+	if want.Firewall == nil || want.Firewall.Mode != "" || !isAudited(tx, name, have) {
+		return nil
+	}
+	command := "roost site config set"
+	if name != "" {
+		command = "roost host config set " + name
+	}
+	return []string{"Without firewall.mode, the firewall audits until the automatic audit ends; to enforce it now, " +
+		"run " + command + " firewall.mode=enforce."}
+}
+
 // addCancellation adds the effect of a request that [choosesAudit] to its plan.
 func addCancellation(plan *api.ConfigPlan) {
 	removals{"firewall.enforce": true}.addTo(plan)

@@ -45,14 +45,20 @@ func (m *Manager) ForceChange(
 // Plan returns the effects of [Manager.Change], or the error that [Manager.ForceChange] would return.
 func (m *Manager) Plan(ctx context.Context, host string, want *spec.Config) (*api.ConfigPlan, error) {
 	var keepsAudit bool
+	var warnings []string
 	plan, err := m.planChange(ctx, host, func(tx *store.Tx, h *api.Host, have *spec.Config) (*spec.Config, error) {
 		keepsAudit = choosesAudit(tx, h.Name, &have.Shared, &want.Shared)
+		warnings = omittedModeWarnings(tx, h.Name, &have.Shared, &want.Shared)
 		return replacing(want)(tx, h, have)
 	})
-	if err == nil && keepsAudit {
+	if err != nil {
+		return plan, err
+	}
+	plan.Warnings = append(plan.Warnings, warnings...)
+	if keepsAudit {
 		addCancellation(plan)
 	}
-	return plan, err
+	return plan, nil
 }
 
 // Follow removes a host's overrides of the given fields, so that they follow the site configuration.

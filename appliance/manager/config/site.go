@@ -58,19 +58,25 @@ func (m *Manager) History(ctx context.Context) (*api.List[spec.SiteRevision], er
 // PlanSite returns the effects of [Manager.ChangeSite], or the error that it would return.
 func (m *Manager) PlanSite(ctx context.Context, want *spec.SiteConfig) (*api.ConfigPlan, error) {
 	var keepsWindow, keepsAudit bool
+	var warnings []string
 	plan, err := m.plan(ctx, func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
 		u := want.Updates
 		keepsWindow = u != nil && u.Window == nil && u.Rate != "" && have.Config.WindowZone() != ""
 		keepsAudit = choosesAudit(tx, "", &have.Config.Shared, &want.Shared)
+		warnings = omittedModeWarnings(tx, "", &have.Config.Shared, &want.Shared)
 		return m.checkingServers(replacingSite(want))(tx, have)
 	})
-	if err == nil && keepsWindow { // it may have been deleted in an editor
+	if err != nil {
+		return plan, err
+	}
+	plan.Warnings = append(plan.Warnings, warnings...)
+	if keepsWindow { // it may have been deleted in an editor
 		plan.Warnings = append(plan.Warnings, "The omitted update window is kept; to remove it, write window: {}.")
 	}
-	if err == nil && keepsAudit {
+	if keepsAudit {
 		addCancellation(plan)
 	}
-	return plan, err
+	return plan, nil
 }
 
 // PlanRestore returns the effects of restoring an earlier revision of the site configuration.
