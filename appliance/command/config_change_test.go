@@ -26,3 +26,23 @@ func TestWarnsOfNestedEmptySection(t *testing.T) {
 		}
 	}
 }
+
+func TestReportsCanceledEnforcement(t *testing.T) {
+	for changes, canceled := range map[string]bool{"": true, "dns": true, "firewall.mode": false} {
+		s := newEarlierSite(t, release04)
+		for _, path := range []string{"/v1/site/config", "/v1/hosts/c/config"} {
+			s.responses[path] = `{"firewall": {"mode": "audit"}}`
+			s.responses[path+"/plan"] = `{"removes": ["firewall.enforce"],
+				"hosts": [{"name": "c", "changes": [{"field": "` + changes + `"}]}]}`
+		}
+		ofSite, _, err := s.execute(siteConfigSetCommand(), "firewall.mode=audit", "--yes")
+		s.check(err)
+		ofHost, _, err := s.execute(hostConfigSetCommand(), "c", "firewall.mode=audit", "--yes")
+		s.check(err)
+		for _, out := range []string{ofSite, ofHost} {
+			if strings.HasSuffix(out, "is canceled.\n") != canceled {
+				t.Errorf("with a change of %q, the result is %q", changes, out)
+			}
+		}
+	}
+}

@@ -178,20 +178,20 @@ func (h *hostChange) replace(want *spec.Config) error {
 	}
 	if unchanged {
 		have, err := h.site.Config(ctx, h.host)
-		return h.report(plan.Revision, have, err)
+		return h.report(plan, have, err)
 	}
 	next := *want
 	next.Revision = cmp.Or(plan.Revision, want.Revision) // apply exactly what was shown
 	out, err := h.site.ApplyConfig(ctx, h.host, &next, plan, h.force)
-	return h.report(next.Revision, out, err)
+	return h.report(plan, out, err)
 }
 
-// report prints the result of a change of the given revision.
-func (h *hostChange) report(before int64, config *spec.Config, err error) error {
+// report prints the result of a change.
+func (h *hostChange) report(plan *api.ConfigPlan, config *spec.Config, err error) error {
 	if err != nil || !h.partial || *h.format != "table" {
 		return h.print(config, err)
 	}
-	return printRevision(h.command.OutOrStdout(), "The configuration of "+config.Hostname, before, config.Revision)
+	return printRevision(h.command.OutOrStdout(), "The configuration of "+config.Hostname, plan, config.Revision)
 }
 
 func (h *hostChange) follow(fields []string) error {

@@ -80,7 +80,7 @@ func hostConfigRestoreCommand() *cobra.Command {
 			return err
 		}
 		out, err := h.site.ApplyRestoreHost(c.Context(), h.host, revision, plan, h.force)
-		return h.report(plan.Revision, out, err)
+		return h.report(plan, out, err)
 	}
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -145,17 +146,31 @@ func (s *siteChange) execute(plan *api.ConfigPlan, send func() (*spec.SiteConfig
 	case *s.format != "table":
 		err = cli.Table{Value: config.Known()}.Print(out, *s.format)
 	default:
-		err = printRevision(out, "The site's configuration", plan.Revision, config.Revision)
+		err = printRevision(out, "The site's configuration", plan, config.Revision)
 	}
 	return err
 }
 
 // printRevision reports the result of a change of a configuration.
-func printRevision(w io.Writer, subject string, before, after int64) error {
-	state := "is now"
-	if before == after {
+func printRevision(w io.Writer, subject string, plan *api.ConfigPlan, revision int64) error {
+	state, effect := "is now", ""
+	switch {
+	case cancelsEnforcement(plan):
+		state = "keeps firewall.mode=audit, at"
+		effect = " The enforcement after the audit is canceled."
+	case plan.Revision == revision:
 		state = "is unchanged, at"
 	}
-	_, err := fmt.Fprintf(w, "%s %s revision %d.\n", subject, state, after)
+	_, err := fmt.Fprintf(w, "%s %s revision %d.%s\n", subject, state, revision, effect)
 	return err
+}
+
+// cancelsEnforcement reports whether a plan removes the enforcement of the firewall although no mode changes.
+func cancelsEnforcement(plan *api.ConfigPlan) bool {
+	changes := slices.Clone(plan.Changes)
+	for _, h := range plan.Hosts {
+		changes = append(changes, h.Changes...)
+	}
+	ofMode := func(c api.FieldChange) bool { return c.Field == "firewall" || c.Field == "firewall.mode" }
+	return slices.Contains(plan.Removes, "firewall.enforce") && !slices.ContainsFunc(changes, ofMode)
 }

@@ -609,3 +609,19 @@ func TestPlanExplainsUnsetDuringAudit(t *testing.T) {
 		t.Errorf("an export has the plan %+v, %v", plan, err)
 	}
 }
+
+func TestCancellationIsLogged(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": "", "w": ""})
+	s.run(time.Hour)
+	errHost := s.setMode(ann, "w", "audit", "firewall.enforce")
+	_, errSite := s.ChangeSite(t.Context(), ann, s.choosingAudit())
+	var count int
+	s.update(func(tx *store.Tx) {
+		for _, r := range store.Records().Before(tx, "", "", 100) {
+			count += strings.Count(r.Detail, "cancels the enforcement")
+		}
+	})
+	if err := cmp.Or(errHost, errSite); err != nil || count != 2 {
+		t.Errorf("%d events, %v", count, err)
+	}
+}

@@ -117,6 +117,9 @@ func exempt(tx *store.Tx, name string) {
 	migrationRecords().PutAs(tx, siteID, &record)
 }
 
+// cancellationDetail is the text of the event of a request that [choosesAudit].
+const cancellationDetail = "keeps firewall.mode=audit, which cancels the enforcement after the audit"
+
 // keepingAudit extends a source of the site configuration, so that an admin's choice of the mode audit lasts.
 func keepingAudit(by store.Actor, want *spec.SiteConfig, source siteSource, checks []Precondition) siteSource {
 	return func(tx *store.Tx, have *spec.SiteRevision) (*spec.SiteConfig, error) {
@@ -127,7 +130,7 @@ func keepingAudit(by store.Actor, want *spec.SiteConfig, source siteSource, chec
 			return nil, err
 		}
 		exempt(tx, "")
-		tx.Audit(by, "configure site", "site/config", "keeps firewall.mode=audit")
+		tx.Audit(by, "configure site", "site/config", cancellationDetail)
 		return source(tx, have)
 	}
 }
@@ -142,7 +145,7 @@ func keepingHostAudit(by store.Actor, want *spec.Config, checks []Precondition) 
 			}
 			exempt(tx, h.Name)
 			putOverrides(tx, h, have) // the configuration may be unchanged
-			tx.Audit(by, "configure host", "host/"+h.ID, auditDetail("name "+h.Name, "", "keeps firewall.mode=audit"))
+			tx.Audit(by, "configure host", "host/"+h.ID, auditDetail("name "+h.Name, cancellationDetail))
 		case audits(&want.Shared) && !audits(&have.Shared):
 			exempt(tx, h.Name)
 		}
