@@ -48,7 +48,10 @@ func siteConfigHistoryCommand() *cobra.Command {
 			if note == "" {
 				note = "-"
 			}
-			when := r.Time.Local().Format(time.DateTime)
+			when := "-"
+			if !r.Time.IsZero() {
+				when = r.Time.Local().Format(time.DateTime)
+			}
 			order := fmt.Sprintf("%d of %d", len(list)-n, len(list))
 			t.Rows = append(t.Rows, []string{strconv.FormatInt(r.Revision, 10), order, when, r.By, note})
 		}

@@ -625,3 +625,16 @@ func TestCancellationIsLogged(t *testing.T) {
 		t.Errorf("%d events, %v", count, err)
 	}
 }
+
+func TestFirstRevisionKeepsItsTime(t *testing.T) {
+	s := newOldSite(t, map[string]string{"c": ""})
+	created := time.Date(2025, 3, 1, 12, 0, 0, 0, time.UTC)
+	s.report("c", func(h *api.Host) { h.FirstSeen = created })
+	for _, when := range []string{"before", "after"} {
+		history, _ := s.History(t.Context())
+		if first := history.Items[len(history.Items)-1]; !first.Time.Equal(created) {
+			t.Errorf("%s the migration, the first revision is %+v", when, first)
+		}
+		s.run(time.Hour)
+	}
+}

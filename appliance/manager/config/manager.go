@@ -213,8 +213,8 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 		return nil
 	}
 	return &spec.SiteRevision{
-		Schema: 1, Revision: have.Revision, Time: tx.Now(), By: initialAuthor, Note: "taken from host " + self.Name,
-		Config: initialSite(have, m.config.Initial, self.Name),
+		Schema: 1, Revision: have.Revision, Time: self.FirstSeen, By: initialAuthor,
+		Note: "taken from host " + self.Name, Config: initialSite(have, m.config.Initial, self.Name),
 	}
 }
 
