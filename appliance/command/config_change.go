@@ -59,6 +59,9 @@ func applyConfigFile[T spec.Config | spec.SiteConfig, P configuration[T]](
 		if err != nil {
 			return err
 		}
+		if hasNetworkDefaults(want) {
+			fmt.Fprintln(c.ErrOrStderr(), networkDefaultsWarning)
+		}
 		if f.replace {
 			P(want).ClearSections(have)
 			return apply(want)
@@ -73,6 +76,20 @@ func applyConfigFile[T spec.Config | spec.SiteConfig, P configuration[T]](
 		warnOfEmptySections(c, have, changes)
 		return apply(want)
 	})
+}
+
+// networkDefaultsWarning is for a setting of release 0.4. Before the migration, it selects the meanings of network.
+const networkDefaultsWarning = "Warning: networkDefaults has no effect once the site has migrated its defaults; " +
+	"remove it then."
+
+func hasNetworkDefaults(config any) bool {
+	switch c := config.(type) {
+	case *spec.SiteConfig:
+		return c.NetworkDefaults != ""
+	case *spec.Config:
+		return c.NetworkDefaults != ""
+	}
+	return false
 }
 
 // warnOfEmptySections points out an empty section of a file whose author may expect it to remove the stored values.

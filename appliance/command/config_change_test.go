@@ -1,6 +1,8 @@
 package command
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -42,6 +44,21 @@ func TestReportsCanceledEnforcement(t *testing.T) {
 		for _, out := range []string{ofSite, ofHost} {
 			if strings.HasSuffix(out, "is canceled.\n") != canceled {
 				t.Errorf("with a change of %q, the result is %q", changes, out)
+			}
+		}
+	}
+}
+
+func TestWarnsOfNetworkDefaults(t *testing.T) {
+	s := newEarlierSite(t, release04)
+	s.responses["/v1/site/config/plan"] = `{}`
+	file := filepath.Join(t.TempDir(), "site.yaml")
+	for setting, warns := range map[string]bool{"networkDefaults=netplan": true, "timeZone=UTC": false} {
+		s.check(os.WriteFile(file, []byte(strings.Replace(setting, "=", ": ", 1)), 0o600))
+		for _, args := range [][]string{{"set", setting}, {"--file", file}} {
+			_, notes, err := s.execute(siteConfigCommand(), append(args, "--dry-run")...)
+			if err != nil || strings.Contains(notes, networkDefaultsWarning) != warns {
+				t.Errorf("%s, %s: %q, %v", setting, args[0], notes, err)
 			}
 		}
 	}

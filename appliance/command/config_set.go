@@ -68,6 +68,9 @@ func (e *settingEdit) parse(c *cobra.Command, args []string) error {
 			stdin = stdin || value == "-"
 			change = func(config any) error { return document.SetFromFile(config, path, text) }
 		}
+		if !e.unset && strings.EqualFold(path, "networkDefaults") {
+			fmt.Fprintln(c.ErrOrStderr(), networkDefaultsWarning)
+		}
 		e.setsMode = e.setsMode || slices.Contains([]string{"firewall", "firewall.mode"}, strings.ToLower(path))
 		e.steps = append(e.steps, func(config any) error {
 			err := change(config)
