@@ -128,7 +128,9 @@ func (f *migrationFacts) continueAudit() *firewallAudit {
 	if have == nil {
 		return nil
 	}
-	next := &firewallAudit{Revision: have.Revision, Elapsed: have.Elapsed, Starting: have.Starting, Stalled: have.Stalled}
+	next := &firewallAudit{
+		Revision: have.Revision, Elapsed: have.Elapsed, Starting: have.Starting, Stalled: have.Stalled,
+	}
 	next.Site = have.Site && audits(&f.site.Shared) && !f.modeChanged
 	covered := map[string]*spec.Config{}
 	for _, h := range f.hosts {

@@ -573,7 +573,8 @@ func TestAuditReportsObservedTime(t *testing.T) {
 		{19 * time.Hour, "the first 3 hours"}, {time.Hour, "the first day"}, {60 * time.Hour, "the first 3 days"},
 	} {
 		s.run(step.period)
-		if text := s.alarm(); !strings.HasSuffix(text, "; in "+step.want+" of the audit, it would have denied nothing") {
+		text := s.alarm()
+		if !strings.HasSuffix(text, "; in "+step.want+" of the audit, it would have denied nothing") {
 			t.Errorf("the alarm is %q, want %s", text, step.want)
 		}
 	}
@@ -584,7 +585,8 @@ func TestPlanExplainsUnsetDuringAudit(t *testing.T) {
 	s.run(time.Hour)
 	expect := func(request string, plan *api.ConfigPlan, err error, command string) {
 		t.Helper()
-		if err != nil || len(plan.Warnings) != 1 || !strings.HasSuffix(plan.Warnings[0], command+" firewall.mode=enforce.") {
+		want := command + " firewall.mode=enforce."
+		if err != nil || len(plan.Warnings) != 1 || !strings.HasSuffix(plan.Warnings[0], want) {
 			t.Errorf("%s: the plan is %+v, %v", request, plan, err)
 		}
 	}
