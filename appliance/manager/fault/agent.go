@@ -18,12 +18,11 @@ import (
 )
 
 const (
-	batchWindow              = 20 * time.Millisecond // changes within this window are sent together
-	sendBurst                = 10                    // requests sent without delay; after that, one per second
-	resyncInterval           = time.Minute           // interval of full resyncs, in case the site lost state
-	sendTimeout              = 30 * time.Second
-	retryInterval            = 2 * time.Second // after a failed request
-	unsupportedRetryInterval = time.Minute     // if the controller's release does not support the request
+	batchWindow    = 20 * time.Millisecond // changes within this window are sent together
+	sendBurst      = 10                    // requests sent without delay; after that, one per second
+	resyncInterval = time.Minute           // interval of full resyncs, in case the site lost state
+	sendTimeout    = 30 * time.Second
+	retryInterval  = 2 * time.Second // after a failed request
 
 	// startupGrace is the time that all sources get to report once. Until then the agent does not send the list of its
 	// sources, from which the site infers that others are gone.
@@ -203,18 +202,11 @@ func (a *Agent) Run(ctx context.Context) error {
 			}
 			if failed = err; err != nil {
 				a.signal()
-				sleep.For(ctx, retryDelay(err))
+				sleep.For(ctx, retryInterval)
 			}
 		}
 	}
 	return nil
-}
-
-func retryDelay(err error) time.Duration {
-	if api.NotFound.In(err) {
-		return unsupportedRetryInterval
-	}
-	return retryInterval
 }
 
 // send sends all unsent sources, in as many requests as needed. Each source is sent at most once per call, so that one

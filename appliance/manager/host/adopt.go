@@ -33,8 +33,7 @@ func (a *Agent) requestReadmission(
 	adoption.Report.Inventory, a.reported = inventory, nil
 	waiting, err := a.Site.Adopt(ctx, adoption)
 	switch {
-	case api.Gone.In(err) || api.NotFound.In(err):
-		// An operator removed the host, or the site's release does not support readmission.
+	case api.Gone.In(err) || api.NotFound.In(err): // an operator has removed the host
 		if gone, _ := errors.AsType[*api.Problem](err); a.Forgotten != nil && gone.Reset != "" {
 			a.Forgotten()
 		}

@@ -22,12 +22,11 @@ import (
 )
 
 const (
-	pollTimeout              = 50 * time.Second // duration of one long poll
-	retryInterval            = 5 * time.Second  // after a failed poll
-	unsupportedRetryInterval = time.Minute      // if the controller's release does not support the request
-	maxReaders               = 4                // concurrent reads
-	maxBuffered              = 16 << 20         // of lines buffered to reverse their order
-	maxEntrySize             = 4 << 20          // bytes
+	pollTimeout   = 50 * time.Second // duration of one long poll
+	retryInterval = 5 * time.Second  // after a failed poll
+	maxReaders    = 4                // concurrent reads
+	maxBuffered   = 16 << 20         // of lines buffered to reverse their order
+	maxEntrySize  = 4 << 20          // bytes
 )
 
 // Site is the agent's client for the controller. client.Client implements it. It needs its own connection, because a
@@ -70,8 +69,6 @@ func (a *Agent) Run(ctx context.Context) error {
 		}
 		switch {
 		case errors.Is(err, errBroken):
-		case api.NotFound.In(err):
-			sleep.For(ctx, unsupportedRetryInterval)
 		case err != nil:
 			sleep.For(ctx, retryInterval) // the heartbeat already logs an unreachable site
 		case request != nil:

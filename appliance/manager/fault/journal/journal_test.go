@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"roost/appliance/api"
@@ -253,30 +252,6 @@ func TestNobodyAnswers(t *testing.T) {
 		t.Errorf("lines that nobody wants: %v", err)
 	}
 }
-
-// TestOlderSite: a controller whose release does not know the question is asked again, but rarely.
-func TestOlderSite(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		asked := 0
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour-time.Second)
-		defer cancel()
-		agent := &Agent{Log: slog.New(slog.DiscardHandler), Site: old(func() { asked++ })}
-		if err := agent.Run(ctx); err != nil || asked != 60 {
-			t.Errorf("asked %d times, %v", asked, err)
-		}
-	})
-}
-
-type old func()
-
-func (o old) AwaitJournal(context.Context, time.Duration) (*api.JournalRequest, error) {
-	o()
-	return nil, api.NotFound.Errorf("no such route")
-}
-
-func (old) SendJournal(context.Context, string, io.Reader) error { return nil }
-
-func (old) Close() {}
 
 // TestLargeEntries reads past entries whose JSON is several times as long as their megabyte of text. journalctl writes
 // a message with a control character as an array of numbers, and Go escapes markup.

@@ -19,10 +19,9 @@ const (
 	publishInterval = time.Second / 4
 	publishBurst    = 10
 
-	retryInterval            = 2 * time.Second // after a failed request
-	unsupportedRetryInterval = time.Minute     // if the controller's release does not support the request
-	sendTimeout              = 30 * time.Second
-	maxSend                  = 200 // messages per request
+	retryInterval = 2 * time.Second // after a failed request
+	sendTimeout   = 30 * time.Second
+	maxSend       = 200 // messages per request
 
 	// Changes are saved to disk at once, but at most every saveInterval during a storm.
 	saveInterval = 5 * time.Second
@@ -145,8 +144,6 @@ func (s *Server) send(ctx context.Context) {
 		case err == nil:
 			s.state.sent(messages[len(messages)-1].Serial)
 			wake(s.changed)
-		case api.NotFound.In(err):
-			sleep.For(ctx, unsupportedRetryInterval)
 		default: // the heartbeat already logs an unreachable site
 			sleep.For(ctx, retryInterval)
 		}
