@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
@@ -49,6 +51,7 @@ func TestOldDefaults(t *testing.T) {
 	s.Step("the virtual machine has not restarted since the boot", s.checkStarts(3))
 	s.Step("nor has any pod", s.checkPodsUndisturbed)
 	s.Step("the removal of the operator ends the shared key", s.endSharedKey)
+	s.Step("no alarm of the old defaults remains", s.awaitRetiredAlarms)
 	s.Step("roll back to 0.4", func(ctx context.Context) error {
 		begin := time.Now()
 		if err := s.Roost(ctx, "host", "rollback", "controller-0"); err != nil {
@@ -161,6 +164,17 @@ func (s *site) awaitMigration(ctx context.Context) error {
 	return errors.Join(err, s.Roost(ctx, "site", "config", "history"), s.Roost(ctx, "site", "status"))
 }
 
+// awaitRetiredAlarms takes until ten minutes after the boot, when the host reports which of its checks are gone.
+func (s *site) awaitRetiredAlarms(ctx context.Context) error {
+	s.AllowIdle(10*time.Minute + e2e.IdleLimit)
+	return s.AwaitAlarms(ctx, func(alarms []api.Alarm) bool {
+		return !slices.ContainsFunc(alarms, func(a api.Alarm) bool {
+			kind, _ := catalogue.Get(a.Kind)
+			return kind.Retired && e2e.IsPresent(a)
+		})
+	})
+}
+
 const sharedStatus = "CEPH_ARGS= ceph --conf shared/ceph.conf --keyring shared/ceph.client.admin.keyring status"
 
 func (s *site) issueSharedKey(ctx context.Context) error {
@@ -178,5 +192,8 @@ func (s *site) endSharedKey(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.StockScript(ctx, ". own/ceph.env; ceph status"), s.CheckCeph(ctx))
+	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, allComponents()...)); err != nil {
+		return err
+	}
+	return s.StockScript(ctx, ". own/ceph.env; ceph status")
 }
