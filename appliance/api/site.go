@@ -29,7 +29,7 @@ const (
 	RetiredHeader = "Roost-Retired"
 
 	// ControllersHeader lists the URLs of the controllers and of the site addresses, separated by commas. It is in
-	// every response. Hosts and operators store them for failover.
+	// every response of a controller with quorum. Hosts and operators store them for failover.
 	ControllersHeader = "Roost-Controllers"
 
 	// StaleHeader is "true" in the response of a controller without quorum. The response comes from that controller's

@@ -58,18 +58,25 @@ func (s *Server) refresh(ctx context.Context) {
 		s.virtualIPs.Store(new(virtualIPs(tx)))
 		return nil
 	})
-	if err != nil || s.config.Store.Stale(ctx) { // hosts must not learn a stale list of controllers
+	if err != nil || s.config.Store.Stale(ctx) {
+		s.controllers.Store(nil)
 		return // retried within a minute
 	}
 	headers := http.Header{}
 	if len(retired) > 0 {
 		headers.Set(api.RetiredHeader, strings.Join(retired, ","))
 	}
-	if len(urls) > 0 {
-		headers.Set(api.ControllersHeader, strings.Join(urls, ","))
-	}
 	s.headers.Store(&headers)
+	s.controllers.Store(&urls)
 	s.streams.cancelDenied(open, site)
+}
+
+// listControllers adds the controllers to a response, unless this one may have missed a change. Hosts replace their list
+// with it, and would not find a controller that it omits.
+func (s *Server) listControllers(header http.Header) {
+	if urls := s.controllers.Load(); urls != nil && len(*urls) > 0 && s.config.Store.HasLeader() {
+		header.Set(api.ControllersHeader, strings.Join(*urls, ","))
+	}
 }
 
 // controllerURLs returns the URLs of all controllers, followed by those of the virtual IPs. The latter remain valid

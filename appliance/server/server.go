@@ -134,10 +134,11 @@ type Config struct {
 
 // Server serves the API.
 type Server struct {
-	config  Config
-	routes  []route
-	streams streams
-	headers atomic.Pointer[http.Header] // added to every response; nil: none yet
+	config      Config
+	routes      []route
+	streams     streams
+	headers     atomic.Pointer[http.Header] // added to every response; nil: none yet
+	controllers atomic.Pointer[[]string]    // their URLs; nil if the last refresh failed
 
 	document func() ([]byte, error) // the OpenAPI document, built on first use
 
@@ -277,6 +278,7 @@ func (s *Server) Handler() http.Handler {
 		if headers := s.headers.Load(); headers != nil {
 			maps.Copy(w.Header(), *headers)
 		}
+		s.listControllers(w.Header())
 		mux.ServeHTTP(w, r)
 	})
 }

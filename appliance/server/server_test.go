@@ -312,6 +312,14 @@ func TestControllersAreNamed(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.wantControllers("https://10.0.0.2:7443,https://10.0.0.3:7443,https://10.0.0.100:7443,https://[fd00::100]:7443")
+
+	// A controller that cannot read the current list does not repeat its last one.
+	failed, cancel := context.WithCancel(t.Context())
+	cancel()
+	o.server.refresh(failed)
+	if got := o.call("nobody", http.MethodGet, "/v1/site", "").Header().Get(api.ControllersHeader); got != "" {
+		t.Errorf("after a failed refresh, the response names %q", got)
+	}
 }
 
 func (o *office) wantControllers(want string) {

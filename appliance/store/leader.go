@@ -117,6 +117,9 @@ func (s *Store) isLeader() bool { return s.leader() == s.etcd.Server.MemberID() 
 // IsLeader reports whether this member is the leader, and its controller therefore the active one.
 func (s *Store) IsLeader() bool { return s.isLeader() }
 
+// HasLeader reports whether this member knows a leader. It does not soon after it has lost quorum.
+func (s *Store) HasLeader() bool { return s.leader() != 0 }
+
 // CheckLeader returns nil if this member is the leader. Otherwise it returns a problem that redirects the request to
 // the active controller.
 func (s *Store) CheckLeader(ctx context.Context) error {
