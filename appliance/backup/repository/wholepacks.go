@@ -21,13 +21,13 @@ type wholePacks struct {
 	target *target
 
 	mu     sync.Mutex
+	reads  map[blob.ID]int // kept apart from recent, so that packs with few reads do not evict a loaded one
 	recent []*recentPack
 }
 
 type recentPack struct {
-	id    blob.ID
-	reads int
-	load  func() ([]byte, error)
+	id   blob.ID
+	load func() ([]byte, error)
 }
 
 // get returns nil if a place should be read by itself.
@@ -50,6 +50,13 @@ func (w *wholePacks) get(ctx context.Context, at place) ([]byte, error) {
 func (w *wholePacks) loader(ctx context.Context, id blob.ID) func() ([]byte, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.reads == nil {
+		w.reads = map[blob.ID]int{}
+	}
+	w.reads[id]++
+	if w.reads[id] <= singleReads {
+		return nil
+	}
 	i := slices.IndexFunc(w.recent, func(p *recentPack) bool { return p.id == id })
 	if i < 0 {
 		load := sync.OnceValues(func() ([]byte, error) {
@@ -63,11 +70,7 @@ func (w *wholePacks) loader(ctx context.Context, id blob.ID) func() ([]byte, err
 		i = len(w.recent)
 		w.recent = append(w.recent, &recentPack{id: id, load: load})
 	}
-	pack := w.recent[i]
-	if pack.reads++; pack.reads <= singleReads {
-		return nil
-	}
-	return pack.load
+	return w.recent[i].load
 }
 
 type packBuffer struct{ bytes.Buffer }
