@@ -71,8 +71,8 @@ func (s *Server) refresh(ctx context.Context) {
 	s.streams.cancelDenied(open, site)
 }
 
-// listControllers adds the controllers to a response, unless this one may have missed a change. Hosts replace their list
-// with it, and would not find a controller that it omits.
+// listControllers adds the controllers to a response, unless this one may have missed a change. Hosts replace their
+// list with it, and would not find a controller that it omits.
 func (s *Server) listControllers(header http.Header) {
 	if urls := s.controllers.Load(); urls != nil && len(*urls) > 0 && s.config.Store.HasLeader() {
 		header.Set(api.ControllersHeader, strings.Join(*urls, ","))
