@@ -94,6 +94,11 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 		}
 		return alarm, encrypted
 	}
+	h.Software.Rollback = "1"
+	if alarm, encrypted := reconcile(); encrypted || alarm == "" {
+		t.Fatalf("while the controller rolls back: encrypted %v, alarm %q", encrypted, alarm)
+	}
+	h.Software.Rollback = ""
 	until(t, func() error {
 		if alarm, encrypted := reconcile(); alarm != "" || !encrypted || len(c.store.Members(t.Context())) != 1 {
 			return fmt.Errorf("encrypted %v, alarm %q, members %v", encrypted, alarm, c.store.Members(t.Context()))
