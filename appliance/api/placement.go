@@ -2,7 +2,6 @@ package api
 
 import (
 	"cmp"
-	"fmt"
 	"net/url"
 	"slices"
 	"time"
@@ -262,33 +261,4 @@ type ServiceStatus struct {
 	Cordoned bool `json:"cordoned,omitempty"`
 	// Last step of a rotation of secrets that all components of the host have completed; absent unless one is active.
 	SecretsStep string `json:"secretsStep,omitempty"`
-}
-
-// Operation is a long-running change of a component, which resumes after any interruption.
-type Operation struct {
-	// Kind of the change.
-	Kind     string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending"`
-	Subject  string `json:"subject"`            // affected host, disk or component
-	Step     string `json:"step"`               // current step, in a few words
-	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured
-	Blocker  string `json:"blocker,omitempty"`  // why it cannot continue, and the command that helps
-}
-
-// RemoveHost is the kind of a departure's operation.
-const RemoveHost = "remove-host"
-
-// PendingChange is the kind of an operation that has not started, and that starts by itself. Its step has the reason.
-// It has a blocker only if a host must be updated first.
-const PendingChange = "pending"
-
-// Describe returns the step with its progress and blocker.
-func (o Operation) Describe() string {
-	text := o.Step
-	if o.Progress > 0 {
-		text += fmt.Sprintf(" (%d %%)", o.Progress)
-	}
-	if o.Blocker != "" {
-		text += ": " + o.Blocker
-	}
-	return text
 }

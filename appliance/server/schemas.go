@@ -70,6 +70,7 @@ func siteSchemaExceptions() map[reflect.Type]string {
 		reflect.TypeFor[api.Member]():          "Vote",
 		reflect.TypeFor[api.MonitorStatus]():   "CephMonitorStatus",
 		reflect.TypeFor[api.OffsiteBackup]():   "OutsideBackup",
+		reflect.TypeFor[api.Operations]():      "OperationList",
 		reflect.TypeFor[api.RaisedFullRatio](): "CephRaisedFullRatio",
 		reflect.TypeFor[api.Rebuild]():         "CephRebuild",
 		reflect.TypeFor[api.RebuildRequest]():  "CephRebuildRequest",

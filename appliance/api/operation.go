@@ -1,0 +1,58 @@
+package api
+
+import (
+	"fmt"
+	"time"
+)
+
+// Operations is the operations that are in progress, and the recent ones that have ended.
+type Operations struct {
+	Items []Operation `json:"items"` // the oldest first
+}
+
+// Operation is a change that takes time, and that continues after its request has returned. In the status of a host or
+// of the site's services, it has only a kind, a subject, a step, progress and a blocker.
+type Operation struct {
+	ID string `json:"id,omitempty"` // ID of the operation, which is unique among all kinds
+	// Kind of the change.
+	Kind string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending,vm,backup,verify-backup,restore,import-image,verify-site,repair-volume,update,repair-ceph,restore-openstack"`
+	// The change, as in the audit log: create VM, resize VM, and so on.
+	Action  string `json:"action,omitempty"`
+	Subject string `json:"subject"`      // affected object, such as a host, a disk, a VM or a component
+	By      string `json:"by,omitempty"` // requester, as in the audit log: operator/NAME or manager/NAME
+
+	// State of the operation. One that was canceled has failed, unless it was complete already.
+	State    State  `json:"state,omitempty" enum:"running,done,failed"`
+	Step     string `json:"step"`               // current step, in a few words; empty once it has ended
+	Progress int    `json:"progress,omitempty"` // progress of the step in percent, if it can be measured
+	Blocker  string `json:"blocker,omitempty"`  // why it cannot continue, and the command that helps
+
+	Cancelable bool `json:"cancelable,omitempty"` // the current step can be canceled
+	Canceled   bool `json:"canceled,omitempty"`   // it was canceled; it keeps running until it has cleaned up
+
+	Started time.Time `json:"started,omitzero"` // time of the request
+	Ended   time.Time `json:"ended,omitzero"`   // absent while it runs
+	Error   string    `json:"error,omitempty"`  // why it has failed; present already while it cleans up
+}
+
+// RemoveHost is the kind of a departure's operation.
+const RemoveHost = "remove-host"
+
+// PendingChange is the kind of an operation that has not started, and that starts by itself. Its step has the reason.
+// It has a blocker only if a host must be updated first.
+const PendingChange = "pending"
+
+// HasEnded reports whether the operation is done or has failed.
+func (o Operation) HasEnded() bool { return o.State == Done || o.State == Failed }
+
+// Describe returns the step with its progress and blocker.
+func (o Operation) Describe() string {
+	text := o.Step
+	if o.Progress > 0 {
+		text += fmt.Sprintf(" (%d %%)", o.Progress)
+	}
+	if o.Blocker != "" {
+		text += ": " + o.Blocker
+	}
+	return text
+}
