@@ -28,7 +28,7 @@ type kitRecord struct {
 	Signer  images.Digest `json:"signer"`  // fingerprint of the controller's CA
 }
 
-func kits() store.Table[kitRecord] { return store.PerHost[kitRecord](KitKind) }
+func kits() store.Table[kitRecord] { return store.TableOf[kitRecord](KitKind) }
 
 // targetsDigest identifies the targets of a section with their credentials, but not its schedule or retention.
 func targetsDigest(section *spec.BackupTarget) images.Digest {

@@ -368,9 +368,9 @@ func (m *Manager) temporary() (*os.File, error) {
 }
 
 // offsite holds the newest backups that left the controller, and restorations the last restore.
-func offsite() store.Table[api.OffsiteBackup] { return store.PerHost[api.OffsiteBackup]("backup") }
+func offsite() store.Table[api.OffsiteBackup] { return store.TableOf[api.OffsiteBackup]("backup") }
 func restorations() store.Table[api.Restoration] {
-	return store.PerHost[api.Restoration]("restoration")
+	return store.TableOf[api.Restoration]("restoration")
 }
 
 // IDs of these records.

@@ -89,7 +89,7 @@ func New(config Config) *Manager {
 	return &Manager{config: config}
 }
 
-func secrets() store.Table[Secrets] { return store.PerHost[Secrets]("secret") }
+func secrets() store.Table[Secrets] { return store.TableOf[Secrets]("secret") }
 
 // HasSecrets reports whether the site has generated the secrets of a component, which it does at the first request.
 func HasSecrets(tx *store.Tx, component string) bool { return secrets().Get(tx, component) != nil }

@@ -33,7 +33,7 @@ const (
 	uplinkFile = "uplink.json"
 )
 
-func memberships() store.Table[fleet.Record] { return store.PerHost[fleet.Record](membershipKind) }
+func memberships() store.Table[fleet.Record] { return store.TableOf[fleet.Record](membershipKind) }
 
 // addFleet connects the site to its hub, if it has or gets a membership. A seed has none.
 func (c *Control) addFleet(registry http.Handler) {

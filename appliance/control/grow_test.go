@@ -123,7 +123,7 @@ func TestUnreadableSiteIsNotLost(t *testing.T) {
 	config.existing = true
 	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 		later := "of a later release"
-		store.PerHost[string]("site").PutAs(tx, "site", &later)
+		store.TableOf[string]("site").PutAs(tx, "site", &later)
 		return nil
 	}); err != nil {
 		t.Fatal(err)

@@ -119,7 +119,7 @@ func judgeSurvivor(t *testing.T, ann, stranger *client.Client) {
 
 // signIn stores the session of a browser whose cookie is "ann".
 func signIn(tx *store.Tx, operator images.Digest) {
-	store.PerHost[api.Session]("session").PutAs(tx, images.DigestOf([]byte("ann")).Hex(), &api.Session{
+	store.TableOf[api.Session]("session").PutAs(tx, images.DigestOf([]byte("ann")).Hex(), &api.Session{
 		Schema: 1, Key: operator, Source: "127.0.0.1", Used: tx.Now(), Expires: tx.Now().Add(time.Hour),
 	})
 }

@@ -114,7 +114,7 @@ func TestWhoIsMissing(t *testing.T) {
 
 // recordSurvivorSite stores a site with two controllers, the operator ann, the host w and a receiver without delays.
 func recordSurvivorSite(tx *store.Tx, key, hostKey *ecdsa.PrivateKey, hook string) {
-	store.PerHost[api.Receiver]("receiver").PutAs(tx, "hook", &api.Receiver{
+	store.TableOf[api.Receiver]("receiver").PutAs(tx, "hook", &api.Receiver{
 		Schema: 1, Name: "hook", Type: api.Webhook, URL: hook, Delays: map[api.Severity]string{api.Critical: "0s"},
 	})
 	store.Sites().Put(tx, &api.Site{Schema: 1, Name: "lab", Operators: map[images.Digest]string{

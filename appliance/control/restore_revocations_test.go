@@ -157,7 +157,7 @@ func TestRepairIgnoresOlderRevocations(t *testing.T) {
 
 // TestRepairKeepsRestrictions restricts the hub, the firewall, the disks and the console after a backup.
 func TestRepairKeepsRestrictions(t *testing.T) {
-	certificates := store.PerHost[api.ConsoleCertificate](trust.CertificateKind)
+	certificates := store.TableOf[api.ConsoleCertificate](trust.CertificateKind)
 	member := func(allow ...string) *fleet.Record {
 		return &fleet.Record{Schema: 1, FleetMembership: api.FleetMembership{Fleet: "key", Allow: allow, Offline: true}}
 	}

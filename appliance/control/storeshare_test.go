@@ -50,7 +50,7 @@ func TestStoreShare(t *testing.T) {
 		return alarm, u
 	}
 	fill := func(tx *store.Tx) {
-		store.PerHost[string]("filler").PutAs(tx, tx.NextID(), new(strings.Repeat("x", 16<<10)))
+		store.TableOf[string]("filler").PutAs(tx, tx.NextID(), new(strings.Repeat("x", 16<<10)))
 	}
 	alarm, u := round("", fill)
 	for alarm == nil && u.Bytes < u.Share {

@@ -21,7 +21,7 @@ type ownership struct {
 	Pool      []netip.Addr `json:"pool,omitempty"` // addresses of load balancers
 }
 
-func ownerships() store.Table[ownership] { return store.PerHost[ownership]("address-ownership") }
+func ownerships() store.Table[ownership] { return store.TableOf[ownership]("address-ownership") }
 
 // siteAddresses holds the site's virtual IPs while this controller is active.
 type siteAddresses struct {

@@ -17,7 +17,7 @@ func TestKeepAudit(t *testing.T) {
 		site := &spec.SiteConfig{Shared: spec.Shared{Firewall: &spec.Firewall{Mode: spec.FirewallAudit}}}
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Schema: 1, Revision: 1, Config: site})
 		record := map[string]any{"schema": 1, "revision": 1, "audit": map[string]any{"site": true, "revision": 1}}
-		store.PerHost[map[string]any](config.MigrationKind).PutAs(tx, "site", &record)
+		store.TableOf[map[string]any](config.MigrationKind).PutAs(tx, "site", &record)
 		return nil
 	}); err != nil {
 		t.Fatal(err)
@@ -50,7 +50,7 @@ func TestKeepAuditOfHost(t *testing.T) {
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Schema: 1, Revision: 1, Config: site})
 		store.FirstConfig(tx, "host", &spec.Config{Schema: 1, Hostname: "host", Shared: shared})
 		record := map[string]any{"schema": 1, "revision": 1, "audit": map[string]any{"site": true, "revision": 1}}
-		store.PerHost[map[string]any](config.MigrationKind).PutAs(tx, "site", &record)
+		store.TableOf[map[string]any](config.MigrationKind).PutAs(tx, "site", &record)
 		return nil
 	}); err != nil {
 		t.Fatal(err)

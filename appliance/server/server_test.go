@@ -346,7 +346,7 @@ func TestWatchResumes(t *testing.T) {
 	rename := func(name string) {
 		revision, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 			store.Hosts().Put(tx, &api.Host{ID: "h", Name: name})
-			store.PerHost[api.Grant]("grant").PutAs(tx, "h", &api.Grant{Chain: "secret"})
+			store.TableOf[api.Grant]("grant").PutAs(tx, "h", &api.Grant{Chain: "secret"})
 			return nil
 		})
 		if err != nil {

@@ -93,7 +93,7 @@ func TestOldSessionsAreAskedFirst(t *testing.T) {
 	o := newOffice(t)
 	session := o.signIn("admin", "")
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-		sessions, id := store.PerHost[api.Session]("session"), images.DigestOf([]byte(session)).Hex()
+		sessions, id := store.TableOf[api.Session]("session"), images.DigestOf([]byte(session)).Hex()
 		s := sessions.Get(tx, id)
 		s.Begun = s.Begun.Add(-13 * time.Hour)
 		sessions.PutAs(tx, id, s)

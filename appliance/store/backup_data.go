@@ -11,13 +11,13 @@ import (
 const DataBackupKind = "data-backup"
 
 // DataBackups has the status of the backups of data. It exists while the site has the setting backup.data.
-func DataBackups() Table[api.DataBackupStatus] { return PerHost[api.DataBackupStatus](DataBackupKind) }
+func DataBackups() Table[api.DataBackupStatus] { return TableOf[api.DataBackupStatus](DataBackupKind) }
 
 // DataRestoreKind is the kind of the records of [DataRestores].
 const DataRestoreKind = "data-restore" // frozen: stored
 
 // DataRestores has the jobs that restore data.
-func DataRestores() Table[api.BackupJob] { return PerHost[api.BackupJob](DataRestoreKind) }
+func DataRestores() Table[api.BackupJob] { return TableOf[api.BackupJob](DataRestoreKind) }
 
 // DataBackupSummary returns the age of the backups of data, or nil if the site has no target for them.
 func DataBackupSummary(tx *Tx) *api.DataBackupSummary {
@@ -45,7 +45,7 @@ const dataRecoveryID = "recovery"
 
 // DataRecoveryOf returns the site's record, which may be empty.
 func DataRecoveryOf(tx *Tx) DataRecovery {
-	if recovery := PerHost[DataRecovery](DataBackupKind).Get(tx, dataRecoveryID); recovery != nil {
+	if recovery := TableOf[DataRecovery](DataBackupKind).Get(tx, dataRecoveryID); recovery != nil {
 		return *recovery
 	}
 	return DataRecovery{}
@@ -53,7 +53,7 @@ func DataRecoveryOf(tx *Tx) DataRecovery {
 
 // PutDataRecovery stores the site's record.
 func PutDataRecovery(tx *Tx, recovery DataRecovery) {
-	PerHost[DataRecovery](DataBackupKind).PutAs(tx, dataRecoveryID, &recovery)
+	TableOf[DataRecovery](DataBackupKind).PutAs(tx, dataRecoveryID, &recovery)
 }
 
 // AwaitsRebuild reports whether the site was restored to a new machine, and its Ceph has not been rebuilt since.

@@ -14,7 +14,7 @@ func TestBefore(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	events := PerHost[int]("event")
+	events := TableOf[int]("event")
 	for n, pause := range []time.Duration{
 		0, 300 * 24 * time.Hour, 0, time.Nanosecond, time.Hour, 0, 30 * 24 * time.Hour,
 	} {
@@ -65,7 +65,7 @@ func TestBeforeInStorm(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	events := PerHost[string]("event")
+	events := TableOf[string]("event")
 	for n := range 30 {
 		now = now.Add(time.Duration(n*n) * time.Millisecond)
 		if _, err := s.Update(t.Context(), func(tx *Tx) error {

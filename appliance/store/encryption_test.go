@@ -34,7 +34,7 @@ func unlocks(holder string) func(map[string][]byte) ([]byte, error) {
 	}
 }
 
-func secretsOf() Table[string] { return PerHost[string]("secret") }
+func secretsOf() Table[string] { return TableOf[string]("secret") }
 
 func keep(t *testing.T, s *Store, id, text string) {
 	t.Helper()

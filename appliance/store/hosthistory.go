@@ -20,4 +20,4 @@ type HostRevision struct {
 }
 
 // HostHistories holds the history of each host whose configuration an operator has changed, by host ID.
-func HostHistories() Table[HostHistory] { return PerHost[HostHistory]("confighistory") }
+func HostHistories() Table[HostHistory] { return TableOf[HostHistory]("confighistory") }

@@ -86,7 +86,7 @@ func joinSightings(tx *Tx, hosts []*api.Host, shared bool) []*api.Host {
 
 // evidences holds the journals of failed boots, by host ID. Each entry is a failure reduced to its log and the fields
 // that identify it.
-func evidences() Table[[]api.Failure] { return PerHost[[]api.Failure]("evidence") }
+func evidences() Table[[]api.Failure] { return TableOf[[]api.Failure]("evidence") }
 
 func sameBoot(a, b *api.Failure) bool { return a.Release == b.Release && a.Time.Equal(b.Time) }
 

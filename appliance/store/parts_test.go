@@ -29,7 +29,7 @@ func update(t *testing.T, s *store.Store, f func(tx *store.Tx)) int64 {
 }
 
 // raw is a host's record as a release without parts reads and writes it.
-func raw() store.Table[api.Host] { return store.PerHost[api.Host]("host") }
+func raw() store.Table[api.Host] { return store.TableOf[api.Host]("host") }
 
 // TestHostInParts writes a host with the evidence of a failed release, and sees it.
 func TestHostInParts(t *testing.T) {
@@ -145,7 +145,7 @@ func TestAuditRecordIsOneList(t *testing.T) {
 		update(t, s, func(tx *store.Tx) { tx.AuditResult(store.Actor{Name: actor}, "do", "x", result, "") })
 	}
 	update(t, s, func(tx *store.Tx) {
-		old := store.PerHost[api.Record]("audit")
+		old := store.TableOf[api.Record]("audit")
 		for range 4 {
 			id := tx.NextID()
 			old.PutAs(tx, id, &api.Record{ID: id, Actor: "enrolling/old", Result: "ok"})

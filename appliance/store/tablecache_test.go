@@ -145,7 +145,7 @@ func peekAll(t *testing.T, tx *Tx) {
 func TestUnreadTableIsEvicted(t *testing.T) {
 	s := led(t, t.TempDir())
 	defer s.Close()
-	numbers := PerHost[int]("number")
+	numbers := TableOf[int]("number")
 	update := func(f func(tx *Tx)) {
 		t.Helper()
 		if _, err := s.Update(t.Context(), func(tx *Tx) error { f(tx); return nil }); err != nil {

@@ -125,18 +125,18 @@ func Operators() Table[api.Operator] {
 	return Table[api.Operator]{kind: "operator", identify: func(o *api.Operator) string { return o.Fingerprint.Hex() }}
 }
 
-// PerHost returns a table with at most one object per host, such as its enrollment. The objects do not contain their
-// host's ID, so they are written with [Table.PutAs].
-func PerHost[T any](kind string) Table[T] {
+// TableOf returns the table of a kind of object that does not contain its own ID, such as a session or the enrollment
+// of a host. Such objects are written with [Table.PutAs].
+func TableOf[T any](kind string) Table[T] {
 	return Table[T]{kind: kind}
 }
 
 // Inventories holds the hardware of hosts, by host id.
-func Inventories() Table[api.Inventory] { return PerHost[api.Inventory]("inventory") }
+func Inventories() Table[api.Inventory] { return TableOf[api.Inventory]("inventory") }
 
 // Votes holds the cluster memberships of controllers and witnesses, by host ID. It is empty if the site has always had
 // one controller.
-func Votes() Table[api.Member] { return PerHost[api.Member]("vote") }
+func Votes() Table[api.Member] { return TableOf[api.Member]("vote") }
 
 // Configs holds the desired configurations of hosts, by host ID.
 func Configs() Table[spec.Config] {
@@ -152,7 +152,7 @@ func SiteRevisions() Table[spec.SiteRevision] {
 }
 
 // Differences holds each host's overrides of the site's configuration, by host ID.
-func Differences() Table[spec.Difference] { return PerHost[spec.Difference]("difference") }
+func Differences() Table[spec.Difference] { return TableOf[spec.Difference]("difference") }
 
 func (t Table[T]) key(id string) string { return prefix + t.kind + "/" + id }
 

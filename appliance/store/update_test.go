@@ -96,7 +96,7 @@ func TestFullStoreUpdatesOnce(t *testing.T) {
 		N    int
 		Text string
 	}
-	counts := PerHost[count]("count")
+	counts := TableOf[count]("count")
 	for want := 1; want <= 300; want++ {
 		n := 0
 		if _, err := s.Update(t.Context(), func(tx *Tx) error {

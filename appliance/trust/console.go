@@ -20,7 +20,7 @@ import (
 const CertificateKind = "certificate"
 
 func certificates() store.Table[api.ConsoleCertificate] {
-	return store.PerHost[api.ConsoleCertificate](CertificateKind)
+	return store.TableOf[api.ConsoleCertificate](CertificateKind)
 }
 
 const consoleID = "console" // the only ID in that table

@@ -23,7 +23,7 @@ const AuthorityCertificateKind = "authority-certificate"
 // authorityCertificates is keyed by the hexadecimal key fingerprint. It is separate from [authorities], which earlier
 // releases rewrite.
 func authorityCertificates() store.Table[authorityCertificate] {
-	return store.PerHost[authorityCertificate](AuthorityCertificateKind)
+	return store.TableOf[authorityCertificate](AuthorityCertificateKind)
 }
 
 type authorityCertificate struct {

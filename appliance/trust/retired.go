@@ -19,7 +19,7 @@ type authorityRecord struct {
 }
 
 // authorities is keyed by the hexadecimal fingerprint.
-func authorities() store.Table[authorityRecord] { return store.PerHost[authorityRecord]("authority") }
+func authorities() store.Table[authorityRecord] { return store.TableOf[authorityRecord]("authority") }
 
 // Fingerprint returns the fingerprint of the CA's key.
 func (a *Authority) Fingerprint() images.Digest { return Fingerprint(a.chain()[0].PublicKey) }

@@ -31,8 +31,8 @@ const (
 // [Manager.MoveSession] checks it. It is derived from the first secret and a key in the record, so neither a cookie
 // nor a copy of the store reveals it.
 
-func sessions() store.Table[api.Session] { return store.PerHost[api.Session]("session") }
-func tickets() store.Table[api.Session]  { return store.PerHost[api.Session]("ticket") }
+func sessions() store.Table[api.Session] { return store.TableOf[api.Session]("session") }
+func tickets() store.Table[api.Session]  { return store.TableOf[api.Session]("ticket") }
 
 // newSecret returns a URL-safe secret of 256 bits, and its key in the store.
 func newSecret() (text, name string) {

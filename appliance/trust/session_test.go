@@ -203,7 +203,7 @@ func TestSessionsOfEarlierReleases(t *testing.T) {
 	stored := json.RawMessage(`{"schema": 1, "key": "sha256:a", "role": "admin", "source": "10.0.0.9", "agent": "Firefox",
 		"begun": "` + h.now.Format(time.RFC3339) + `", "expires": "` + h.now.Add(time.Hour).Format(time.RFC3339) + `"}`)
 	if _, err := h.store.Update(t.Context(), func(tx *store.Tx) error {
-		store.PerHost[json.RawMessage]("session").PutAs(tx, images.DigestOf([]byte("old")).Hex(), &stored)
+		store.TableOf[json.RawMessage]("session").PutAs(tx, images.DigestOf([]byte("old")).Hex(), &stored)
 		return nil
 	}); err != nil {
 		t.Fatal(err)

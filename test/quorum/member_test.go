@@ -93,10 +93,10 @@ type (
 )
 
 var (
-	registers = store.PerHost[register]("register")
-	elements  = store.PerHost[element]("element")
-	tails     = store.PerHost[tail]("tail")
-	effects   = store.PerHost[effect]("effect")
+	registers = store.TableOf[register]("register")
+	elements  = store.TableOf[element]("element")
+	tails     = store.TableOf[tail]("tail")
+	effects   = store.TableOf[effect]("effect")
 )
 
 type request struct {

@@ -25,7 +25,7 @@ type requestEpoch struct {
 }
 
 func requestEpochs() store.Table[requestEpoch] {
-	return store.PerHost[requestEpoch]("data-restore-epoch")
+	return store.TableOf[requestEpoch]("data-restore-epoch")
 }
 
 // dropOutdated ends the restores in a store that is from a backup. They may have ended long ago, and would replace

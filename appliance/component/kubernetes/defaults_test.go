@@ -45,7 +45,7 @@ func TestFormerDefaultsOfSite(t *testing.T) {
 		delete(secrets, step.without)
 		if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 			if i > 0 {
-				store.PerHost[component.Secrets]("secret").PutAs(tx, name, &secrets)
+				store.TableOf[component.Secrets]("secret").PutAs(tx, name, &secrets)
 			}
 			if got := FormerDefaults(tx); !reflect.DeepEqual(got, step.want) {
 				t.Errorf("step %d: got %+v", i, got)

@@ -26,7 +26,7 @@ type holding struct {
 	Own    []string `json:"own,omitempty"` // see [api.ClaimResult]; another host may take these
 }
 
-func holdings() store.Table[holding] { return store.PerHost[holding]("vm-holding") }
+func holdings() store.Table[holding] { return store.TableOf[holding]("vm-holding") }
 
 func (r *holding) has(vm string) bool {
 	return slices.Contains(r.Held, vm) || slices.Contains(r.Own, vm)

@@ -18,7 +18,7 @@ import (
 
 const recordKind = "registry-image" // frozen: stored
 
-func records() store.Table[image] { return store.PerHost[image](recordKind) }
+func records() store.Table[image] { return store.TableOf[image](recordKind) }
 
 // image is the record of a manifest or index in one repository.
 type image struct {

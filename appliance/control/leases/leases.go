@@ -46,10 +46,10 @@ type record struct {
 	Change  string      `json:"change,omitempty"` // orders the changes
 }
 
-func table() store.Table[record] { return store.PerHost[record]("lease") }
+func table() store.Table[record] { return store.TableOf[record]("lease") }
 
 // tokens holds one object: the fencing token of the current boot server.
-func tokens() store.Table[string] { return store.PerHost[string]("bootserver") }
+func tokens() store.Table[string] { return store.TableOf[string]("bootserver") }
 
 const current = "current"
 

@@ -19,7 +19,7 @@ type addedCopy struct {
 }
 
 // addedCopies holds the copies by host ID, and that of the site as [siteID].
-func addedCopies() store.Table[addedCopy] { return store.PerHost[addedCopy]("addedsettings") }
+func addedCopies() store.Table[addedCopy] { return store.TableOf[addedCopy]("addedsettings") }
 
 const siteID = "site" // frozen: stored
 

@@ -40,7 +40,7 @@ type migrationRecord struct {
 }
 
 func migrationRecords() store.Table[migrationRecord] {
-	return store.PerHost[migrationRecord](MigrationKind)
+	return store.TableOf[migrationRecord](MigrationKind)
 }
 
 // readMigration returns the record, which is empty if there is none. The caller may change it.

@@ -21,7 +21,7 @@ const (
 )
 
 // Events returns the table of the event log. Its IDs sort by time.
-func Events() store.Table[api.Entry] { return store.PerHost[api.Entry]("event") }
+func Events() store.Table[api.Entry] { return store.TableOf[api.Entry]("event") }
 
 // logChange appends an alarm change to the event log. mark is the operator's mark, or nil.
 func logChange(tx *store.Tx, a *api.Alarm, change string, mark *api.Annotation) {
@@ -86,7 +86,7 @@ type Merged struct {
 	Until  time.Time    `json:"until,omitzero"`
 }
 
-func merged() store.Table[Merged] { return store.PerHost[Merged]("merged") }
+func merged() store.Table[Merged] { return store.TableOf[Merged]("merged") }
 
 // MergedAfter returns the summary of what a receiver missed after the given event, or nil if it missed nothing.
 func MergedAfter(tx *store.Tx, event string) *Merged {

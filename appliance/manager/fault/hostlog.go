@@ -22,7 +22,7 @@ type logCursor struct {
 
 // logCursors returns the table of cursors, by host ID. A cursor is written in the same transaction as its messages, so
 // each message is logged exactly once.
-func logCursors() store.Table[logCursor] { return store.PerHost[logCursor]("host-log") }
+func logCursors() store.Table[logCursor] { return store.TableOf[logCursor]("host-log") }
 
 // IngestLog appends the messages of a host's programs to the event log. An entry has the time of the message, but is
 // ordered by arrival, so a client that resumes after the last entry misses none.

@@ -23,7 +23,7 @@ type dataSeries struct {
 }
 
 // seriesRecords holds one object, named "site".
-func seriesRecords() store.Table[dataSeries] { return store.PerHost[dataSeries]("data-series") }
+func seriesRecords() store.Table[dataSeries] { return store.TableOf[dataSeries]("data-series") }
 
 // siteData returns the state that restricts the site's releases. It includes commits that are not recorded yet. The
 // caller may modify it.

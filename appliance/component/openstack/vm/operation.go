@@ -57,7 +57,7 @@ var (
 	errInterrupted = errors.New("the controller restarted or failed over meanwhile")
 )
 
-func records() store.Table[api.VMOperation] { return store.PerHost[api.VMOperation](kind) }
+func records() store.Table[api.VMOperation] { return store.TableOf[api.VMOperation](kind) }
 
 func subject(name string) string { return "vm/" + name }
 

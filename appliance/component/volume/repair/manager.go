@@ -25,7 +25,7 @@ const (
 var volumeName = regexp.MustCompile(`^\w[\w.-]{0,79}/\w[\w.-]{0,79}$`)
 
 // records holds the repairs by the names of their snapshots, which sort by time.
-func records() store.Table[api.VolumeRepair] { return store.PerHost[api.VolumeRepair]("volume-repair") }
+func records() store.Table[api.VolumeRepair] { return store.TableOf[api.VolumeRepair]("volume-repair") }
 
 // Manager keeps the site's repairs.
 type Manager struct {

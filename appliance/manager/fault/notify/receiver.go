@@ -10,8 +10,8 @@ import (
 )
 
 // Tables of the receivers, including their secrets, and of their delivery state. Both are keyed by receiver name.
-func receivers() store.Table[api.Receiver] { return store.PerHost[api.Receiver]("receiver") }
-func deliveries() store.Table[delivery]    { return store.PerHost[delivery]("delivery") }
+func receivers() store.Table[api.Receiver] { return store.TableOf[api.Receiver]("receiver") }
+func deliveries() store.Table[delivery]    { return store.TableOf[delivery]("delivery") }
 
 const maxReceivers = 50
 

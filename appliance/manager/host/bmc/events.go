@@ -16,7 +16,7 @@ type eventLog struct {
 	Recent  []api.BMCEvent `json:"recent,omitempty"` // the last new entries, with the time at which they were read
 }
 
-func logs() store.Table[eventLog] { return store.PerHost[eventLog]("bmc-log") }
+func logs() store.Table[eventLog] { return store.TableOf[eventLog]("bmc-log") }
 
 func cleanEvent(e api.BMCEvent) api.BMCEvent {
 	e.ID, e.Text, e.Time = api.Sanitize(e.ID, 40), api.Sanitize(e.Text, 200), e.Time.UTC()

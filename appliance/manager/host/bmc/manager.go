@@ -65,8 +65,8 @@ func New(config Config) *Manager {
 	return &Manager{config: config, readBack: time.Second, due: make(chan string, 16), hosts: map[string]*hostState{}}
 }
 
-func records() store.Table[api.BMC]  { return store.PerHost[api.BMC]("bmc") }
-func passwords() store.Table[secret] { return store.PerHost[secret]("bmc-password") }
+func records() store.Table[api.BMC]  { return store.TableOf[api.BMC]("bmc") }
+func passwords() store.Table[secret] { return store.TableOf[secret]("bmc-password") }
 
 type secret struct {
 	Password string `json:"password"`

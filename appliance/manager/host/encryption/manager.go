@@ -32,7 +32,7 @@ type storedKeys struct {
 	api.RecoveryKeys
 }
 
-func keyRecords() store.Table[storedKeys] { return store.PerHost[storedKeys]("recovery-keys") }
+func keyRecords() store.Table[storedKeys] { return store.TableOf[storedKeys]("recovery-keys") }
 
 // StoreKeys stores the recovery keys of a host.
 func (m *Manager) StoreKeys(ctx context.Context, by store.Actor, id string, keys *api.RecoveryKeys) error {

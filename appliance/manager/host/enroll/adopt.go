@@ -19,7 +19,7 @@ type adoption struct {
 	Retired bool `json:"retired,omitempty"` // see [Former]
 }
 
-func adoptions() store.Table[adoption] { return store.PerHost[adoption]("adoption") }
+func adoptions() store.Table[adoption] { return store.TableOf[adoption]("adoption") }
 
 // Former identifies a former host by its certificate, which the caller has verified.
 type Former struct {
@@ -42,7 +42,7 @@ type removal struct {
 
 const removalKind = "removal"
 
-func removals() store.Table[removal] { return store.PerHost[removal](removalKind) }
+func removals() store.Table[removal] { return store.TableOf[removal](removalKind) }
 
 // forget removes a host and prevents its readmission.
 func forget(tx *store.Tx, h *api.Host) {

@@ -124,5 +124,5 @@ func defaultTo[T comparable](field *T, value T) {
 	}
 }
 
-func enrollments() store.Table[api.Enrollment] { return store.PerHost[api.Enrollment]("enrolment") }
-func grants() store.Table[api.Grant]           { return store.PerHost[api.Grant]("grant") }
+func enrollments() store.Table[api.Enrollment] { return store.TableOf[api.Enrollment]("enrolment") }
+func grants() store.Table[api.Grant]           { return store.TableOf[api.Grant]("grant") }

@@ -18,12 +18,12 @@ import (
 )
 
 // runs holds the last verification, without its results.
-func runs() store.Table[api.Verification] { return store.PerHost[api.Verification]("verification") }
+func runs() store.Table[api.Verification] { return store.TableOf[api.Verification]("verification") }
 
 const lastRun = "last"
 
 // results holds the results of each host.
-func results() store.Table[hostResults] { return store.PerHost[hostResults]("verification-results") }
+func results() store.Table[hostResults] { return store.TableOf[hostResults]("verification-results") }
 
 type hostResults struct {
 	Checks []api.CheckResult `json:"checks,omitempty"`
