@@ -27,7 +27,7 @@ func (c *Client) SelectDataBackups(ctx context.Context, f api.DataBackupFilter) 
 	}
 	all := &api.DataBackups{}
 	for {
-		page, err := callVMs[api.DataBackups](ctx, c, http.MethodGet, "/v1/backups?"+query.Encode(), nil)
+		page, err := callFor[api.DataBackups](ctx, c, http.MethodGet, "/v1/backups?"+query.Encode(), nil)
 		all.Items, all.Incomplete = append(all.Items, page.Items...), page.Incomplete
 		if err != nil || page.Next == "" {
 			return all.Select(f), err // during an update, the active controller may ignore the filter
@@ -38,35 +38,35 @@ func (c *Client) SelectDataBackups(ctx context.Context, f api.DataBackupFilter) 
 
 // DataBackupStatus returns the status of the backups of data, with their last jobs.
 func (c *Client) DataBackupStatus(ctx context.Context) (*api.DataBackupStatus, error) {
-	return callVMs[api.DataBackupStatus](ctx, c, http.MethodGet, "/v1/backups/status", nil)
+	return callFor[api.DataBackupStatus](ctx, c, http.MethodGet, "/v1/backups/status", nil)
 }
 
 // BackUpData starts a backup of all data.
 func (c *Client) BackUpData(ctx context.Context) (*api.BackupJob, error) {
-	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups", nil)
+	return callFor[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups", nil)
 }
 
 // ForgetDamagedDataBackups starts a backup of all data, which then deletes the backups that are still damaged.
 func (c *Client) ForgetDamagedDataBackups(ctx context.Context) (*api.BackupJob, error) {
-	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/forget-damaged", nil)
+	return callFor[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/forget-damaged", nil)
 }
 
 // VerifyDataBackups starts a verification.
 func (c *Client) VerifyDataBackups(ctx context.Context, in api.BackupVerification) (*api.BackupJob, error) {
-	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/verify", in)
+	return callFor[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/verify", in)
 }
 
 // RestoreData starts a restore.
 func (c *Client) RestoreData(ctx context.Context, in api.DataRestoreRequest) (*api.BackupJob, error) {
-	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/restores", in)
+	return callFor[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/restores", in)
 }
 
 // DataRestores lists the recent restores.
 func (c *Client) DataRestores(ctx context.Context) (*api.DataRestores, error) {
-	return callVMs[api.DataRestores](ctx, c, http.MethodGet, "/v1/backups/restores", nil)
+	return callFor[api.DataRestores](ctx, c, http.MethodGet, "/v1/backups/restores", nil)
 }
 
 // CancelBackupJob ends the backup, verification or restore that is in progress, and returns it.
 func (c *Client) CancelBackupJob(ctx context.Context) (*api.BackupJob, error) {
-	return callVMs[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/cancel", nil)
+	return callFor[api.BackupJob](ctx, c, http.MethodPost, "/v1/backups/cancel", nil)
 }

@@ -223,6 +223,13 @@ func (c *Client) call(ctx context.Context, method, path string, in, out any) (st
 	return c.callWith(ctx, c.http, method, path, in, out)
 }
 
+// callFor sends in (unless nil) and returns the response as a T.
+func callFor[T any](ctx context.Context, c *Client, method, path string, in any) (*T, error) {
+	out := new(T)
+	_, err := c.call(ctx, method, path, in, out)
+	return out, err
+}
+
 func (c *Client) callWith(ctx context.Context, httpClient *http.Client, method, path string, in, out any) (int, error) {
 	var body io.Reader
 	if in != nil {

@@ -20,12 +20,12 @@ func vmChunkPath(id, disk string, index int) string {
 // ImportVM starts the creation of a VM from disks that the caller then sends. If the caller has an identical one in
 // progress, it returns that.
 func (c *Client) ImportVM(ctx context.Context, in api.VMImportRequest) (*api.VMImport, error) {
-	return callVMs[api.VMImport](ctx, c, http.MethodPost, "/v1/vm-imports", in)
+	return callFor[api.VMImport](ctx, c, http.MethodPost, "/v1/vm-imports", in)
 }
 
 // VMChunks returns the digests of up to [api.VMChunksPerPage] chunks that the site has of a disk, from an index.
 func (c *Client) VMChunks(ctx context.Context, id, disk string, first int) (*api.VMChunks, error) {
-	return callVMs[api.VMChunks](ctx, c, http.MethodGet, vmChunkPath(id, disk, first), nil)
+	return callFor[api.VMChunks](ctx, c, http.MethodGet, vmChunkPath(id, disk, first), nil)
 }
 
 // WriteVMChunk replaces a chunk of a disk. An empty one stands for zeros.
@@ -35,5 +35,5 @@ func (c *Client) WriteVMChunk(ctx context.Context, id, disk string, index int, c
 
 // CommitVMImport ends the transfer of the disks. The operation then starts the VM.
 func (c *Client) CommitVMImport(ctx context.Context, id string, in api.VMImportCommit) (*api.VMOperation, error) {
-	return callVMs[api.VMOperation](ctx, c, http.MethodPost, vmImportPath(id)+"/commit", in)
+	return callFor[api.VMOperation](ctx, c, http.MethodPost, vmImportPath(id)+"/commit", in)
 }
