@@ -32,6 +32,8 @@ type Problem struct {
 	Detail string `json:"detail"`
 	Hint   string `json:"hint,omitempty"` // suggested next step
 	Kind   Kind   `json:"kind,omitempty"` // kind of error; absent for an internal error
+	// Cause of the error, if programs can act on it. Programs decide by the kind and the code, never by the detail.
+	Code Code `json:"code,omitempty"`
 
 	// URL of the active controller if the kind is misdirected; absent while no controller is active.
 	Controller string `json:"controller,omitempty"`
@@ -44,13 +46,13 @@ func (k Kind) Errorf(format string, args ...any) *Problem {
 	return &Problem{Kind: k, Detail: fmt.Sprintf(format, args...)}
 }
 
-// Wrap gives an error this kind and keeps its text. It returns a problem or nil unchanged.
+// Wrap gives an error this kind and keeps its text and its code. It returns a problem or nil unchanged.
 func (k Kind) Wrap(err error) error {
 	var p *Problem
 	if err == nil || errors.As(err, &p) {
 		return err
 	}
-	return &Problem{Kind: k, Detail: err.Error()}
+	return &Problem{Kind: k, Code: CodeOf(err), Detail: err.Error()}
 }
 
 // In reports whether the first problem in err's chain is of this kind.
@@ -58,6 +60,15 @@ func (k Kind) In(err error) bool {
 	var p *Problem
 	return errors.As(err, &p) && p.Kind == k
 }
+
+// WithCode returns a copy of the problem with a code.
+func (p *Problem) WithCode(code Code) *Problem {
+	out := *p
+	out.Code = code
+	return &out
+}
+
+func (p *Problem) errorCode() Code { return p.Code }
 
 func (p *Problem) Error() string {
 	if p.Hint != "" {
