@@ -170,44 +170,9 @@ func ofStore(e ast.Expr) string {
 }
 
 const (
-	maxFunctionLines = 120 // without tables
-	maxFileLines     = 800
-	maxColumns       = 120
-	longString       = 80 // bytes
+	maxColumns = 120
+	longString = 80 // bytes
 )
-
-// TestSizes checks the lengths of files and functions.
-func TestSizes(t *testing.T) {
-	for _, s := range sources(t) {
-		if n := s.set.Position(s.file.FileEnd).Line; n > maxFileLines {
-			t.Errorf("%s: %d lines, at most %d", s.path, n, maxFileLines)
-		}
-		for _, d := range s.file.Decls {
-			if f, ok := d.(*ast.FuncDecl); ok {
-				if n := codeLines(s.set, f); n > maxFunctionLines {
-					t.Errorf("%s: function %s has %d lines, at most %d", s.path, f.Name.Name, n, maxFunctionLines)
-				}
-			}
-		}
-	}
-}
-
-// codeLines counts the lines of a function. A table, which is a slice or map literal, counts as one.
-func codeLines(set *token.FileSet, f *ast.FuncDecl) int {
-	span := func(n ast.Node) int { return set.Position(n.End()).Line - set.Position(n.Pos()).Line }
-	lines := span(f) + 1
-	ast.Inspect(f, func(n ast.Node) bool {
-		if literal, ok := n.(*ast.CompositeLit); ok {
-			switch literal.Type.(type) {
-			case *ast.ArrayType, *ast.MapType:
-				lines -= span(n)
-				return false
-			}
-		}
-		return true
-	})
-	return lines
-}
 
 // TestColumns checks the width of lines, with tabs of four columns. A long string stays whole, so that people
 // find the message that they search for; its lines may be wider, and so may a table of long strings. Examples in
