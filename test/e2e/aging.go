@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -49,7 +48,9 @@ func (s *Site) shorten(constants map[string]map[string]time.Duration) {
 		s.Fixture = &Fixture{Source: s.Path("short", "source"), Dir: s.Path("short"), Keys: s.Fixture.Keys}
 		err := Tool(ctx, "sh", "-ec", script, "sh", s.Fixture.Source, source)
 		for file, values := range constants {
-			err = errors.Join(err, setConstants(filepath.Join(s.Fixture.Source, file), values))
+			if err == nil {
+				err = setConstants(filepath.Join(s.Fixture.Source, file), values)
+			}
 		}
 		return err
 	})

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"os"
@@ -34,7 +33,10 @@ func BackupTarget() *spec.BackupTarget {
 // StartS3 starts an S3 server outside the site, with the programs of release 1, which needs Ceph.
 func (s *Site) StartS3(ctx context.Context) error {
 	script, err := os.ReadFile(s.Testdata("s3.sh"))
-	if err = cmp.Or(err, os.MkdirAll(s.Path("access"), 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.Path("access"), 0o700); err != nil {
 		return err
 	}
 	cmd, err := s.Stock(s.T.Context(), "sh", "-c", string(script), "s3", s3Address, s3Key, s3Secret)
@@ -122,7 +124,10 @@ func (s *Site) NewestBackup(ctx context.Context, item string) (*api.DataBackup, 
 // ExportBackup writes the newest backup of an item to a directory, without the site.
 func (s *Site) ExportBackup(ctx context.Context, item, dir string) error {
 	config, err := json.Marshal(map[string]any{"backup": BackupTarget()})
-	if err = cmp.Or(err, os.WriteFile(s.Path("target.yaml"), config, 0o600)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.Path("target.yaml"), config, 0o600); err != nil {
 		return err
 	}
 	return s.Roost(ctx, "backup", "export", s.Path("target.yaml"), item, dir, "--root-key", s.Path("site", "root.key"))
@@ -131,7 +136,10 @@ func (s *Site) ExportBackup(ctx context.Context, item, dir string) error {
 // DestroyAndReinstall replaces the only host with a blank one. It restores the site with nothing but the target of its
 // data and its root key, and starts an empty Ceph.
 func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
-	if err := errors.Join(s.Controller.PowerOff(), s.Controller.Remove()); err != nil {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.Controller.Remove(); err != nil {
 		return err
 	}
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
@@ -149,7 +157,10 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 // SeedFromTarget installs the first controller from the site's newest backup of data. Flags are for roost pxe serve.
 func (s *Site) SeedFromTarget(ctx context.Context, flags ...string) error {
 	dir := s.Path("exported")
-	if err := cmp.Or(os.RemoveAll(dir), s.ExportBackup(ctx, "site/"+SiteName, dir)); err != nil {
+	if err := os.RemoveAll(dir); err != nil {
+		return err
+	}
+	if err := s.ExportBackup(ctx, "site/"+SiteName, dir); err != nil {
 		return err
 	}
 	return s.seedController(ctx, advises("roost ceph rebuild"), append(flags, "--restore", dir+"/site.backup")...)

@@ -2,10 +2,8 @@ package e2e
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"os"
 
 	"roost/appliance/spec"
@@ -19,10 +17,13 @@ func (s *Site) mountBackupDir(ctx context.Context) error {
 
 // EnableLocalBackups sends backups to a directory in the controller's memory, and waits for a run.
 func (s *Site) EnableLocalBackups(ctx context.Context, exclude ...string) error {
-	if err := cmp.Or(s.mountBackupDir(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+	if err := s.mountBackupDir(ctx); err != nil {
+		return err
+	}
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		data := &spec.DataBackup{Directory: backupDir + "/data", Exclude: exclude}
 		c.Backup = &spec.BackupTarget{Directory: backupDir, Data: data}
-	})); err != nil {
+	}); err != nil {
 		return err
 	}
 	return s.BackUpData(ctx)
@@ -38,13 +39,26 @@ func (s *Site) ReinstallFromDirectory(ctx context.Context) error {
 	archive, err := pack.Output()
 	config, _ := json.Marshal(map[string]any{"backup": spec.BackupTarget{Directory: s.Path("unused"),
 		Data: &spec.DataBackup{Directory: s.Path("data")}}}) // it always encodes
-	if err := errors.Join(err, os.WriteFile(s.Path("data.tar"), archive, 0o600),
-		os.WriteFile(s.Path("target.yaml"), config, 0o600), Tool(ctx, "tar", "-xC", s.Path(), "-f", s.Path("data.tar")),
-		s.Roost(ctx, "backup", "export", s.Path("target.yaml"), "site/"+SiteName, s.Path("exported"),
-			"--root-key", s.Path("site", "root.key"))); err != nil {
+	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.Controller.PowerOff(), s.Controller.Remove()); err != nil {
+	if err := os.WriteFile(s.Path("data.tar"), archive, 0o600); err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.Path("target.yaml"), config, 0o600); err != nil {
+		return err
+	}
+	if err := Tool(ctx, "tar", "-xC", s.Path(), "-f", s.Path("data.tar")); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "export", s.Path("target.yaml"), "site/"+SiteName, s.Path("exported"),
+		"--root-key", s.Path("site", "root.key")); err != nil {
+		return err
+	}
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.Controller.Remove(); err != nil {
 		return err
 	}
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
@@ -55,7 +69,10 @@ func (s *Site) ReinstallFromDirectory(ctx context.Context) error {
 		return err
 	}
 	unpack, err := s.Controller.Command(ctx, "tar", "-xC", backupDir)
-	if err := cmp.Or(err, s.mountBackupDir(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.mountBackupDir(ctx); err != nil {
 		return err
 	}
 	unpack.Stdin = bytes.NewReader(archive)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"roost/appliance/api"
@@ -80,7 +79,10 @@ func (s *Site) RollBackComponents(components ...string) func(context.Context) er
 // AwaitComponents waits until the one host runs release n, with components that have become ready since start.
 func (s *Site) AwaitComponents(ctx context.Context, n string, start time.Time, components []string) error {
 	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
-		return errors.Join(s.Runs(n)(h), Ready(start, components...)(h))
+		if err := s.Runs(n)(h); err != nil {
+			return err
+		}
+		return Ready(start, components...)(h)
 	})
 	if err == nil {
 		s.Figure("from the order to components ready on release "+n, Since(start))

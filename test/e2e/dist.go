@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,7 +30,10 @@ func (s *Site) Dist(version string, variables ...string) string {
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(s.Fixture.prepare(ctx, s.Output()), unlock()); err != nil {
+		if err := s.Fixture.prepare(ctx, s.Output()); err != nil {
+			return err
+		}
+		if err := unlock(); err != nil {
 			return err
 		}
 		cmd := exec.CommandContext(ctx, "make", append(args, "KEYS="+s.Fixture.Keys, "DIST="+dir)...)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -31,5 +30,8 @@ func (s *Site) AwaitReturn(ctx context.Context, host string) error {
 	if err == nil && h.Lock != nil {
 		err = s.Roost(ctx, "host", "unlock", host)
 	}
-	return errors.Join(err, s.AwaitReport(ctx, host, since))
+	if err != nil {
+		return err
+	}
+	return s.AwaitReport(ctx, host, since)
 }

@@ -54,7 +54,10 @@ func (f *Fixture) Release(ctx context.Context, recipe string, out io.Writer) (r 
 		return r, err
 	}
 	text, err := json.Marshal(r)
-	return r, errors.Join(err, os.WriteFile(done, text, 0o644))
+	if err != nil {
+		return r, err
+	}
+	return r, os.WriteFile(done, text, 0o644)
 }
 
 // lockDir creates a directory, and waits until no other process has locked it.

@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -120,7 +119,12 @@ func (s *Site) Runs(n string) func(h *api.Host) error {
 
 // Ready demands a host that serves with all of some components ready, and since a time.
 func Ready(since time.Time, components ...string) func(*api.Host) error {
-	return func(h *api.Host) error { return cmp.Or(HasReady(since, components...)(h), Serving(h)) }
+	return func(h *api.Host) error {
+		if err := HasReady(since, components...)(h); err != nil {
+			return err
+		}
+		return Serving(h)
+	}
 }
 
 // HasReady is [Ready] for a host that may still wait for other components.

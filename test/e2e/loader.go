@@ -27,9 +27,20 @@ func (s *Site) UpdateLoader(n, host string) func(context.Context) error {
 		}
 		var u api.Update
 		var h api.Host
-		err = errors.Join(s.Publish(ctx, n), s.Roost(ctx, "update", "start", s.Digest(n), "--only", host, "--wait"),
-			s.Query(ctx, &u, "update", "status"), s.Query(ctx, &h, "host", "show", host))
-		switch err = errors.Join(err, HasCurrentLoader(&h)); {
+		err = s.Publish(ctx, n)
+		if err == nil {
+			err = s.Roost(ctx, "update", "start", s.Digest(n), "--only", host, "--wait")
+		}
+		if err == nil {
+			err = s.Query(ctx, &u, "update", "status")
+		}
+		if err == nil {
+			err = s.Query(ctx, &h, "host", "show", host)
+		}
+		if err == nil {
+			err = HasCurrentLoader(&h)
+		}
+		switch {
 		case err != nil:
 			return err
 		case !strings.Contains(strings.Join(u.Notes, "\n"), "restart a second time"):
@@ -54,7 +65,10 @@ func (s *Site) BootRescue(host string) func(context.Context) error {
 			return err
 		}
 		_, err = disk.WriteAt(make([]byte, 4<<20), 1<<20)
-		if err := errors.Join(err, disk.Close(), m.PowerOn(ctx)); err != nil {
+		if err := errors.Join(err, disk.Close()); err != nil {
+			return err
+		}
+		if err := m.PowerOn(ctx); err != nil {
 			return err
 		}
 		err = s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return HasAlarm(list, "rescue-partition-booted") })

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -60,8 +59,13 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 				if err := s.Controller.Suspend(ctx, state+".new"); err != nil || sub.Failed() {
 					return err
 				}
-				if err := errors.Join(scenario.MarkSaved(name, sources, ""), os.RemoveAll(state),
-					os.Rename(state+".new", state)); err != nil {
+				if err := scenario.MarkSaved(name, sources, ""); err != nil {
+					return err
+				}
+				if err := os.RemoveAll(state); err != nil {
+					return err
+				}
+				if err := os.Rename(state+".new", state); err != nil {
 					return err
 				}
 				return scenario.MarkSaved(name, sources, part.Name)

@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -136,7 +135,13 @@ func (u *Uplink) readBase(ctx context.Context) error {
 	}
 	archive, err := cat.Output()
 	file, dir := u.Path("pause.tar"), u.Path("pause")
-	if err := errors.Join(err, os.WriteFile(file, archive, 0o600), os.Mkdir(dir, 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(file, archive, 0o600); err != nil {
+		return err
+	}
+	if err := os.Mkdir(dir, 0o700); err != nil {
 		return err
 	}
 	if err := Tool(ctx, "tar", "-xf", file, "-C", dir); err != nil {
@@ -163,7 +168,10 @@ func (u *Uplink) newImage(size int64) (gcr.Image, error) {
 }
 
 func (u *Uplink) pullOnce(ctx context.Context) error {
-	if err := errors.Join(u.push(ctx, publicImage, 32<<20), u.push(ctx, privateImage, 1<<20)); err != nil {
+	if err := u.push(ctx, publicImage, 32<<20); err != nil {
+		return err
+	}
+	if err := u.push(ctx, privateImage, 1<<20); err != nil {
 		return err
 	}
 	if err := u.runEverywhere(ctx, publicImage, ""); err != nil {
@@ -196,7 +204,10 @@ func (u *Uplink) pullPrivate(ctx context.Context) error {
 		return err
 	}
 	_, err := u.awaitCopies(ctx, privateImage, api.ImagePrivate)
-	return errors.Join(err, u.deletePods(ctx))
+	if err != nil {
+		return err
+	}
+	return u.deletePods(ctx)
 }
 
 func (u *Uplink) importImage(ctx context.Context) error {
@@ -215,7 +226,10 @@ func (u *Uplink) importImage(ctx context.Context) error {
 		return err
 	}
 	_, err = u.awaitCopies(ctx, importedImage, api.ImagePushed)
-	return errors.Join(err, u.deletePods(ctx))
+	if err != nil {
+		return err
+	}
+	return u.deletePods(ctx)
 }
 
 // CheckOffline removes the images from the nodes, and starts their pods again without the upstream registry.
@@ -229,20 +243,26 @@ func (u *Uplink) CheckOffline(ctx context.Context) error {
 		}
 	}
 	for image, secret := range map[string]string{publicImage: "", privateImage: "pull", importedImage: ""} {
-		if err := errors.Join(u.runEverywhere(ctx, image, secret), u.deletePods(ctx)); err != nil {
+		if err := u.runEverywhere(ctx, image, secret); err != nil {
+			return err
+		}
+		if err := u.deletePods(ctx); err != nil {
 			return err
 		}
 	}
 	if err := u.createPods(ctx, privateImage, ""); err != nil {
 		return err
 	}
-	return errors.Join(u.Eventually(ctx, func() error {
+	if err := u.Eventually(ctx, func() error {
 		out, err := u.Kubectl(ctx, "", "get", "pods", registryPods, "--no-headers")
 		if strings.Count(out, "ImagePull") != len(u.machines) {
 			return fmt.Errorf("without the pull secret, the pods are %q: %w", out, err)
 		}
 		return nil
-	}), u.deletePods(ctx))
+	}); err != nil {
+		return err
+	}
+	return u.deletePods(ctx)
 }
 
 func (u *Uplink) createPods(ctx context.Context, image, secret string) error {

@@ -95,7 +95,13 @@ func newSite(t *testing.T, name, run string) *Site {
 	}
 	source, err := filepath.Abs(filepath.Join("..", "..", ".."))
 	s.logs = filepath.Join(source, "out", "logs", name)
-	if err := errors.Join(err, os.RemoveAll(s.logs), os.MkdirAll(s.Path("access"), 0o700)); err != nil {
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(s.logs); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.MkdirAll(s.Path("access"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	s.Fixture = &Fixture{Source: source, Dir: filepath.Join(run, "fixture"), Keys: filepath.Join(run, "keys")}

@@ -146,7 +146,10 @@ func TestRotationPowerCut(t *testing.T) {
 			t.Errorf("%s: the old key gives %v", name, err)
 		}
 		for c := range h.cuts(8) {
-			err := errors.Join(h.verifiedBoot(c.disk, c.nvram, c.nvram), h.verifiedBoot(c.disk, nil, c.nvram))
+			err := h.verifiedBoot(c.disk, c.nvram, c.nvram)
+			if err == nil {
+				err = h.verifiedBoot(c.disk, nil, c.nvram)
+			}
 			if err != nil {
 				t.Fatalf("%s, %+v: %v", name, c.state, err)
 			}

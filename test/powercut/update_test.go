@@ -91,8 +91,10 @@ func newMachine(t *testing.T, padding int) *machine {
 		t.Fatal(err)
 	}
 	slots := slot.Disk{Device: base}
-	if err := errors.Join(slots.Write(ctx, slot.A, m.one.slot),
-		slots.Seal(ctx, slot.A, m.one.slot.RootHash)); err != nil {
+	if err := slots.Write(ctx, slot.A, m.one.slot); err != nil {
+		t.Fatal(err)
+	}
+	if err := slots.Seal(ctx, slot.A, m.one.slot.RootHash); err != nil {
 		t.Fatal(err)
 	}
 	m.esp, _ = table.Find(disk.ESPA)

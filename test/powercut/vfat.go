@@ -212,7 +212,13 @@ func (v *VFAT) room(n int) ([]int64, error) {
 			return nil, err
 		}
 	}
-	if err := errors.Join(v.set(free[0], 0x0fffffff), v.set(last, free[0]), v.device.Sync()); err != nil {
+	if err := v.set(free[0], 0x0fffffff); err != nil {
+		return nil, err
+	}
+	if err := v.set(last, free[0]); err != nil {
+		return nil, err
+	}
+	if err := v.device.Sync(); err != nil {
 		return nil, err
 	}
 	return v.room(n)
@@ -312,7 +318,10 @@ func (v *VFAT) Create(name string) (durable.File, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		err = v.add(name, attrFile, 0)
 	case err == nil:
-		err = errors.Join(v.point(name, 0, 0), v.release(e.first))
+		err = v.point(name, 0, 0)
+		if err == nil {
+			err = v.release(e.first)
+		}
 	}
 	return &vfile{v: v, name: name}, err
 }
@@ -326,7 +335,10 @@ func (v *VFAT) Rename(from, to string) error {
 	if err := v.add(to, attrFile, 0); err != nil {
 		return err
 	}
-	if err := errors.Join(v.point(to, e.first, e.size), v.device.Sync()); err != nil {
+	if err := v.point(to, e.first, e.size); err != nil {
+		return err
+	}
+	if err := v.device.Sync(); err != nil {
 		return err
 	}
 	return v.unlink(from)
@@ -381,7 +393,10 @@ func (v *VFAT) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(v.unlink(name), v.release(e.first))
+	if err := v.unlink(name); err != nil {
+		return err
+	}
+	return v.release(e.first)
 }
 
 // Sync makes all last.

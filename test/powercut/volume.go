@@ -56,7 +56,16 @@ func (v *VFAT) mkdir(name string) (uint32, error) {
 	copy(cluster, shortEntry([]byte(".          "), attrDirectory, free[0]))
 	copy(cluster[32:], shortEntry([]byte("..         "), attrDirectory, parent))
 	_, err = v.device.WriteAt(cluster, v.offset+v.at(free[0]))
-	return free[0], errors.Join(err, v.set(free[0], 0x0fffffff), v.Sync(), v.add(name, attrDirectory, free[0]))
+	if err != nil {
+		return free[0], err
+	}
+	if err := v.set(free[0], 0x0fffffff); err != nil {
+		return free[0], err
+	}
+	if err := v.Sync(); err != nil {
+		return free[0], err
+	}
+	return free[0], v.add(name, attrDirectory, free[0])
 }
 
 // Extras lists the files in subdirectories.

@@ -339,7 +339,9 @@ func (n *nemesis) lose(ctx context.Context, random *rand.Rand) {
 		err = errors.New("there is nothing to lose")
 	}
 	for _, file := range files {
-		err = errors.Join(err, spoil(file))
+		if err == nil {
+			err = spoil(file)
+		}
 	}
 	if err != nil {
 		n.t.Error(err)

@@ -177,7 +177,10 @@ func (s *storedSite) restoreStore(t *testing.T, name string) string {
 
 	dir := filepath.Join(root, linux.ControlDir)
 	path := backup.PathOf(dir, name)
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, file, 0o600)); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, file, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	unit := control.NewUnit(root, slog.New(slog.DiscardHandler))
@@ -202,10 +205,10 @@ func decrypt(t *testing.T, file []byte, id *trust.Identity, rootKey []byte) {
 		t.Fatal(err)
 	}
 	key, err := b.Unlock(root)
-	if err == nil {
-		err = b.Snapshot(io.Discard, key)
-	}
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := b.Snapshot(io.Discard, key); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -140,7 +140,9 @@ func (s *storedSite) checkVoter(t *testing.T) {
 		Log: slog.New(slog.DiscardHandler),
 	}).Run(ctx)
 	var c guard.Config
-	err = errors.Join(err, files.Read(guard.ConfigFile, &c))
+	if err == nil {
+		err = files.Read(guard.ConfigFile, &c)
+	}
 	if voter := c.Orders.Voter; err != nil || voter == nil || len(voter.Hosts) != 3 {
 		t.Errorf("voter: %+v, %v", voter, err)
 	}

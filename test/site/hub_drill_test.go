@@ -48,8 +48,13 @@ func (m *member) restoreCopy(n int, backup string, drill bool) {
 	) (string, error) {
 		path, content, err := spare.installer(root).Backup(ctx, a, site)
 		path = filepath.Join(root, path)
-		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, content, 0o600))
 		if err != nil {
+			return "", err
+		}
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return "", err
+		}
+		if err := os.WriteFile(path, content, 0o600); err != nil {
 			return "", err
 		}
 		return spare.install(ctx, key, a, site, progress)

@@ -142,7 +142,10 @@ func TestLostStoreIsRestored(t *testing.T) {
 		}
 		dir := filepath.Join(root, linux.ControlDir)
 		spoiled := os.WriteFile(backup.PathOf(dir, "newest"), []byte("no backup"), 0o600) // the next one has to do
-		if err := errors.Join(spoiled, harm(dir)); err != nil {
+		if spoiled != nil {
+			t.Fatal(spoiled)
+		}
+		if err := harm(dir); err != nil {
 			t.Fatal(err)
 		}
 		if c, err = u.Open(t.Context()); err != nil {
@@ -222,21 +225,23 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 		}
 		path, content, err := next.installer(root).Backup(ctx, a, site)
 		path = filepath.Join(root, path)
-		err = errors.Join(err, os.MkdirAll(filepath.Dir(path), 0o700))
-		if err == nil {
-			err = os.WriteFile(path, content, 0o600)
-		}
 		if err != nil {
+			return "", err
+		}
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			return "", err
+		}
+		if err := os.WriteFile(path, content, 0o600); err != nil {
 			return "", err
 		}
 		return next.install(ctx, key, a, site, progress)
 	}
 	err = next.discover(ctx, address)
 	stop()
-	if err == nil {
-		err = next.load()
-	}
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := next.load(); err != nil {
 		t.Fatal(err)
 	}
 	u := control.NewUnit(root, l.log)
@@ -390,8 +395,13 @@ func TestBackupVerbs(t *testing.T) {
 		t.Fatal(err)
 	}
 	text, err := trust.EncodeKey(stranger)
-	err = errors.Join(err, os.WriteFile(key, l.secrets.RootKey, 0o600), os.WriteFile(other, text, 0o600))
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(key, l.secrets.RootKey, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(other, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
 	roost("none; run roost backup setup", "status")

@@ -118,7 +118,10 @@ func (l *lab) admit(ctx context.Context, m *machine) {
 	if _, err := l.admin.Approve(ctx, h.ID, api.Approval{Personality: "worker", Name: m.name()}); err != nil {
 		l.t.Fatal(err)
 	}
-	if err := errors.Join(<-installed, m.load()); err != nil {
+	if err := <-installed; err != nil {
+		l.t.Fatal(err)
+	}
+	if err := m.load(); err != nil {
 		l.t.Fatal(err)
 	}
 }
@@ -208,7 +211,10 @@ func (l *lab) valid(m *machine) {
 func (l *lab) tidy() {
 	l.t.Helper()
 	_, err := l.admin.PruneReleases(l.t.Context(), api.Prune{})
-	if err := errors.Join(err, l.control.Ensure(l.t.Context())); err != nil {
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	if err := l.control.Ensure(l.t.Context()); err != nil {
 		l.t.Fatal(err)
 	}
 }

@@ -140,7 +140,10 @@ func (f *feeds) install(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(os.Remove(f.Path("images.tar")), os.RemoveAll(f.Path("layers")))
+	if err := os.Remove(f.Path("images.tar")); err != nil {
+		return err
+	}
+	return os.RemoveAll(f.Path("layers"))
 }
 
 // call sends a request to the categories of Miniflux's API, at the address of its service.

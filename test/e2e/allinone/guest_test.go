@@ -18,7 +18,10 @@ const floatingIP = "10.78.0.210"
 // has expired, and it would log in again for every request.
 func (s site) fetchCredentials(ctx context.Context) error {
 	now, err := s.Number(ctx, "date +%s")
-	if err := errors.Join(err, s.Roost(ctx, "openstack", "credentials", s.Path("access", "cloud"))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "openstack", "credentials", s.Path("access", "cloud")); err != nil {
 		return err
 	}
 	_, err = s.Client(ctx, fmt.Sprintf(`cp /usr/lib/*/faketime/libfaketime.so.1 .
@@ -55,7 +58,10 @@ func (s site) uploadGuest(ctx context.Context) error {
 	if err == nil {
 		initrd, err = s.WithPowerButton(ctx, initrd)
 	}
-	if err := errors.Join(err, s.fetchCredentials(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.fetchCredentials(ctx); err != nil {
 		return err
 	}
 	kernelID, err := s.uploadImage(ctx, "aki", kernel, "--container-format aki")

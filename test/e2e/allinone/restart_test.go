@@ -16,9 +16,13 @@ func (s site) update() {
 	s.Build("2", "all-in-one-kernel")
 	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
 	s.Step("update to it", s.restart("2", func(ctx context.Context) error {
-		return errors.Join(s.inPod(ctx, "friend-0", "uname -r >/judge/kernel", ""),
-			s.inPod(ctx, "keeper-0", "echo updated >/data/file", ""),
-			s.Roost(ctx, "update", "start", s.Digest("2"), "--wait"))
+		if err := s.inPod(ctx, "friend-0", "uname -r >/judge/kernel", ""); err != nil {
+			return err
+		}
+		if err := s.inPod(ctx, "keeper-0", "echo updated >/data/file", ""); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "update", "start", s.Digest("2"), "--wait")
 	}))
 	s.checkWorkloads(2, "updated")
 	s.Step("the host runs another kernel", func(ctx context.Context) error {
@@ -28,8 +32,13 @@ func (s site) update() {
 
 func (s site) rollBack() {
 	s.Step("roll back while a pod has unsynced writes", s.restart("1", func(ctx context.Context) error {
-		return errors.Join(s.Script(ctx, s.Controller, stopWriteback),
-			s.inPod(ctx, "keeper-0", "echo cached >>/data/file", ""), s.Roost(ctx, "host", "rollback", host))
+		if err := s.Script(ctx, s.Controller, stopWriteback); err != nil {
+			return err
+		}
+		if err := s.inPod(ctx, "keeper-0", "echo cached >>/data/file", ""); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "rollback", host)
 	}))
 	s.checkWorkloads(3, "updated cached")
 	s.Step("the first kernel runs, and the declared state is restored", func(ctx context.Context) error {
@@ -39,8 +48,13 @@ func (s site) rollBack() {
 
 func (s site) cutPower() {
 	s.Step("cut the power after a pod has synced its volume", s.restart("1", func(ctx context.Context) error {
-		return errors.Join(s.inPod(ctx, "keeper-0", "echo synced >>/data/file; sync -f /data", ""),
-			s.Controller.PowerOff(), s.Controller.PowerOn(ctx))
+		if err := s.inPod(ctx, "keeper-0", "echo synced >>/data/file; sync -f /data", ""); err != nil {
+			return err
+		}
+		if err := s.Controller.PowerOff(); err != nil {
+			return err
+		}
+		return s.Controller.PowerOn(ctx)
 	}))
 	s.checkWorkloads(4, "updated cached synced")
 }
@@ -64,8 +78,10 @@ func (s site) shutDown() {
 		return s.awaitTwoOSDs(ctx)
 	})
 	s.Step("the volume has the unsynced writes", func(ctx context.Context) error {
-		return errors.Join(s.awaitPod(ctx, "keeper-0"),
-			s.inPod(ctx, "keeper-0", "seq 2000000 | cmp - /data/large", ""))
+		if err := s.awaitPod(ctx, "keeper-0"); err != nil {
+			return err
+		}
+		return s.inPod(ctx, "keeper-0", "seq 2000000 | cmp - /data/large", "")
 	})
 	s.checkLimits()
 }
@@ -80,8 +96,16 @@ const stopWriteback = "sysctl vm.dirty_writeback_centisecs=0"
 // pressPowerButton checks that the host powers off, and that the kernel reports no failed write to the volume.
 func (s site) pressPowerButton(ctx context.Context) error {
 	_, err := s.AwaitHost(ctx, host, ready) // the memory for a new OSD restarts the kubelet
-	if err := errors.Join(err, s.awaitPod(ctx, "keeper-0"), s.Script(ctx, s.Controller, stopWriteback),
-		s.inPod(ctx, "keeper-0", "seq 2000000 >/data/large", "")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.awaitPod(ctx, "keeper-0"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, stopWriteback); err != nil {
+		return err
+	}
+	if err := s.inPod(ctx, "keeper-0", "seq 2000000 >/data/large", ""); err != nil {
 		return err
 	}
 	if err := s.Controller.Shutdown(ctx); err != nil {
@@ -117,7 +141,10 @@ func (s site) restart(n string, action func(context.Context) error) func(context
 			if h.BootID == before.BootID {
 				return errors.New("it has not restarted")
 			}
-			return errors.Join(s.Runs(n)(h), ready(h))
+			if err := s.Runs(n)(h); err != nil {
+				return err
+			}
+			return ready(h)
 		})
 		return err
 	}
@@ -131,8 +158,13 @@ func (s site) checkWorkloads(boots int, lines string) {
 				return err
 			}
 		}
-		return errors.Join(s.inPod(ctx, "keeper-0", "findmnt -no SOURCE /data; cat /data/file", "/dev/rbd0 "+lines),
-			s.inPod(ctx, "writer-0", "cat /data/file", "first second"), s.CheckWorkload(ctx))
+		if err := s.inPod(ctx, "keeper-0", "findmnt -no SOURCE /data; cat /data/file", "/dev/rbd0 "+lines); err != nil {
+			return err
+		}
+		if err := s.inPod(ctx, "writer-0", "cat /data/file", "first second"); err != nil {
+			return err
+		}
+		return s.CheckWorkload(ctx)
 	})
 	s.Step(fmt.Sprintf("the guest responds in its boot %d", boots), s.reachGuest(boots))
 	s.Step("it runs on KVM, vhost-net, the kernel's datapath and RBD", s.checkGuestPath)

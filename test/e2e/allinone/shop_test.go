@@ -58,7 +58,10 @@ func openShop(t *testing.T, scenario string, withCeph bool) *shop {
 	s.Step("create a UEFI guest", s.till.create)
 	s.Step("both respond", func(ctx context.Context) error {
 		_, err := s.till.send(ctx, "read")
-		return errors.Join(err, s.feeds.check(ctx))
+		if err != nil {
+			return err
+		}
+		return s.feeds.check(ctx)
 	})
 	s.Step("set up the backups, and keep the recovery kit, the root key and the release", s.fillSafe)
 	s.backUp()
@@ -70,20 +73,33 @@ func (s *shop) fillSafe(ctx context.Context) error {
 	if err := os.MkdirAll(s.Path("safe", "out"), 0o700); err != nil {
 		return err
 	}
-	return errors.Join(s.SetUpBackups(ctx, s.Path("safe", "mysite.kit")),
-		os.Link(s.Path("site", "root.key"), s.Path("safe", "root.key")),
-		os.Symlink(s.Depot("1"), s.Path("safe", "out", "depot")))
+	if err := s.SetUpBackups(ctx, s.Path("safe", "mysite.kit")); err != nil {
+		return err
+	}
+	if err := os.Link(s.Path("site", "root.key"), s.Path("safe", "root.key")); err != nil {
+		return err
+	}
+	return os.Symlink(s.Depot("1"), s.Path("safe", "out", "depot"))
 }
 
 func (s *shop) backUp() {
 	s.Step("the guest and the application store data", func(ctx context.Context) error {
-		return errors.Join(s.till.write(ctx), s.feeds.write(ctx))
+		if err := s.till.write(ctx); err != nil {
+			return err
+		}
+		return s.feeds.write(ctx)
 	})
 	s.Step("back them up", s.BackUpData)
 }
 
 func (s *shop) destroy() error {
-	return errors.Join(s.Controller.SetCable(false), s.Controller.PowerOff(), s.Controller.Remove())
+	if err := s.Controller.SetCable(false); err != nil {
+		return err
+	}
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	return s.Controller.Remove()
 }
 
 func (s *shop) checkWorkloads() {
@@ -95,7 +111,13 @@ func (s *shop) checkWorkloads() {
 func (s *shop) replace() {
 	blocks := s.ManualBlocks(restorePage, "A site with one host")
 	s.Step("the host is destroyed, and so is the admin's computer", func(context.Context) error {
-		return errors.Join(s.destroy(), os.RemoveAll(s.Path("site")), os.RemoveAll(s.Path("config")))
+		if err := s.destroy(); err != nil {
+			return err
+		}
+		if err := os.RemoveAll(s.Path("site")); err != nil {
+			return err
+		}
+		return os.RemoveAll(s.Path("config"))
 	})
 	s.Step("type the commands for a medium, and boot a spare with other hardware", func(ctx context.Context) error {
 		_, err := s.Type(ctx, s.Path("safe"), blocks[0])
@@ -112,7 +134,10 @@ func (s *shop) replace() {
 	})
 	s.Step("type the command that replaces the host", func(ctx context.Context) error {
 		out, err := s.Type(ctx, s.Path("safe"), blocks[1])
-		return errors.Join(err, checkOutput(out))
+		if err != nil {
+			return err
+		}
+		return checkOutput(out)
 	})
 	s.checkWorkloads()
 }
@@ -140,7 +165,10 @@ func (s *shop) restoreByNetwork() {
 			block = regexp.MustCompile(`.*ceph.*\n`).ReplaceAllString(block, "")
 		}
 		out, err := s.Type(ctx, s.Path("safe"), block)
-		return errors.Join(err, checkOutput(out))
+		if err != nil {
+			return err
+		}
+		return checkOutput(out)
 	})
 	s.checkWorkloads()
 }

@@ -34,7 +34,10 @@ func (t *till) writeDisk(ctx context.Context) error {
 	binary.LittleEndian.PutUint32(entry[12:], (size-start)/sector)
 	mbr[510], mbr[511] = 0x55, 0xaa
 	disk, loader := t.Path("till.raw"), t.Path("till.efi")
-	if err := errors.Join(os.WriteFile(disk, mbr, 0o644), os.WriteFile(loader, program, 0o644)); err != nil {
+	if err := os.WriteFile(disk, mbr, 0o644); err != nil {
+		return err
+	}
+	if err := os.WriteFile(loader, program, 0o644); err != nil {
 		return err
 	}
 	if err := os.Truncate(disk, size); err != nil {

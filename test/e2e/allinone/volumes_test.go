@@ -80,7 +80,10 @@ func (s site) addDisk(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitTwoOSDs(ctx), e2e.Tool(ctx, "cryptsetup", "isLuks", s.Controller.DataPath(1)))
+	if err := s.awaitTwoOSDs(ctx); err != nil {
+		return err
+	}
+	return e2e.Tool(ctx, "cryptsetup", "isLuks", s.Controller.DataPath(1))
 }
 
 // awaitTwoOSDs asks the daemons themselves, because the monitor's map can still be that of the previous boot.
@@ -102,17 +105,26 @@ func (s site) shareVolume(ctx context.Context) error {
 	if err := s.deploy(ctx, "shared.yaml", "writer"); err != nil {
 		return err
 	}
-	return errors.Join(
-		s.inPod(ctx, "writer-0", "echo first >>/data/file; findmnt -no FSTYPE /data", "ceph"),
-		s.inPod(ctx, "writer-1", "echo second >>/data/file; sync /data/file /data; cat /data/file", "first second"),
-		s.resize(ctx, "writer-0", "pvc/shared", "128Mi"),
-		s.inPod(ctx, "writer-0", "df --output=size --block-size=M /data | tail -1", "128M"))
+	if err := s.inPod(ctx, "writer-0", "echo first >>/data/file; findmnt -no FSTYPE /data", "ceph"); err != nil {
+		return err
+	}
+	if err := s.inPod(ctx, "writer-1", "echo second >>/data/file; sync /data/file /data; cat /data/file",
+		"first second"); err != nil {
+		return err
+	}
+	if err := s.resize(ctx, "writer-0", "pvc/shared", "128Mi"); err != nil {
+		return err
+	}
+	return s.inPod(ctx, "writer-0", "df --output=size --block-size=M /data | tail -1", "128M")
 }
 
 func (s site) checkEncryption(ctx context.Context) error {
-	return errors.Join(s.CheckCephEncryption(ctx), s.Script(ctx, s.Controller, `
+	if err := s.CheckCephEncryption(ctx); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, `
 		grep -q ':3300 .*ms_mode=secure' /sys/bus/rbd/devices/0/config_info
-		grep -q ' ceph .*ms_mode=secure' /proc/mounts`))
+		grep -q ' ceph .*ms_mode=secure' /proc/mounts`)
 }
 
 func (s site) deleteShared(ctx context.Context) error {
@@ -124,5 +136,8 @@ func (s site) deleteShared(ctx context.Context) error {
 		return err
 	}
 	_, err = s.Kubectl(ctx, "", "wait", "--for=delete", "pv/"+volume, e2e.KubectlTimeout)
-	return errors.Join(err, s.Script(ctx, s.Controller, "! grep ' ceph ' /proc/mounts"))
+	if err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, "! grep ' ceph ' /proc/mounts")
 }

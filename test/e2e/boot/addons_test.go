@@ -2,7 +2,6 @@ package boot
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -70,7 +69,10 @@ func (v *addonVM) trySigned(ctx context.Context) error {
 func (v *addonVM) tryFatal(ctx context.Context) error {
 	files := boot.FilesOf(v.release.Addons.Select([]string{"fatal"}))
 	err := v.boot(ctx, func(esp boot.ESP) error {
-		return errors.Join(esp.CommitAddons(ctx, v.uki), esp.ArmAddons(ctx, v.uki, files))
+		if err := esp.CommitAddons(ctx, v.uki); err != nil {
+			return err
+		}
+		return esp.ArmAddons(ctx, v.uki, files)
 	})
 	if err != nil {
 		return err
@@ -86,7 +88,10 @@ func (v *addonVM) tryFatal(ctx context.Context) error {
 
 // boot changes the partition, and runs the VM until it prints /proc/cmdline, which must have the two signed add-ons.
 func (v *addonVM) boot(ctx context.Context, change func(boot.ESP) error) error {
-	if err := errors.Join(v.edit(ctx, change), v.machine.PowerOn(ctx)); err != nil {
+	if err := v.edit(ctx, change); err != nil {
+		return err
+	}
+	if err := v.machine.PowerOn(ctx); err != nil {
 		return err
 	}
 	found, err := awaitConsole(ctx, v.machine, regexp.MustCompile(`cmdline: (.*)`))
@@ -94,7 +99,10 @@ func (v *addonVM) boot(ctx context.Context, change func(boot.ESP) error) error {
 		strings.TrimSpace(found[1]) != want {
 		err = fmt.Errorf("the kernel has %q, want %q", found[1], want)
 	}
-	return errors.Join(err, v.machine.PowerOff())
+	if err != nil {
+		return err
+	}
+	return v.machine.PowerOff()
 }
 
 // edit copies EFI/Linux from the VM's disk, calls change, and copies it back.
@@ -107,11 +115,13 @@ func (v *addonVM) edit(ctx context.Context, change func(boot.ESP) error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(
-		change(boot.ESP{Volume: volume}),
-		e2e.Tool(ctx, "mdeltree", "-i", partition, "::/EFI/Linux"),
-		e2e.Tool(ctx, "mcopy", "-s", "-i", partition, dir+"/EFI/Linux", "::/EFI"),
-	)
+	if err := change(boot.ESP{Volume: volume}); err != nil {
+		return err
+	}
+	if err := e2e.Tool(ctx, "mdeltree", "-i", partition, "::/EFI/Linux"); err != nil {
+		return err
+	}
+	return e2e.Tool(ctx, "mcopy", "-s", "-i", partition, dir+"/EFI/Linux", "::/EFI")
 }
 
 func (s *site) selectAddon(ctx context.Context) error {

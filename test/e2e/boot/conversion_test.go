@@ -30,8 +30,10 @@ func TestConversion(t *testing.T) {
 		e2e.VM(lab.Spec{Name: "m2", TPM: true, WriteLog: true, Disk: size})})
 	s.Step("install the first controller, a container", s.InstallController)
 	s.Step("allow logins, and turn encryption off", func(ctx context.Context) error {
-		return errors.Join(s.AllowLogin(ctx),
-			s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.DiskEncryption = spec.EncryptionOff }))
+		if err := s.AllowLogin(ctx); err != nil {
+			return err
+		}
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.DiskEncryption = spec.EncryptionOff })
 	})
 	s.AddWorker()
 	s.Step("write files", func(ctx context.Context) error {
@@ -44,9 +46,13 @@ func TestConversion(t *testing.T) {
 	var old api.RecoveryKeys
 	s.Step("replace its recovery key", func(ctx context.Context) error {
 		var next api.RecoveryKeys
-		if err := errors.Join(s.Query(ctx, &old, "host", "recovery-key", worker),
-			s.Roost(ctx, "host", "encrypt", worker, "--new-recovery-key"),
-			s.Query(ctx, &next, "host", "recovery-key", worker)); err != nil {
+		if err := s.Query(ctx, &old, "host", "recovery-key", worker); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "host", "encrypt", worker, "--new-recovery-key"); err != nil {
+			return err
+		}
+		if err := s.Query(ctx, &next, "host", "recovery-key", worker); err != nil {
 			return err
 		}
 		return s.Script(ctx, s.Worker, fmt.Sprintf(`opens() {
@@ -54,10 +60,22 @@ func TestConversion(t *testing.T) {
 			}; opens %s && ! opens %s && ! opens $(cryptsetup luksUUID %[1]s)`, partition, next.Keys[0], old.Keys[0]))
 	})
 	s.Step("it grows with its disk, and has its files", func(ctx context.Context) error {
-		return errors.Join(s.reboot(ctx, func() error {
-			return errors.Join(s.Worker.PowerOff(), os.Truncate(s.Worker.DiskPath(), size+2<<30), s.Worker.PowerOn(ctx))
-		}), s.Script(ctx, s.Worker, `cd /var/files; md5sum --quiet -c sums; test $(df --output=size -m . | tail -1) -gt 2048`),
-			s.Worker.PowerOff())
+		if err := s.reboot(ctx, func() error {
+			if err := s.Worker.PowerOff(); err != nil {
+				return err
+			}
+			if err := os.Truncate(s.Worker.DiskPath(), size+2<<30); err != nil {
+				return err
+			}
+			return s.Worker.PowerOn(ctx)
+		}); err != nil {
+			return err
+		}
+		if err := s.Script(ctx, s.Worker,
+			`cd /var/files; md5sum --quiet -c sums; test $(df --output=size -m . | tail -1) -gt 2048`); err != nil {
+			return err
+		}
+		return s.Worker.PowerOff()
 	})
 	s.Step("time plain and encrypted boots", func(ctx context.Context) error {
 		return s.timeBoots(ctx, recording.Base())
@@ -69,13 +87,18 @@ func TestConversion(t *testing.T) {
 // its conversion. Their order cancels a steady drift of this computer's speed.
 func (s *site) timeBoots(ctx context.Context, plain string) error {
 	disks := map[string]string{"plain": plain, "encrypted": s.Path("encrypted.raw")}
-	if err := errors.Join(s.Controller.PowerOff(), os.Rename(s.Worker.DiskPath(), disks["encrypted"])); err != nil {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := os.Rename(s.Worker.DiskPath(), disks["encrypted"]); err != nil {
 		return err
 	}
 	for i, name := range []string{"plain", "encrypted", "encrypted", "plain"} {
-		err := errors.Join(e2e.Tool(ctx, "cp", "--sparse=always", disks[name], s.Worker.DiskPath()),
-			s.Worker.PowerOn(ctx))
+		err := e2e.Tool(ctx, "cp", "--sparse=always", disks[name], s.Worker.DiskPath())
 		if err != nil {
+			return err
+		}
+		if err := s.Worker.PowerOn(ctx); err != nil {
 			return err
 		}
 		log, _ := os.ReadFile(s.Worker.ConsoleLog())
@@ -84,7 +107,13 @@ func (s *site) timeBoots(ctx context.Context, plain string) error {
 		used, failed := s.Worker.CPUTime()
 		s.Figure(fmt.Sprint("boot ", i+1, ", ", name),
 			fmt.Sprintf("%s, with %.1f s of CPU time", e2e.Since(start), used.Seconds()))
-		if err := errors.Join(err, failed, s.Worker.PowerOff()); err != nil {
+		if err != nil {
+			return err
+		}
+		if failed != nil {
+			return failed
+		}
+		if err := s.Worker.PowerOff(); err != nil {
 			return err
 		}
 	}
@@ -92,10 +121,17 @@ func (s *site) timeBoots(ctx context.Context, plain string) error {
 }
 
 func (s *site) convert(ctx context.Context, r lab.Recording) error {
-	err := errors.Join(os.Mkdir(r.Dir, 0o700), s.Worker.Record(ctx, r),
-		s.Refused(ctx, []string{"cannot be undone", "--yes"}, "host", "encrypt", worker),
-		s.Roost(ctx, "host", "encrypt", worker, "--yes"))
+	err := os.Mkdir(r.Dir, 0o700)
 	if err != nil {
+		return err
+	}
+	if err := s.Worker.Record(ctx, r); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"cannot be undone", "--yes"}, "host", "encrypt", worker); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "encrypt", worker, "--yes"); err != nil {
 		return err
 	}
 	h, err := s.AwaitHost(ctx, worker, func(h *api.Host) error {
@@ -159,11 +195,11 @@ func (s *site) replayConversion(ctx context.Context, r lab.Recording, keys []str
 			return err
 		}
 		state, err := lukstest.Decrypt(ctx, path, keys...)
-		if err == nil {
-			err = e2e.Tool(ctx, "sh", "-ec", "cd "+s.Path()+`; e2fsck -p state.raw || test $? -lt 4; e2fsck -fn state.raw
-				rm -rf files; debugfs -R 'rdump /files .' state.raw; cd files; md5sum --quiet -c sums`)
-		}
 		if err != nil {
+			return fmt.Errorf("power cut at %+v, %s: %w", cut, state, err)
+		}
+		if err := e2e.Tool(ctx, "sh", "-ec", "cd "+s.Path()+`; e2fsck -p state.raw || test $? -lt 4; e2fsck -fn state.raw
+				rm -rf files; debugfs -R 'rdump /files .' state.raw; cd files; md5sum --quiet -c sums`); err != nil {
 			return fmt.Errorf("power cut at %+v, %s: %w", cut, state, err)
 		}
 		found = append(found, state)

@@ -68,7 +68,10 @@ func TestEncryptedRotation(t *testing.T) {
 			if err := s.UpdateAll(phase, worker, "controller-0")(ctx); err != nil {
 				return err
 			}
-			return errors.Join(s.AwaitRotation(ctx, phase), s.awaitEncrypted(ctx))
+			if err := s.AwaitRotation(ctx, phase); err != nil {
+				return err
+			}
+			return s.awaitEncrypted(ctx)
 		})
 	}
 	s.Step("after a power cut, it boots with its only key slot", func(ctx context.Context) error {
@@ -101,10 +104,13 @@ func (s *site) reboot(ctx context.Context, restart func() error) error {
 	if err := s.awaitNextBoot(ctx, restart); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitEncrypted(ctx), s.Eventually(ctx, func() error {
+	if err := s.awaitEncrypted(ctx); err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error {
 		return s.Script(ctx, s.Worker,
 			`test $(cryptsetup luksDump --dump-json-metadata `+partition+` | grep -c '"systemd-tpm2"') = 1`)
-	}))
+	})
 }
 
 func (s *site) awaitNextBoot(ctx context.Context, restart func() error) error {
@@ -141,7 +147,10 @@ func (s *site) awaitOff(ctx context.Context) error {
 }
 
 func changeFirmware(ctx context.Context, m *lab.Machine, change lab.FirmwareChange) error {
-	if err := errors.Join(m.PowerOff(), m.ChangeFirmware(change)); err != nil {
+	if err := m.PowerOff(); err != nil {
+		return err
+	}
+	if err := m.ChangeFirmware(change); err != nil {
 		return err
 	}
 	return m.PowerOn(ctx)
@@ -200,10 +209,18 @@ func (s *site) bootWithAddons(ctx context.Context) error {
 		return err
 	}
 	err := s.reboot(ctx, func() error {
-		return errors.Join(
-			s.ChangeHost(ctx, worker, func(c *spec.Config) { c.KernelAddons = []string{"iommu-passthrough", "nosmt"} }),
-			s.awaitAlarm(ctx, "kernel-addons-pending", ""), s.awaitEncrypted(ctx), // it needs no bridge
-			s.Roost(ctx, "host", "restart", worker))
+		if err := s.ChangeHost(ctx, worker,
+			func(c *spec.Config) { c.KernelAddons = []string{"iommu-passthrough", "nosmt"} }); err != nil {
+			return err
+		}
+		if err := s.awaitAlarm(ctx, "kernel-addons-pending", ""); err != nil {
+			return err
+		}
+		// it needs no bridge
+		if err := s.awaitEncrypted(ctx); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "restart", worker)
 	})
 	if err != nil {
 		return err
@@ -228,21 +245,32 @@ func (s *site) clearTPM(ctx context.Context) error {
 	}
 	return s.recovery(ctx, func() error {
 		console := s.workerConsole()
-		return errors.Join(changeFirmware(ctx, s.Worker, lab.ClearTPM),
-			console.shows(ctx, "restarting to try the TPM again", "waits for its recovery key",
-				"Restart +after 5 minutes"),
-			s.awaitAlarm(ctx, "state-sealed", "TPM was cleared"),
-			s.Refused(ctx, []string{"stolen", "--yes"}, "host", "recover", worker),
-			s.Roost(ctx, "host", "recover", worker, "--yes"))
+		if err := changeFirmware(ctx, s.Worker, lab.ClearTPM); err != nil {
+			return err
+		}
+		if err := console.shows(ctx, "restarting to try the TPM again", "waits for its recovery key",
+			"Restart +after 5 minutes"); err != nil {
+			return err
+		}
+		if err := s.awaitAlarm(ctx, "state-sealed", "TPM was cleared"); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{"stolen", "--yes"}, "host", "recover", worker); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "recover", worker, "--yes")
 	})
 }
 
 // recovery is like reboot, and also waits until the worker has replaced its key slot.
 func (s *site) recovery(ctx context.Context, run func() error) error {
-	return errors.Join(s.reboot(ctx, run), s.Eventually(ctx, func() error {
+	if err := s.reboot(ctx, run); err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error {
 		return s.Script(ctx, s.Worker, `journalctl -b -u roostd | grep 'sealed a key'
 			cmp /etc/machine-id /var/lib/roost/identity/machine-id; test $(uname -n) = `+worker)
-	}))
+	})
 }
 
 // statePartition returns the place of the state partition in a disk.
@@ -269,7 +297,16 @@ func (s *site) substituteState(ctx context.Context) error {
 	encoded, failed := s.Exec(ctx, s.Worker, "sync; tar -C /var -cz --exclude=encryption.json lib/roost | base64")
 	files, _ := base64.StdEncoding.DecodeString(encoded)
 	p, missing := statePartition(path)
-	if err := errors.Join(err, failed, missing, os.WriteFile(s.Path("state.tgz"), files, 0o600)); err != nil {
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	if missing != nil {
+		return missing
+	}
+	if err := os.WriteFile(s.Path("state.tgz"), files, 0o600); err != nil {
 		return err
 	}
 	err = s.awaitNextBoot(ctx, func() error {
@@ -277,7 +314,13 @@ func (s *site) substituteState(ctx context.Context) error {
 			dd if=%[2]s of=state/header bs=1M skip=%[4]d count=17; dd if=/dev/zero of=%[2]s bs=1M seek=%[4]d count=16 conv=notrunc
 			mkfs.ext4 -qF -E nodiscard,offset=%[5]d -d state %[2]s %[6]dk`,
 			s.Path(), path, saved, p.Offset>>20, p.Offset, (p.Size-disk.StateTail)>>10)
-		return errors.Join(s.Worker.PowerOff(), e2e.Tool(ctx, "sh", "-ec", script), s.Worker.PowerOn(ctx))
+		if err := s.Worker.PowerOff(); err != nil {
+			return err
+		}
+		if err := e2e.Tool(ctx, "sh", "-ec", script); err != nil {
+			return err
+		}
+		return s.Worker.PowerOn(ctx)
 	})
 	if err != nil {
 		return err
@@ -291,20 +334,40 @@ func (s *site) substituteState(ctx context.Context) error {
 			fi
 			grep -i 'find signature\|No matching TPM2 token' /run/out; /usr/lib/systemd/systemd-pcrextend enter-initrd
 		done`)
-	return errors.Join(err, s.awaitAlarm(ctx, "state-unencrypted", "auto"), s.Worker.PowerOff(), os.Rename(saved, path))
+	if err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "state-unencrypted", "auto"); err != nil {
+		return err
+	}
+	if err := s.Worker.PowerOff(); err != nil {
+		return err
+	}
+	return os.Rename(saved, path)
 }
 
 func (s *site) disableSecureBoot(ctx context.Context) error {
 	err := s.awaitNextBoot(ctx, func() error {
 		var sealed api.SealedHost
-		err := errors.Join(changeFirmware(ctx, s.Worker, lab.SecureBootOff),
-			s.awaitAlarm(ctx, "state-sealed", "Secure Boot is off"),
-			s.Query(ctx, &sealed, "host", "recover", worker, "--dry-run"))
+		err := changeFirmware(ctx, s.Worker, lab.SecureBootOff)
+		if err == nil {
+			err = s.awaitAlarm(ctx, "state-sealed", "Secure Boot is off")
+		}
+		if err == nil {
+			err = s.Query(ctx, &sealed, "host", "recover", worker, "--dry-run")
+		}
 		wrong := strings.Repeat("cbdefghi-", 8) + "\r\nfingerprint: " + sealed.Fingerprint + "\r\n"
-		return errors.Join(err, os.WriteFile(s.Path("wrong.key"), []byte(wrong), 0o600),
-			s.Refused(ctx, []string{"the recovery key is wrong"},
-				"host", "recover", worker, "--yes", "--key-file", s.Path("wrong.key")),
-			s.Roost(ctx, "host", "recover", worker, "--yes", "--root-key", s.Path("site", "root.key")))
+		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(s.Path("wrong.key"), []byte(wrong), 0o600); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{"the recovery key is wrong"},
+			"host", "recover", worker, "--yes", "--key-file", s.Path("wrong.key")); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "recover", worker, "--yes", "--root-key", s.Path("site", "root.key"))
 	})
 	if err != nil {
 		return err
@@ -331,7 +394,10 @@ func (s *site) moveDisk(ctx context.Context) error {
 			return err
 		}
 		address, err := (&screen{Machine: s.Worker, site: s}).await(ctx, `Addresses +([0-9.]+)\s`)
-		return errors.Join(err, s.Roost(ctx, "host", "recover", worker, "--yes", "--address", address))
+		if err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "recover", worker, "--yes", "--address", address)
 	})
 }
 
@@ -351,5 +417,8 @@ func (s *site) reset(ctx context.Context) error {
 	if _, noTable := statePartition(s.Worker.DiskPath()); found || noTable == nil {
 		return errors.New("the disk still has its LUKS header or its partition table")
 	}
-	return errors.Join(err, s.Refused(ctx, []string{"cannot find"}, "host", "recovery-key", worker))
+	if err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{"cannot find"}, "host", "recovery-key", worker)
 }

@@ -91,7 +91,10 @@ func (s *site) fallBack(ctx context.Context) error {
 	if bytes.Contains(log[began:], []byte("recovery key")) {
 		return errors.New("it has asked for its recovery key")
 	}
-	return errors.Join(s.awaitPause(ctx), s.awaitEncrypted(ctx))
+	if err := s.awaitPause(ctx); err != nil {
+		return err
+	}
+	return s.awaitEncrypted(ctx)
 }
 
 // forgeKernel publishes a copy of release n whose .linux is no kernel, with valid signatures, in the depot "broken".

@@ -44,12 +44,22 @@ func TestInstallThroughHubContainers(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		return errors.Join(m.shows(ctx, "this medium has been used"), s.Roost(ctx, "fleet", "machines"),
-			s.Refused(ctx, []string{"it is installed"}, "site", "install", "hub:berlin-1", "--yes"), m.Remove())
+		if err := m.shows(ctx, "this medium has been used"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "fleet", "machines"); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{"it is installed"}, "site", "install", "hub:berlin-1", "--yes"); err != nil {
+			return err
+		}
+		return m.Remove()
 	})
 	s.Step("update the group", func(ctx context.Context) error {
-		return errors.Join(s.Roost(ctx, "fleet", "release", "push", s.Depot("2"), "--release", s.Digest("2")),
-			s.Roost(ctx, "campaign", "start", "2.0.0", "--select", "group=shops", "--soak", "1s", "--wait"))
+		if err := s.Roost(ctx, "fleet", "release", "push", s.Depot("2"), "--release", s.Digest("2")); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "campaign", "start", "2.0.0", "--select", "group=shops", "--soak", "1s", "--wait")
 	})
 	s.Step("install a site without DHCP: a wrong gateway, a power cut, and the group's release", s.installSecond)
 	s.Step("give the first site's address away during a power cut", s.giveAddressAway)
@@ -62,8 +72,13 @@ func (s *shops) installFirst() {
 	s.Step("add the sites, and write a medium", func(ctx context.Context) error {
 		sheet := strings.Join(s.block(hubPage, "Add sites", "text"), "\r\n")
 		config := "searchDomains: [shops.example]\nupdates: {rate: 1Gbit}\n"
-		err := errors.Join(os.WriteFile("shops.csv", []byte(sheet), 0o600), os.MkdirAll("fleet/groups", 0o700),
-			os.WriteFile("fleet/groups/shops.yaml", []byte(config), 0o600))
+		err := os.WriteFile("shops.csv", []byte(sheet), 0o600)
+		if err == nil {
+			err = os.MkdirAll("fleet/groups", 0o700)
+		}
+		if err == nil {
+			err = os.WriteFile("fleet/groups/shops.yaml", []byte(config), 0o600)
+		}
 		for _, heading := range []string{"Create a recovery key", "Add sites"} {
 			if err == nil {
 				_, err = s.typeIn(ctx, "y\n", s.block(hubPage, heading, "sh")...)
@@ -76,7 +91,10 @@ func (s *shops) installFirst() {
 		if s.first, err = s.boot(ctx, s.labs[0], spec, nil); err != nil {
 			return err
 		}
-		return errors.Join(s.first.shows(ctx, "the hub has this machine"), s.Roost(ctx, "fleet", "sites"))
+		if err := s.first.shows(ctx, "the hub has this machine"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "fleet", "sites")
 	})
 	s.Step("install and confirm the site", func(ctx context.Context) error {
 		_, err := s.typeIn(ctx, "y\n", "roost site install --all")
@@ -86,7 +104,10 @@ func (s *shops) installFirst() {
 		if err != nil {
 			return err
 		}
-		return errors.Join(s.check(ctx, "berlin-1", "1"), s.measureUplink())
+		if err := s.check(ctx, "berlin-1", "1"); err != nil {
+			return err
+		}
+		return s.measureUplink()
 	})
 }
 
@@ -103,7 +124,13 @@ func (s *shops) startHub(ctx context.Context) error {
 	}
 	err := s.Roost(ctx, "hub", "init", "hub", "--name", "shops", "--fleet-key", "fleet.key",
 		"--url", "https://"+lab.PublicAddress+":8443")
-	if err = errors.Join(err, s.labs[0].StartDHCP(), s.StartHub()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.labs[0].StartDHCP(); err != nil {
+		return err
+	}
+	if err := s.StartHub(); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error { return s.Query(ctx, new(any), "fleet", "status") })
@@ -153,11 +180,22 @@ func (s *shops) installSecond(ctx context.Context) error {
 	}
 	_, wrong := s.typeIn(ctx, "y\n", "roost site install hub:berlin-2 --wait")
 	_, err = s.typeIn(ctx, "", "roost site add --csv shops.csv")
-	if err = errors.Join(err, s.Refusal(wrong, "the disk is unchanged"), m.shows(ctx, "Failed")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Refusal(wrong, "the disk is unchanged"); err != nil {
+		return err
+	}
+	if err := m.shows(ctx, "Failed"); err != nil {
 		return err
 	}
 	group, running := errgroup.WithContext(ctx)
-	group.Go(func() error { return errors.Join(m.shows(running, "testing the network"), m.cutPower(ctx)) })
+	group.Go(func() error {
+		if err := m.shows(running, "testing the network"); err != nil {
+			return err
+		}
+		return m.cutPower(ctx)
+	})
 	group.Go(func() error {
 		_, err := s.typeIn(running, "y\n", s.block(hubPage, "Install", "sh")...)
 		return err
@@ -180,7 +218,10 @@ func (s *shops) giveAddressAway(ctx context.Context) error {
 		return err
 	}
 	lease := "0 52:54:00:00:00:99 " + address + " printer *\n"
-	err = errors.Join(os.WriteFile(router.Path("dhcp.leases"), []byte(lease), 0o600), router.StartDHCP())
+	err = os.WriteFile(router.Path("dhcp.leases"), []byte(lease), 0o600)
+	if err == nil {
+		err = router.StartDHCP()
+	}
 	takeAddress := func() error {
 		bridge, err := netlink.LinkByName(lab.Bridge)
 		if err != nil {
@@ -192,7 +233,13 @@ func (s *shops) giveAddressAway(ctx context.Context) error {
 		}
 		return netlink.AddrAdd(bridge, taken)
 	}
-	if err = errors.Join(err, router.Do(takeAddress), s.first.cutPower(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := router.Do(takeAddress); err != nil {
+		return err
+	}
+	if err := s.first.cutPower(ctx); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error {
@@ -219,8 +266,13 @@ func (s *shops) recover(ctx context.Context) error {
 	if _, err := s.typeIn(ctx, "y\n", lines...); err != nil {
 		return err
 	}
-	return errors.Join(s.first.shows(ctx, "of site berlin-1 runs"), s.awaitState(ctx, api.SiteConnected),
-		s.check(ctx, "berlin-1", "1"))
+	if err := s.first.shows(ctx, "of site berlin-1 runs"); err != nil {
+		return err
+	}
+	if err := s.awaitState(ctx, api.SiteConnected); err != nil {
+		return err
+	}
+	return s.check(ctx, "berlin-1", "1")
 }
 
 // awaitState waits until the hub reports a state of the first site.
@@ -236,7 +288,10 @@ func (s *shops) awaitState(ctx context.Context, want string) error {
 
 func (s *shops) replace(ctx context.Context) error {
 	_, err := s.typeIn(ctx, "", "roost fleet medium edge-1.0.0.iso spare.iso")
-	if err = errors.Join(err, s.first.PowerOff()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.first.PowerOff(); err != nil {
 		return err
 	}
 	spare, err := s.boot(ctx, s.labs[0], lab.Spec{Name: "spare", Medium: "spare.iso"}, nil)
@@ -244,7 +299,10 @@ func (s *shops) replace(ctx context.Context) error {
 		return err
 	}
 	words, err := spare.await(ctx, fingerprintLine)
-	if err = errors.Join(err, spare.shows(ctx, "read the fingerprint to your administrator")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := spare.shows(ctx, "read the fingerprint to your administrator"); err != nil {
 		return err
 	}
 	err = s.awaitState(ctx, api.SiteSilent)

@@ -65,7 +65,10 @@ func (s *site) install() {
 	s.Step("make the lab", s.MakeLab)
 	s.Step("create the site and its medium", func(ctx context.Context) error {
 		_, err := s.typeIn(ctx, "", lines[1:len(lines)-1]...) // the first line installs the package
-		return errors.Join(err, os.Symlink("mysite.json", s.Path("config", "roost", e2e.SiteName+".json")))
+		if err != nil {
+			return err
+		}
+		return os.Symlink("mysite.json", s.Path("config", "roost", e2e.SiteName+".json"))
 	})
 	s.Step("boot a stick without a cable and without DHCP", func(ctx context.Context) (err error) {
 		spec := lab.Spec{
@@ -82,15 +85,29 @@ func (s *site) install() {
 			return err
 		}
 		if s.Virtual {
-			err = errors.Join(first.shows(ctx, "Roost boots"), first.SetCarrier(ctx, 0, false))
+			err = first.shows(ctx, "Roost boots")
+			if err == nil {
+				err = first.SetCarrier(ctx, 0, false)
+			}
 		}
 		if err == nil {
 			words, err = first.await(ctx, fingerprintLine)
 		}
 		if s.Virtual {
-			err = errors.Join(err, first.shows(ctx, "no NIC has a link"), first.SetCarrier(ctx, 0, true))
+			if err == nil {
+				err = first.shows(ctx, "no NIC has a link")
+			}
+			if err == nil {
+				err = first.SetCarrier(ctx, 0, true)
+			}
 		}
-		return errors.Join(err, first.shows(ctx, "roost site install mysite 10.77.0.10\r"), s.Lab.StartDHCP())
+		if err != nil {
+			return err
+		}
+		if err := first.shows(ctx, "roost site install mysite 10.77.0.10\r"); err != nil {
+			return err
+		}
+		return s.Lab.StartDHCP()
 	})
 	s.Step("erase nothing without approval", func(ctx context.Context) error { return s.refuse(ctx, first, words) })
 	s.Step("install it, with a power cut", func(ctx context.Context) error {
@@ -116,14 +133,26 @@ func (s *site) refuse(ctx context.Context, m *screen, words string) error {
 		return s.Refused(ctx, []string{text}, slices.Concat([]string{"site", "install", "mysite"}, flags)...)
 	}
 	_, declined := s.typeIn(ctx, "n\n", "roost site install mysite")
-	err := errors.Join(s.Refusal(declined, "nothing was changed"), refused("without --machine", "--yes"),
-		refused("its fingerprint is", "--yes", "--machine", strings.Repeat("gem ", 8)))
+	err := s.Refusal(declined, "nothing was changed")
+	if err == nil {
+		err = refused("without --machine", "--yes")
+	}
+	if err == nil {
+		err = refused("its fingerprint is", "--yes", "--machine", strings.Repeat("gem ", 8))
+	}
 	if !s.Virtual {
 		return err
 	}
-	return errors.Join(err, m.Screenshot(ctx, s.Path("waiting.png")),
-		refused(`it holds ext4 "accounts"`, "--yes", "--machine", words, "--disk", m.DataID(0)),
-		refused("no such disk", "--yes", "--machine", words, "--wipe", "--disk", "/dev/sda")) // the stick
+	if err != nil {
+		return err
+	}
+	if err := m.Screenshot(ctx, s.Path("waiting.png")); err != nil {
+		return err
+	}
+	if err := refused(`it holds ext4 "accounts"`, "--yes", "--machine", words, "--disk", m.DataID(0)); err != nil {
+		return err
+	}
+	return refused("no such disk", "--yes", "--machine", words, "--wipe", "--disk", "/dev/sda") // the stick
 }
 
 func (s *site) installFirst(ctx context.Context, m *screen, line string) error {
@@ -142,7 +171,10 @@ func (s *site) installFirst(ctx context.Context, m *screen, line string) error {
 		if err := m.shows(running, step); err != nil {
 			return err
 		}
-		return errors.Join(m.cutPower(ctx), m.shows(running, "the site's console is at https://10.77.0.10:7443"))
+		if err := m.cutPower(ctx); err != nil {
+			return err
+		}
+		return m.shows(running, "the site's console is at https://10.77.0.10:7443")
 	})
 	if err := group.Wait(); err != nil {
 		return err
@@ -161,7 +193,10 @@ func (s *site) installFirst(ctx context.Context, m *screen, line string) error {
 	if s.Virtual {
 		err = m.Screenshot(ctx, s.Path("installed.png"))
 	}
-	return errors.Join(err, s.Refused(ctx, []string{"it is running"}, "site", "install", "mysite"))
+	if err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{"it is running"}, "site", "install", "mysite")
 }
 
 func (s *site) addHost(ctx context.Context) error {
@@ -174,7 +209,10 @@ func (s *site) addHost(ctx context.Context) error {
 		return err
 	}
 	name, err := m.await(ctx, `roost host approve (new-\w+) `)
-	if err = errors.Join(err, m.Eject()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := m.Eject(); err != nil {
 		return err
 	}
 	for _, line := range s.block(mediaPage, "Add hosts", "sh") {
@@ -183,7 +221,10 @@ func (s *site) addHost(ctx context.Context) error {
 		}
 	}
 	_, err = s.AwaitHost(ctx, "worker-0", s.Runs("2"))
-	return errors.Join(err, m.PowerOff())
+	if err != nil {
+		return err
+	}
+	return m.PowerOff()
 }
 
 const addressLine = `roost site install \w+ ([\d.]+)\r`
@@ -204,8 +245,13 @@ func (s *site) refuseOtherSite(ctx context.Context) error {
 		return err
 	}
 	_, taken := s.typeIn(ctx, "y\n", "roost site install other "+address)
-	return errors.Join(s.Refusal(taken, "give the site another address"),
-		s.Refused(ctx, []string{"another site, named other"}, "site", "install", "third", address), m.Remove())
+	if err := s.Refusal(taken, "give the site another address"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"another site, named other"}, "site", "install", "third", address); err != nil {
+		return err
+	}
+	return m.Remove()
 }
 
 func (s *site) installWithCode(ctx context.Context) error {
@@ -217,7 +263,13 @@ func (s *site) installWithCode(ctx context.Context) error {
 		return err
 	}
 	code, err := m.await(ctx, `Code +(\S+)\r`)
-	if err = errors.Join(err, m.shows(ctx, "no DHCP server has answered"), s.Lab.StartDHCP()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := m.shows(ctx, "no DHCP server has answered"); err != nil {
+		return err
+	}
+	if err := s.Lab.StartDHCP(); err != nil {
 		return err
 	}
 	address, err := m.await(ctx, addressLine)

@@ -27,17 +27,29 @@ func TestFirmwareKeyRotation(t *testing.T) {
 	s.Step("rotate db, and sign a medium with each key", func(ctx context.Context) error {
 		dir := s.Path("rotated")
 		next := []string{"keys", "rotate", "next", "--force", "--yes", "--keys", dir}
-		failed := errors.Join(e2e.Tool(ctx, "cp", "--archive", s.Fixture.Keys, dir),
-			s.Roost(ctx, "keys", "rotate", "start", "db", "--keys", dir), s.Roost(ctx, next...), s.Roost(ctx, next...))
+		if err := e2e.Tool(ctx, "cp", "--archive", s.Fixture.Keys, dir); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "keys", "rotate", "start", "db", "--keys", dir); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, next...); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, next...); err != nil {
+			return err
+		}
 		set, err := keys.Open(dir)
-		if err := errors.Join(failed, err); err != nil {
+		if err != nil {
 			return err
 		}
 		add, revoke := set.Rotation().Updates[0], set.Rotation().Updates[1]
 		misdirected := add
 		misdirected.Variable = "dbx"
-		if err := errors.Join(s.keyMedium(ctx, "old.iso", s.Fixture.Keys, misdirected, add, revoke),
-			s.keyMedium(ctx, "new.iso", dir, add)); err != nil {
+		if err := s.keyMedium(ctx, "old.iso", s.Fixture.Keys, misdirected, add, revoke); err != nil {
+			return err
+		}
+		if err := s.keyMedium(ctx, "new.iso", dir, add); err != nil {
 			return err
 		}
 		m, err = s.Lab.Add(lab.Spec{Name: "vm", Memory: 1 << 30, Medium: s.Path("old.iso"), MediumKind: lab.SATACD,
@@ -46,10 +58,16 @@ func TestFirmwareKeyRotation(t *testing.T) {
 	})
 	boots := func(iso, last string, want ...string) func(context.Context) error {
 		return func(ctx context.Context) error {
-			if err := errors.Join(m.Insert(s.Path(iso)), m.PowerOn(ctx)); err != nil {
+			if err := m.Insert(s.Path(iso)); err != nil {
 				return err
 			}
-			err := errors.Join(awaitText(ctx, m.ConsoleLog(), last), m.PowerOff())
+			if err := m.PowerOn(ctx); err != nil {
+				return err
+			}
+			err := awaitText(ctx, m.ConsoleLog(), last)
+			if err == nil {
+				err = m.PowerOff()
+			}
 			console, _ := os.ReadFile(m.ConsoleLog())
 			for _, line := range want {
 				if !strings.Contains(string(console), line) {

@@ -2,7 +2,6 @@ package boot
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"testing"
@@ -21,7 +20,10 @@ func TestBootLoader(t *testing.T) {
 	s.Step("the worker tries and installs a new loader during its turn", s.UpdateLoader("2", "worker-0"))
 	s.Step("it boots the rescue partition, and repairs the primary one", s.BootRescue("worker-0"))
 	s.Step("the repaired partition boots", func(ctx context.Context) error {
-		if err := errors.Join(s.Worker.PowerOff(), s.Worker.PowerOn(ctx)); err != nil {
+		if err := s.Worker.PowerOff(); err != nil {
+			return err
+		}
+		if err := s.Worker.PowerOn(ctx); err != nil {
 			return err
 		}
 		found, err := awaitConsole(ctx, s.Worker, regexp.MustCompile(`starting Boot.*rescue|roost: (root image on)`))

@@ -54,8 +54,13 @@ func (s *site) writeBadMedia(context.Context) error {
 	err = errors.Join(m.Verify(), m.Copy(other, nil), medium.Finish(other, m.Header), other.Close())
 	middle := m.Archive.Offset + m.Archive.Size/2
 	image[middle] ^= 1
-	return errors.Join(err, os.WriteFile(s.Path("damaged.iso"), image, 0o600),
-		os.WriteFile(s.Path("truncated.iso"), image[:middle], 0o600))
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.Path("damaged.iso"), image, 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(s.Path("truncated.iso"), image[:middle], 0o600)
 }
 
 func (s *site) bootBIOS(ctx context.Context) error {
@@ -104,7 +109,10 @@ func (s *site) failISO(ctx context.Context) error {
 func (s *site) bootDisks(ctx context.Context) error {
 	image, unknown := s.Path("edge.disk"), []action{prints("roost: this disk holds no identity")}
 	partition, err := systemPartition(image)
-	if err := errors.Join(err, s.Lab.StopDHCP()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Lab.StopDHCP(); err != nil {
 		return err
 	}
 	return s.bootAll(ctx, map[*lab.Spec][]action{

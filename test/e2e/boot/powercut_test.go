@@ -86,7 +86,10 @@ func (s *site) versionsFile() string { return filepath.Join(s.recording().Dir, "
 
 // record starts to record the writes to the worker's disk, and replaces any earlier recording.
 func (s *site) record(ctx context.Context) error {
-	if err := errors.Join(os.RemoveAll(s.recording().Dir), os.MkdirAll(s.recording().Dir, 0o700)); err != nil {
+	if err := os.RemoveAll(s.recording().Dir); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.recording().Dir, 0o700); err != nil {
 		return err
 	}
 	return s.Worker.Record(ctx, s.recording())
@@ -110,7 +113,10 @@ func (s *site) saveRecording(ctx context.Context) error {
 		versions = append(versions, v)
 	}
 	text, err := json.Marshal(versions)
-	if err := errors.Join(err, os.WriteFile(s.versionsFile(), text, 0o600)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.versionsFile(), text, 0o600); err != nil {
 		return err
 	}
 	return scenario.MarkSaved(cutScenario, os.Getenv(scenario.SourcesVariable), "record")
@@ -122,10 +128,10 @@ func (s *site) loadRecording() (powercut.Record, error) {
 		return record, errors.New("there is no recording of these sources; run make soak NAME=power-cuts")
 	}
 	text, err := os.ReadFile(s.versionsFile())
-	if err == nil {
-		err = json.Unmarshal(text, &record.Versions)
-	}
 	if err != nil {
+		return record, err
+	}
+	if err := json.Unmarshal(text, &record.Versions); err != nil {
 		return record, err
 	}
 	record.Good = record.Versions[0].Name

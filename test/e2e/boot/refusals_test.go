@@ -289,7 +289,10 @@ func (s *site) writeFiller(ctx context.Context, at string) error {
 		size -= r.Document.UKI.Size * parts / 2
 	}
 	filler := s.Path("filler.bin")
-	if err := errors.Join(os.WriteFile(filler, nil, 0o600), os.Truncate(filler, size)); err != nil {
+	if err := os.WriteFile(filler, nil, 0o600); err != nil {
+		return err
+	}
+	if err := os.Truncate(filler, size); err != nil {
 		return err
 	}
 	return e2e.Tool(ctx, "mcopy", "-i", at, filler, "::/filler.bin")

@@ -26,10 +26,19 @@ func TestShim(t *testing.T) {
 	s := start(t, "firmware/shim")
 	s.Build("1", "edge-shim")
 	s.Step("make the lab and the media", func(ctx context.Context) error {
-		return errors.Join(s.MakeLab(ctx), s.checkSBAT(ctx),
-			s.Roost(ctx, "image", "disk", s.Depot("1"), s.Path("edge.disk")),
-			s.Roost(ctx, "image", "iso", s.Depot("1"), s.Path("edge.iso")),
-			s.Roost(ctx, "keys", "enroll", s.Fixture.Keys, s.Depot("1"), s.Path("keys.iso")))
+		if err := s.MakeLab(ctx); err != nil {
+			return err
+		}
+		if err := s.checkSBAT(ctx); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "image", "disk", s.Depot("1"), s.Path("edge.disk")); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "image", "iso", s.Depot("1"), s.Path("edge.iso")); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "keys", "enroll", s.Fixture.Keys, s.Depot("1"), s.Path("keys.iso"))
 	})
 	s.Step("shim refuses the loader, and MokManager enrolls the certificate from the medium", s.enrollMOK)
 	s.Step("the disk boots, with signed add-ons only", s.bootShimDisk)
@@ -65,7 +74,13 @@ func (s *site) checkSBAT(ctx context.Context) error {
 	if (level + "shim,999\n").Check(shim.Program) == nil {
 		return errors.New("a higher level does not revoke shim")
 	}
-	return errors.Join(err, level.Check(shim.Program), level.Check(loader))
+	if err != nil {
+		return err
+	}
+	if err := level.Check(shim.Program); err != nil {
+		return err
+	}
+	return level.Check(loader)
 }
 
 // answers waits for each text on the console in turn, and types the keys after it.
@@ -99,7 +114,10 @@ func (s *site) enrollMOK(ctx context.Context) error {
 				"Enroll the key", down+enter, "Reboot", ""),
 			func(ctx context.Context, m *lab.Machine) error {
 				vars := filepath.Join(filepath.Dir(m.DiskPath()), "vars.fd")
-				return errors.Join(m.PowerOff(), e2e.Tool(ctx, "cp", vars, s.Path("mok.fd")))
+				if err := m.PowerOff(); err != nil {
+					return err
+				}
+				return e2e.Tool(ctx, "cp", vars, s.Path("mok.fd"))
 			},
 		},
 	})

@@ -44,13 +44,27 @@ func (s *site) enableBackups(ctx context.Context) error {
 func (s *site) restoreImage(ctx context.Context) error {
 	const item, image = "rbd/volumes/reuse", "volumes/reuse"
 	const remove = "rbd snap purge --no-progress volumes/reuse; rbd rm --no-progress volumes/reuse"
-	return cmp.Or(s.Refused(ctx, []string{"exists already"}, "backup", "restore", item, "volumes/judge", "--dry-run"),
-		s.Script(ctx, s.Controller, remove+"; rbd create --size 8M volumes/reuse"),
-		s.Refused(ctx, []string{"is now another item"}, "backup", "restore", item, "--replace", "--yes"),
-		s.Script(ctx, s.Controller, remove),
-		s.Roost(ctx, "backup", "restore", item, image),
-		s.Roost(ctx, "backup", "restore", item, "--replace", "--yes"),
-		s.Script(ctx, s.Controller, "rbd info volumes/reuse | grep 'order 20'"))
+	if err := s.Refused(ctx, []string{"exists already"}, "backup", "restore", item, "volumes/judge",
+		"--dry-run"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, remove+"; rbd create --size 8M volumes/reuse"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"is now another item"}, "backup", "restore", item, "--replace",
+		"--yes"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, remove); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "restore", item, image); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "restore", item, "--replace", "--yes"); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, "rbd info volumes/reuse | grep 'order 20'")
 }
 
 // reportUnsaved relies on the image and the options that earlier steps have created, which must not be reported.
@@ -100,7 +114,10 @@ func (s *site) backUpChange(ctx context.Context) error {
 		touch --reference ../../time a.text; cd ../..; odd print mounted/odd >saved`); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.BackUpData(ctx), s.Roost(ctx, "backup", "verify")); err != nil {
+	if err := s.BackUpData(ctx); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "verify"); err != nil {
 		return err
 	}
 	for item, want := range map[string]int64{"files/cephfs": 8, "bucket/" + shop: 0} {
@@ -113,24 +130,43 @@ func (s *site) backUpChange(ctx context.Context) error {
 
 func (s *site) restoreFiles(ctx context.Context) error {
 	replace := []string{"backup", "restore", "files/cephfs", "--replace", "--yes"}
-	if err := cmp.Or(s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd"),
-		s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd", "--dry-run"),
-		s.Roost(ctx, "backup", "restore", "files/cephfs", "copy"),
-		s.withOddFiles(ctx, "odd print mounted/copy/odd | diff saved -; rm -r mounted/odd/a")); err != nil {
+	if err := s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"exists already"}, "backup", "restore", "files/cephfs", "odd",
+		"--dry-run"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "restore", "files/cephfs", "copy"); err != nil {
+		return err
+	}
+	if err := s.withOddFiles(ctx, "odd print mounted/copy/odd | diff saved -; rm -r mounted/odd/a"); err != nil {
 		return err
 	}
 	mounted, release := context.WithCancel(ctx)
 	unmounted := make(chan error)
 	go func() { unmounted <- s.withOddFiles(mounted, "touch ready; exec sleep infinity") }()
 	err := s.Eventually(ctx, func() error { _, err := os.Stat(s.Path("access", "ready")); return err })
-	err = cmp.Or(err, s.Refused(ctx, []string{"is in use by client.admin"}, replace...))
+	if err == nil {
+		err = s.Refused(ctx, []string{"is in use by client.admin"}, replace...)
+	}
 	release()
 	<-unmounted
-	return cmp.Or(err, s.Eventually(ctx, func() error { return s.Roost(ctx, replace...) }), s.withOddFiles(ctx,
-		"odd print mounted/odd | diff saved -; [ ! -e mounted/copy ]; rm -r mounted/replaced-*/copy mounted/replaced-*"),
-		s.Script(ctx, s.Controller, "ceph fs subvolume info cephfs till | grep 50000000"),
-		s.withOddFiles(ctx, `python3 -c 'import os; assert os.getxattr("mounted/directory", "ceph.dir.pin") == b"0"'
-			mkdir mounted/directory/.snap/monday`))
+	if err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error { return s.Roost(ctx, replace...) }); err != nil {
+		return err
+	}
+	if err := s.withOddFiles(ctx,
+		"odd print mounted/odd | diff saved -; [ ! -e mounted/copy ]; rm -r mounted/replaced-*/copy mounted/replaced-*"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "ceph fs subvolume info cephfs till | grep 50000000"); err != nil {
+		return err
+	}
+	return s.withOddFiles(ctx, `python3 -c 'import os; assert os.getxattr("mounted/directory", "ceph.dir.pin") == b"0"'
+			mkdir mounted/directory/.snap/monday`)
 }
 
 // loseFiles makes the file system look new. The last backup has a record of its snapshot.

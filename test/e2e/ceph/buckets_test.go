@@ -43,8 +43,11 @@ func (b *buckets) put(ctx context.Context, key string, content []byte, options m
 
 func (b *buckets) fill(ctx context.Context) error {
 	root, err := os.ReadFile(b.Path("access", "ca.crt"))
-	if err = cmp.Or(err, b.Script(ctx, b.Controller,
-		"radosgw-admin user create --uid alice --display-name Alice --access-key alice --secret-key lab-only")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := b.Script(ctx, b.Controller,
+		"radosgw-admin user create --uid alice --display-name Alice --access-key alice --secret-key lab-only"); err != nil {
 		return err
 	}
 	roots := x509.NewCertPool()
@@ -59,29 +62,61 @@ func (b *buckets) fill(ctx context.Context) error {
 	}
 	labels, _ := tags.NewTags(map[string]string{"team": "sales"}, false)
 	plain := minio.PutObjectOptions{}
-	err = errors.Join(b.s3.MakeBucket(ctx, shop, minio.MakeBucketOptions{}),
-		b.put(ctx, "a", nil, plain), b.put(ctx, "a/", nil, plain), b.put(ctx, "a//ü +%41?", []byte("odd"), plain),
-		b.s3.EnableVersioning(ctx, shop),
-		b.put(ctx, "deleted", nil, plain), b.s3.RemoveObject(ctx, shop, "deleted", minio.RemoveObjectOptions{}),
-		b.put(ctx, "parts", bytes.Repeat([]byte("parts"), 4e6), minio.PutObjectOptions{PartSize: 5 << 20}),
-		b.put(ctx, "page", []byte("old"), plain), b.put(ctx, "page", []byte("new"), minio.PutObjectOptions{
+	err = b.s3.MakeBucket(ctx, shop, minio.MakeBucketOptions{})
+	if err == nil {
+		err = b.put(ctx, "a", nil, plain)
+	}
+	if err == nil {
+		err = b.put(ctx, "a/", nil, plain)
+	}
+	if err == nil {
+		err = b.put(ctx, "a//ü +%41?", []byte("odd"), plain)
+	}
+	if err == nil {
+		err = b.s3.EnableVersioning(ctx, shop)
+	}
+	if err == nil {
+		err = b.put(ctx, "deleted", nil, plain)
+	}
+	if err == nil {
+		err = b.s3.RemoveObject(ctx, shop, "deleted", minio.RemoveObjectOptions{})
+	}
+	if err == nil {
+		err = b.put(ctx, "parts", bytes.Repeat([]byte("parts"), 4e6), minio.PutObjectOptions{PartSize: 5 << 20})
+	}
+	if err == nil {
+		err = b.put(ctx, "page", []byte("old"), plain)
+	}
+	if err == nil {
+		err = b.put(ctx, "page", []byte("new"), minio.PutObjectOptions{
 			ContentType: "text/html", ContentEncoding: "gzip", CacheControl: "no-cache",
 			UserMetadata: map[string]string{"author": "Alice", "x-amz-acl": "public-read"},
 			UserTags:     map[string]string{"stage": "a b"},
-		}),
-		b.s3.SetBucketPolicy(ctx, shop, `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow",
-			"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::shop/a"}]}`),
-		b.s3.SetBucketCors(ctx, shop, cors.NewConfig([]cors.Rule{
+		})
+	}
+	if err == nil {
+		err = b.s3.SetBucketPolicy(ctx, shop, `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow",
+			"Principal": "*", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::shop/a"}]}`)
+	}
+	if err == nil {
+		err = b.s3.SetBucketCors(ctx, shop, cors.NewConfig([]cors.Rule{
 			{AllowedMethod: []string{"GET"}, AllowedOrigin: []string{"https://shop.example"}},
-		})),
-		b.s3.SetBucketLifecycle(ctx, shop, &lifecycle.Configuration{Rules: []lifecycle.Rule{
+		}))
+	}
+	if err == nil {
+		err = b.s3.SetBucketLifecycle(ctx, shop, &lifecycle.Configuration{Rules: []lifecycle.Rule{
 			{ID: "logs", Status: "Enabled", Prefix: "logs/", Expiration: lifecycle.Expiration{Days: 30}},
-		}}),
-		b.s3.SetBucketTagging(ctx, shop, labels),
-		b.Script(ctx, b.Controller, `radosgw-admin quota set --quota-scope bucket --bucket shop --max-size 1G --max-objects 99
+		}})
+	}
+	if err == nil {
+		err = b.s3.SetBucketTagging(ctx, shop, labels)
+	}
+	if err == nil {
+		err = b.Script(ctx, b.Controller, `radosgw-admin quota set --quota-scope bucket --bucket shop --max-size 1G --max-objects 99
 			radosgw-admin quota enable --quota-scope bucket --bucket shop
 			radosgw-admin user modify --uid alice --max-buckets 7 --email alice@shop.example
-			radosgw-admin subuser create --uid alice --subuser till --access read`))
+			radosgw-admin subuser create --uid alice --subuser till --access read`)
+	}
 	return err
 }
 
@@ -114,7 +149,10 @@ func (b *buckets) describe(ctx context.Context, name string) (string, error) {
 
 func (b *buckets) compare(ctx context.Context, name string, cases ...string) error {
 	restored, err := b.define(ctx, name)
-	if err = cmp.Or(err, compareDefinitions(b.original, restored, cases...)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := compareDefinitions(b.original, restored, cases...); err != nil {
 		return err
 	}
 	got, err := b.describe(ctx, name)
@@ -131,7 +169,9 @@ func (b *buckets) restore(ctx context.Context) error {
 	err := b.put(ctx, "random", random, minio.PutObjectOptions{PartSize: 5 << 20})
 	late, _ := tags.NewTags(map[string]string{"added": "later"}, true)
 	for _, key := range []string{"a", "parts"} {
-		err = cmp.Or(err, b.s3.PutObjectTagging(ctx, shop, key, late, minio.PutObjectTaggingOptions{}))
+		if err == nil {
+			err = b.s3.PutObjectTagging(ctx, shop, key, late, minio.PutObjectTaggingOptions{})
+		}
 	}
 	if err == nil {
 		b.saved, err = b.describe(ctx, shop)
@@ -139,42 +179,99 @@ func (b *buckets) restore(ctx context.Context) error {
 	if err == nil {
 		b.original, err = b.define(ctx, shop)
 	}
-	if err = cmp.Or(err, b.BackUpData(ctx),
-		b.Refused(ctx, []string{"exists already"}, "backup", "restore", "bucket/"+shop, "judge"),
-		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "twin"), b.compare(ctx, "twin", "beside")); err != nil {
+	if err != nil {
 		return err
 	}
-	return cmp.Or(b.put(ctx, "extra", nil, minio.PutObjectOptions{}), b.put(ctx, "page", nil, minio.PutObjectOptions{}),
-		b.s3.RemoveObjectTagging(ctx, shop, "a", minio.RemoveObjectTaggingOptions{}),
-		b.s3.SetBucketPolicy(ctx, shop, ""),
-		b.Roost(ctx, "backup", "restore", "bucket/"+shop, "--replace", "--yes"), b.compare(ctx, shop))
+	if err := b.BackUpData(ctx); err != nil {
+		return err
+	}
+	if err := b.Refused(ctx, []string{"exists already"}, "backup", "restore", "bucket/"+shop, "judge"); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "bucket/"+shop, "twin"); err != nil {
+		return err
+	}
+	if err := b.compare(ctx, "twin", "beside"); err != nil {
+		return err
+	}
+	if err := b.put(ctx, "extra", nil, minio.PutObjectOptions{}); err != nil {
+		return err
+	}
+	if err := b.put(ctx, "page", nil, minio.PutObjectOptions{}); err != nil {
+		return err
+	}
+	if err := b.s3.RemoveObjectTagging(ctx, shop, "a", minio.RemoveObjectTaggingOptions{}); err != nil {
+		return err
+	}
+	if err := b.s3.SetBucketPolicy(ctx, shop, ""); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "bucket/"+shop, "--replace", "--yes"); err != nil {
+		return err
+	}
+	return b.compare(ctx, shop)
 }
 
 // continueRestore interrupts the restore of a deleted bucket: the newest full pack has only the object "random".
 func (b *buckets) continueRestore(ctx context.Context) error {
 	const inTarget = "cd /var/lib/roost/control/outside; "
 	const hide = "ls -t $(find data/p -size +10M) | head -1 >name; mv $(cat name) hidden"
-	if err := cmp.Or(b.Script(ctx, b.Controller, "radosgw-admin bucket rm --bucket shop --purge-objects"),
-		b.Refused(ctx, []string{"deleted on purpose"}, "backup", "restore", "--all"),
-		b.Script(ctx, b.Controller, inTarget+hide),
-		b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "bucket/"+shop, shop)); err != nil {
+	if err := b.Script(ctx, b.Controller, "radosgw-admin bucket rm --bucket shop --purge-objects"); err != nil {
+		return err
+	}
+	if err := b.Refused(ctx, []string{"deleted on purpose"}, "backup", "restore", "--all"); err != nil {
+		return err
+	}
+	if err := b.Script(ctx, b.Controller, inTarget+hide); err != nil {
+		return err
+	}
+	if err := b.Refused(ctx, []string{"repeat the restore"}, "backup", "restore", "bucket/"+shop, shop); err != nil {
 		return err
 	}
 	if _, err := b.s3.StatObject(ctx, shop, "a", minio.StatObjectOptions{}); err == nil {
 		return errors.New("the owner can use a bucket that is half restored")
 	}
-	return cmp.Or(b.Script(ctx, b.Controller, inTarget+"mv hidden $(cat name)"),
-		b.Roost(ctx, "backup", "restore", "--all"), b.compare(ctx, shop))
+	if err := b.Script(ctx, b.Controller, inTarget+"mv hidden $(cat name)"); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "--all"); err != nil {
+		return err
+	}
+	return b.compare(ctx, shop)
 }
 
 func (b *buckets) restoreLost(ctx context.Context) error {
 	const lose = "radosgw-admin user rm --uid alice --purge-data; radosgw-admin bucket rm --bucket judge --purge-objects"
-	return cmp.Or(b.loseFiles(ctx), b.Script(ctx, b.Controller, lose),
-		b.Refused(ctx, []string{"bucket/.users", "snapshot/cephfs/directory@monday"}, "backup", "restore", "--all"),
-		b.Roost(ctx, "backup", "restore", "bucket/.users", "--replace", "--yes"),
-		b.Roost(ctx, "backup", "restore", "bucket/"+shop, shop),
-		b.Roost(ctx, "backup", "restore", "bucket/judge", "judge"),
-		b.Roost(ctx, "backup", "restore", "--all"),
-		b.compare(ctx, shop), b.checkObjects(ctx), b.checkFiles(ctx),
-		b.withOddFiles(ctx, "odd print mounted/odd | diff saved -"))
+	if err := b.loseFiles(ctx); err != nil {
+		return err
+	}
+	if err := b.Script(ctx, b.Controller, lose); err != nil {
+		return err
+	}
+	if err := b.Refused(ctx, []string{"bucket/.users", "snapshot/cephfs/directory@monday"}, "backup", "restore",
+		"--all"); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "bucket/.users", "--replace", "--yes"); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "bucket/"+shop, shop); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "bucket/judge", "judge"); err != nil {
+		return err
+	}
+	if err := b.Roost(ctx, "backup", "restore", "--all"); err != nil {
+		return err
+	}
+	if err := b.compare(ctx, shop); err != nil {
+		return err
+	}
+	if err := b.checkObjects(ctx); err != nil {
+		return err
+	}
+	if err := b.checkFiles(ctx); err != nil {
+		return err
+	}
+	return b.withOddFiles(ctx, "odd print mounted/odd | diff saved -")
 }

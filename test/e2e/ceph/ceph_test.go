@@ -2,7 +2,6 @@ package ceph
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -103,7 +102,16 @@ func (s *site) restartCeph(ctx context.Context) error {
 	}
 	s.Figure("power on to Ceph ready again", e2e.Since(start))
 	_, err = s.Exec(ctx, s.Controller, compareImage)
-	return errors.Join(err, s.checkFiles(ctx), s.checkObjects(ctx), s.CheckCeph(ctx))
+	if err != nil {
+		return err
+	}
+	if err := s.checkFiles(ctx); err != nil {
+		return err
+	}
+	if err := s.checkObjects(ctx); err != nil {
+		return err
+	}
+	return s.CheckCeph(ctx)
 }
 
 // changeCeph changes the host's configuration as an operator does.
@@ -179,7 +187,10 @@ func (s *site) refuseCephDisk(ctx context.Context) error {
 	if err == nil && word != "somebody" {
 		err = fmt.Errorf("the disk now holds %q", word)
 	}
-	return errors.Join(err, s.CheckCeph(ctx))
+	if err != nil {
+		return err
+	}
+	return s.CheckCeph(ctx)
 }
 
 // addCephDisk has the fourth disk become an OSD, and kills the daemon every few seconds until it has.
@@ -198,7 +209,10 @@ func (s *site) addCephDisk(ctx context.Context) error {
 		if n, err := s.Number(ctx, "ceph osd dump | grep -c '^osd.* up '"); err != nil || n != 4 {
 			return fmt.Errorf("%d OSDs are up: %w", n, err)
 		}
-		return errors.Join(e2e.Ready(time.Time{}, "ceph")(h), s.settledCeph(ctx))
+		if err := e2e.Ready(time.Time{}, "ceph")(h); err != nil {
+			return err
+		}
+		return s.settledCeph(ctx)
 	})
 	return err
 }
@@ -210,7 +224,10 @@ func (s *site) settledCeph(ctx context.Context) error {
 	if err == nil && stray != "" {
 		err = fmt.Errorf("copies are not yet where they belong: %s", stray)
 	}
-	return errors.Join(err, s.CheckCeph(ctx))
+	if err != nil {
+		return err
+	}
+	return s.CheckCeph(ctx)
 }
 
 // loseCephDisk takes a disk away and has its OSD leave. Copies of what it held are made elsewhere.
@@ -226,12 +243,18 @@ func (s *site) loseCephDisk(ctx context.Context) error {
 		if n, err := s.Number(ctx, "ceph osd ls | wc -l"); err != nil || n != 3 {
 			return fmt.Errorf("%d OSDs are left: %w", n, err)
 		}
-		return errors.Join(e2e.Ready(time.Time{}, "ceph")(h), s.settledCeph(ctx))
+		if err := e2e.Ready(time.Time{}, "ceph")(h); err != nil {
+			return err
+		}
+		return s.settledCeph(ctx)
 	})
 	if err != nil {
 		return err
 	}
 	s.Figure("a lost disk's OSD purged and HEALTH_OK again", e2e.Since(start))
 	_, err = s.Exec(ctx, s.Controller, compareImage)
-	return errors.Join(err, s.CheckCeph(ctx))
+	if err != nil {
+		return err
+	}
+	return s.CheckCeph(ctx)
 }

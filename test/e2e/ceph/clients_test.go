@@ -2,7 +2,6 @@ package ceph
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -31,7 +30,10 @@ func (s *site) addCephServices(ctx context.Context) error {
 	if err != nil || state != "1" {
 		return fmt.Errorf("ceph sees %s active servers of the file system: %w", state, err)
 	}
-	return errors.Join(s.readFigures(ctx), s.CheckCeph(ctx))
+	if err := s.readFigures(ctx); err != nil {
+		return err
+	}
+	return s.CheckCeph(ctx)
 }
 
 // readFigures asks the manager, as Prometheus does, until it says that Ceph is healthy: it gathers its figures every
@@ -59,10 +61,10 @@ func (s *site) useFiles(ctx context.Context) error {
 		return err
 	}
 	keyring, err := s.Exec(ctx, s.Controller, "ceph auth get client.files 2>/dev/null")
-	if err == nil {
-		err = os.WriteFile(s.Path("access", "ceph.client.files.keyring"), []byte(keyring+"\n"), 0o600)
-	}
 	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(s.Path("access", "ceph.client.files.keyring"), []byte(keyring+"\n"), 0o600); err != nil {
 		return err
 	}
 	const write = `
@@ -71,7 +73,10 @@ func (s *site) useFiles(ctx context.Context) error {
 		mkdir mounted/directory
 		mv mounted/file mounted/directory/file
 		sync --file-system mounted`
-	return errors.Join(s.mounted(ctx, write), s.checkFiles(ctx))
+	if err := s.mounted(ctx, write); err != nil {
+		return err
+	}
+	return s.checkFiles(ctx)
 }
 
 // checkFiles mounts the file system anew and demands what was written.

@@ -1,11 +1,9 @@
 package ceph
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
-	"errors"
 
 	"roost/test/definition"
 )
@@ -26,15 +24,25 @@ func (s *site) addMetadata(ctx context.Context, to definition.Fields, path, key 
 	text, err := s.Exec(ctx, s.Controller, "radosgw-admin metadata get "+key)
 	var record struct{ Data map[string]json.RawMessage }
 	var attributes []struct{ Key, Val string }
-	err = cmp.Or(err, json.Unmarshal([]byte(text), &record), json.Unmarshal(record.Data["attrs"], &attributes))
 	if err != nil {
+		return err
+	}
+	if err := json.Unmarshal([]byte(text), &record); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(record.Data["attrs"], &attributes); err != nil {
 		return err
 	}
 	delete(record.Data, "attrs")
 	for _, a := range attributes {
-		err = errors.Join(err, to.Add(path+"/attrs/"+a.Key, a.Val))
+		if err == nil {
+			err = to.Add(path+"/attrs/"+a.Key, a.Val)
+		}
 	}
-	return errors.Join(err, to.Add(path, record.Data))
+	if err != nil {
+		return err
+	}
+	return to.Add(path, record.Data)
 }
 
 // define returns all that the gateway stores about a bucket and its owner.
@@ -45,8 +53,10 @@ func (b *buckets) define(ctx context.Context, name string) (definition.Fields, e
 		return nil, err
 	}
 	fields := definition.Fields{}
-	err = errors.Join(b.addMetadata(ctx, fields, "bucket", "bucket.instance:"+name+":"+id),
-		b.addMetadata(ctx, fields, "user", "user:alice"))
+	err = b.addMetadata(ctx, fields, "bucket", "bucket.instance:"+name+":"+id)
+	if err == nil {
+		err = b.addMetadata(ctx, fields, "user", "user:alice")
+	}
 	fields.Replace(id, "ID")
 	fields.Replace(`"`+name+`"`, "NAME")
 	return fields, err
@@ -75,22 +85,34 @@ func (u *cephUsers) define(ctx context.Context) (definition.Fields, error) {
 	var list struct {
 		Users []map[string]any `json:"auth_dump"`
 	}
-	err = cmp.Or(err, json.Unmarshal([]byte(text), &list))
+	if err == nil {
+		err = json.Unmarshal([]byte(text), &list)
+	}
 	fields := definition.Fields{}
 	for _, user := range list.Users {
 		name, _ := user["entity"].(string)
-		err = errors.Join(err, fields.Add("auth/"+name, user))
+		if err == nil {
+			err = fields.Add("auth/"+name, user)
+		}
 	}
 	return fields, err
 }
 
 func (u *cephUsers) restore(ctx context.Context) error {
 	const lose = `for user in client.till client.camera 'client.odd ]#;name'; do ceph auth rm "$user"; done`
-	if err := cmp.Or(u.Script(ctx, u.Controller, lose),
-		u.Refused(ctx, []string{"ceph/.users --replace"}, "backup", "restore", "--all"), // an admin has removed them
-		u.Roost(ctx, "backup", "restore", "ceph/.users", "--replace", "--yes")); err != nil {
+	if err := u.Script(ctx, u.Controller, lose); err != nil {
+		return err
+	}
+	// an admin has removed them
+	if err := u.Refused(ctx, []string{"ceph/.users --replace"}, "backup", "restore", "--all"); err != nil {
+		return err
+	}
+	if err := u.Roost(ctx, "backup", "restore", "ceph/.users", "--replace", "--yes"); err != nil {
 		return err
 	}
 	restored, err := u.define(ctx)
-	return cmp.Or(err, compareDefinitions(u.saved, restored))
+	if err != nil {
+		return err
+	}
+	return compareDefinitions(u.saved, restored)
 }

@@ -36,17 +36,26 @@ func (s *site) awaitClean(ctx context.Context) error {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, "ceph"))
-	return errors.Join(err, s.Script(ctx, s.Controller, compareImage))
+	if err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, compareImage)
 }
 
 // changeMemory sets the memory target, which the same processes must get.
 func (s *site) changeMemory(ctx context.Context) error {
 	before, err := s.Exec(ctx, s.Controller, daemonIDs)
-	if err := errors.Join(err, s.changeCeph(ctx, func(c *spec.Ceph) { c.OSDMemory = "1100MiB" })); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.OSDMemory = "1100MiB" }); err != nil {
 		return err
 	}
 	const target = "ceph daemon osd.2 config get osd_memory_target | tr -dc 0-9"
-	return errors.Join(s.awaitOutput(ctx, target, fmt.Sprint(1100<<20)), s.awaitOutput(ctx, daemonIDs, before))
+	if err := s.awaitOutput(ctx, target, fmt.Sprint(1100<<20)); err != nil {
+		return err
+	}
+	return s.awaitOutput(ctx, daemonIDs, before)
 }
 
 // hangOSD stops the process of an OSD. Its connections stay open, so only missed heartbeats reveal it.
@@ -57,7 +66,10 @@ func (s *site) hangOSD(ctx context.Context) error {
 		return err
 	}
 	s.Figure("pause of a write when an OSD of the only host hangs", e2e.Since(start))
-	return errors.Join(s.Script(ctx, s.Controller, "systemctl kill --signal=CONT ceph-osd@1"), s.awaitClean(ctx))
+	if err := s.Script(ctx, s.Controller, "systemctl kill --signal=CONT ceph-osd@1"); err != nil {
+		return err
+	}
+	return s.awaitClean(ctx)
 }
 
 // flapOSD crashes an OSD four times. It must then stay down until an operator starts it.
@@ -65,29 +77,43 @@ func (s *site) flapOSD(ctx context.Context) error {
 	const state = "systemctl show --value -p NRestarts -p SubState ceph-osd@2 | sort | xargs"
 	s.AllowIdle(5 * time.Minute)
 	for n := range 4 {
-		if err := errors.Join(s.awaitOutput(ctx, state, fmt.Sprint(n, " running")),
-			s.awaitOutput(ctx, "ceph daemon osd.2 status | grep -c active", "1"),
-			s.Script(ctx, s.Controller, "systemctl kill --signal=ABRT ceph-osd@2")); err != nil {
+		if err := s.awaitOutput(ctx, state, fmt.Sprint(n, " running")); err != nil {
+			return err
+		}
+		if err := s.awaitOutput(ctx, "ceph daemon osd.2 status | grep -c active", "1"); err != nil {
+			return err
+		}
+		if err := s.Script(ctx, s.Controller, "systemctl kill --signal=ABRT ceph-osd@2"); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(s.awaitOutput(ctx, state, "3 auto-restart"), s.awaitAlarm(ctx, "ceph-disk-down", true),
-		s.awaitOutput(ctx, "ceph osd dump | grep -c '^osd.2 down'", "1")); err != nil {
+	if err := s.awaitOutput(ctx, state, "3 auto-restart"); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-disk-down", true); err != nil {
+		return err
+	}
+	if err := s.awaitOutput(ctx, "ceph osd dump | grep -c '^osd.2 down'", "1"); err != nil {
 		return err
 	}
 	delay, err := s.Exec(ctx, s.Controller, "systemctl show --value -p RestartUSecNext ceph-osd@2")
 	if err != nil || !strings.HasPrefix(delay, "6min") {
 		return fmt.Errorf("the fourth restart has the delay %q: %w", delay, err)
 	}
-	return errors.Join(s.Roost(ctx, "ceph", "restart-osd", "controller-0", "osd.2"), s.awaitClean(ctx))
+	if err := s.Roost(ctx, "ceph", "restart-osd", "controller-0", "osd.2"); err != nil {
+		return err
+	}
+	return s.awaitClean(ctx)
 }
 
 func (s *site) pruneDumps(ctx context.Context) error {
 	if err := s.Script(ctx, s.Controller, "ls /var/lib/ceph/crash/*/meta"); err != nil {
 		return err
 	}
-	return errors.Join(s.Roost(ctx, "ceph", "prune", "controller-0", "--yes"),
-		s.awaitOutput(ctx, "ls /var/lib/ceph/crash", "posted"))
+	if err := s.Roost(ctx, "ceph", "prune", "controller-0", "--yes"); err != nil {
+		return err
+	}
+	return s.awaitOutput(ctx, "ls /var/lib/ceph/crash", "posted")
 }
 
 // damageOSD destroys the superblock of BlueFS, which follows the label, and cuts the power.
@@ -97,7 +123,10 @@ func (s *site) damageOSD(ctx context.Context) error {
 	}
 	damage := "systemctl kill --signal=STOP 'ceph-osd@*'\n" +
 		"dd if=/dev/zero of=" + s.Disk(3) + " bs=4096 seek=1 count=1 oflag=direct conv=notrunc,fsync 2>&1"
-	if err := errors.Join(s.Script(ctx, s.Controller, damage), s.Controller.PowerOff()); err != nil {
+	if err := s.Script(ctx, s.Controller, damage); err != nil {
+		return err
+	}
+	if err := s.Controller.PowerOff(); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -113,14 +142,23 @@ func (s *site) damageOSD(ctx context.Context) error {
 		return err
 	}
 	s.Figure("power on to CephFS and S3 with a damaged OSD", e2e.Since(start))
-	return errors.Join(s.checkFiles(ctx), s.checkObjects(ctx), s.awaitAlarm(ctx, "ceph-disk-down", true))
+	if err := s.checkFiles(ctx); err != nil {
+		return err
+	}
+	if err := s.checkObjects(ctx); err != nil {
+		return err
+	}
+	return s.awaitAlarm(ctx, "ceph-disk-down", true)
 }
 
 func (s *site) recreateOSD(ctx context.Context) error {
 	if err := s.Roost(ctx, "ceph", "recreate-osd", "controller-0", s.Disk(3), "--yes"); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitOutput(ctx, "ceph osd dump | grep -c '^osd.* up '", "3"), s.awaitClean(ctx))
+	if err := s.awaitOutput(ctx, "ceph osd dump | grep -c '^osd.* up '", "3"); err != nil {
+		return err
+	}
+	return s.awaitClean(ctx)
 }
 
 // holdRecovery fails one of four OSDs while the others have no room. A sparse object counts with its full size, so the
@@ -130,32 +168,49 @@ func (s *site) holdRecovery(ctx context.Context) error {
 cluster = rados.Rados(conffile=""); cluster.connect(); pool = cluster.open_ioctx("volumes")
 for i in range(90): pool.write("filler%d" % i, b"x", 100 << 20)'`
 	const flagged, dropIn = "ceph osd dump | grep -c noout || true", "/run/systemd/system/ceph-osd@0.service.d"
-	if err := errors.Join(s.Script(ctx, s.Controller, fill),
-		s.awaitAlarm(ctx, "ceph-recovery-space-low", true)); err != nil {
+	if err := s.Script(ctx, s.Controller, fill); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-recovery-space-low", true); err != nil {
 		return err
 	}
 	const restart = "\nsystemctl daemon-reload; systemctl restart --no-block ceph-osd@0"
 	const fail = "mkdir " + dropIn + `; printf '[Service]\nExecStartPre=/bin/false\n' >` + dropIn + "/broken.conf"
-	if err := errors.Join(s.Script(ctx, s.Controller, fail+restart), s.awaitAlarm(ctx, "ceph-recovery-blocked", true),
-		s.awaitOutput(ctx, flagged, "1")); err != nil {
+	if err := s.Script(ctx, s.Controller, fail+restart); err != nil {
 		return err
 	}
-	if err := errors.Join(s.Script(ctx, s.Controller, "rados --pool volumes rm $(seq -f filler%g 0 89)"),
-		s.awaitOutput(ctx, flagged, "0")); err != nil {
+	if err := s.awaitAlarm(ctx, "ceph-recovery-blocked", true); err != nil {
 		return err
 	}
-	return errors.Join(s.Script(ctx, s.Controller, "rm -r "+dropIn+restart), s.awaitClean(ctx))
+	if err := s.awaitOutput(ctx, flagged, "1"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "rados --pool volumes rm $(seq -f filler%g 0 89)"); err != nil {
+		return err
+	}
+	if err := s.awaitOutput(ctx, flagged, "0"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "rm -r "+dropIn+restart); err != nil {
+		return err
+	}
+	return s.awaitClean(ctx)
 }
 
 // separateClasses gives the second disk a class of its own, and binds the pools to the other three.
 func (s *site) separateClasses(ctx context.Context) error {
-	if err := errors.Join(s.changeCeph(ctx, func(c *spec.Ceph) {
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) {
 		c.DeviceClass = spec.AnyClass // a new mix is refused without it
 		for i, class := range []string{"fast", "slow", "fast", "fast"} {
 			c.Disks[i].Class = class
 		}
-	}), s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = "" }),
-		s.awaitAlarm(ctx, "ceph-classes-mixed", true)); err != nil {
+	}); err != nil {
+		return err
+	}
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = "" }); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-classes-mixed", true); err != nil {
 		return err
 	}
 	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = "fast" }); err != nil {
@@ -164,12 +219,24 @@ func (s *site) separateClasses(ctx context.Context) error {
 	s.AllowIdle(5 * time.Minute)
 	const groups = "ceph pg ls-by-osd $(ceph osd crush class ls-osd slow) | awk '/^[0-9]/ {n++} END {print n+0}'"
 	const scaled = "ceph osd pool autoscale-status | grep -c '^volumes'" // it omits pools with overlapping rules
-	if err := errors.Join(s.awaitOutput(ctx, "ceph osd crush class ls-osd fast | wc -l", "3"),
-		s.awaitOutput(ctx, groups, "0"), s.awaitOutput(ctx, scaled, "1"),
-		s.awaitAlarm(ctx, "ceph-classes-mixed", false)); err != nil {
+	if err := s.awaitOutput(ctx, "ceph osd crush class ls-osd fast | wc -l", "3"); err != nil {
 		return err
 	}
-	return errors.Join(s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = spec.AnyClass }),
-		s.awaitOutput(ctx, "ceph osd pool ls detail | grep -o 'crush_rule [0-9]*' | sort -u", "crush_rule 0"),
-		s.awaitClean(ctx))
+	if err := s.awaitOutput(ctx, groups, "0"); err != nil {
+		return err
+	}
+	if err := s.awaitOutput(ctx, scaled, "1"); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-classes-mixed", false); err != nil {
+		return err
+	}
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.DeviceClass = spec.AnyClass }); err != nil {
+		return err
+	}
+	if err := s.awaitOutput(ctx, "ceph osd pool ls detail | grep -o 'crush_rule [0-9]*' | sort -u",
+		"crush_rule 0"); err != nil {
+		return err
+	}
+	return s.awaitClean(ctx)
 }

@@ -26,26 +26,48 @@ func TestUpgrade(t *testing.T) {
 	s.Step("write a file", s.useFiles)
 	s.Step("write objects", s.useObjects)
 	s.Step("the update is refused without --no-way-back", func(ctx context.Context) error {
-		return errors.Join(s.Publish(ctx, "broken"), s.Publish(ctx, "20"),
-			s.Refused(ctx, []string{"--no-way-back"}, "update", "start", s.Digest("20")))
+		if err := s.Publish(ctx, "broken"); err != nil {
+			return err
+		}
+		if err := s.Publish(ctx, "20"); err != nil {
+			return err
+		}
+		return s.Refused(ctx, []string{"--no-way-back"}, "update", "start", s.Digest("20"))
 	})
 	s.Step("a failed gate returns to Ceph 18", func(ctx context.Context) error {
 		err := s.Refused(ctx, []string{"ssh"}, "update", "start", s.Digest("broken"), "--no-way-back", "--wait")
-		return errors.Join(err, s.checkData(ctx, "1", "reef"), s.Roost(ctx, "update", "abort"))
+		if err != nil {
+			return err
+		}
+		if err := s.checkData(ctx, "1", "reef"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "update", "abort")
 	})
 	s.Step("Ceph 20 stays stopped after the commit", s.installHeld)
 	s.Step("an undo returns to Ceph 18", func(ctx context.Context) error {
 		err := s.Roost(ctx, "update", "undo", "--yes", "--wait")
-		return errors.Join(err, s.checkData(ctx, "1", "reef"), s.Roost(ctx, "host", "clear", "controller-0"))
+		if err != nil {
+			return err
+		}
+		if err := s.checkData(ctx, "1", "reef"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "clear", "controller-0")
 	})
 	s.Step("install Ceph 20 again", s.installHeld)
 	s.Step("the upgrade continues after a power cut", s.finishUpgrade)
 	s.Step("no data is lost", func(ctx context.Context) error { return s.checkData(ctx, "20", "tentacle") })
 	s.Step("Ceph 18 is refused", func(ctx context.Context) error {
 		why := []string{"ceph 18 cannot go back from 20"}
-		return errors.Join(s.Refused(ctx, why, "host", "rollback", "controller-0", "--force"),
-			s.Publish(ctx, "1"), // the site has removed it, because no host can run it
-			s.Refused(ctx, why, "update", "start", s.Digest("1"), "--force"))
+		if err := s.Refused(ctx, why, "host", "rollback", "controller-0", "--force"); err != nil {
+			return err
+		}
+		// the site has removed it, because no host can run it
+		if err := s.Publish(ctx, "1"); err != nil {
+			return err
+		}
+		return s.Refused(ctx, why, "update", "start", s.Digest("1"), "--force")
 	})
 }
 
@@ -80,7 +102,10 @@ func (s *site) finishUpgrade(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.Controller.PowerOff(), s.Controller.PowerOn(ctx)); err != nil {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.Controller.PowerOn(ctx); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "ceph")); err != nil {
@@ -105,10 +130,22 @@ ceph osd dump | grep '^flags' | grep -qv noout`)
 // checkData reads all that was written, once the host runs release n.
 func (s *site) checkData(ctx context.Context, n, name string) error {
 	if _, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
-		return errors.Join(s.Runs(n)(h), e2e.Ready(time.Time{}, "ceph")(h))
+		if err := s.Runs(n)(h); err != nil {
+			return err
+		}
+		return e2e.Ready(time.Time{}, "ceph")(h)
 	}); err != nil {
 		return err
 	}
 	_, err := s.Exec(ctx, s.Controller, "rbd export volumes/judge - 2>/dev/null | cmp - /var/tmp/image")
-	return errors.Join(err, s.checkFiles(ctx), s.checkObjects(ctx), s.checkCluster(ctx, name))
+	if err != nil {
+		return err
+	}
+	if err := s.checkFiles(ctx); err != nil {
+		return err
+	}
+	if err := s.checkObjects(ctx); err != nil {
+		return err
+	}
+	return s.checkCluster(ctx, name)
 }

@@ -13,11 +13,16 @@ func (s *site) verifyVolume(ctx context.Context) (err error) {
 		script string
 		want   api.CheckStatus
 	}{{"ceph osd pause", api.CheckFailed}, {"ceph osd unpause", api.CheckPassed}} {
-		err = errors.Join(err, s.Script(ctx, s.Controller, c.script))
+		if err == nil {
+			err = s.Script(ctx, s.Controller, c.script)
+		}
 		_, failed := s.Verify(ctx, map[string]api.CheckStatus{"controller-0 volume": c.want})
 		err = errors.Join(err, failed)
 	}
-	return errors.Join(err, s.Script(ctx, s.Controller, "! rbd ls volumes | grep roost-verify"))
+	if err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, "! rbd ls volumes | grep roost-verify")
 }
 
 func (s *site) drillOnlyHost(ctx context.Context) error {

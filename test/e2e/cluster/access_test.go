@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -58,7 +57,10 @@ func (s *site) fetchAccess(ctx context.Context) error {
 
 func (s *site) fetchKubeconfig(ctx context.Context) (endpoint, error) {
 	file := s.Path("access", "kubeconfig")
-	if err := errors.Join(os.RemoveAll(file), s.Roost(ctx, "kubernetes", "kubeconfig", "--file", file)); err != nil {
+	if err := os.RemoveAll(file); err != nil {
+		return endpoint{}, err
+	}
+	if err := s.Roost(ctx, "kubernetes", "kubeconfig", "--file", file); err != nil {
 		return endpoint{}, err
 	}
 	out, err := s.kubectl(ctx, "config", "view", "--raw", "--minify", "-o", "json")

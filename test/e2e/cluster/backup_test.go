@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -33,7 +32,10 @@ func (s *site) checkBackup(ctx context.Context) error {
 		return err
 	}
 	b, err := s.NewestBackup(ctx, writersClaim)
-	if err = cmp.Or(err, s.ExportBackup(ctx, writersClaim, s.Path("access", "export"))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.ExportBackup(ctx, writersClaim, s.Path("access", "export")); err != nil {
 		return err
 	}
 	if b.Consistency != api.ConsistencyFrozen {
@@ -42,14 +44,23 @@ func (s *site) checkBackup(ctx context.Context) error {
 	// Neither program replays the journal.
 	stored, err := s.stock(ctx, "", "sh", "-ec",
 		"e2fsck -fn export/disk.raw >&2; debugfs -R 'cat /records' export/disk.raw")
-	return cmp.Or(err, s.compare(savedVolume, acknowledged, stored), s.Roost(ctx, "backup", "verify"))
+	if err != nil {
+		return err
+	}
+	if err := s.compare(savedVolume, acknowledged, stored); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "backup", "verify")
 }
 
 // startSlowBackup starts a job that would take ten minutes.
 func (s *site) startSlowBackup(ctx context.Context) error {
 	_, err := s.stock(ctx, "", "kubectl", "exec", "writer-0", "--",
 		"/usr/bin/dd", "if=/dev/urandom", "of=/volume/new", "bs=1M", "count=16")
-	if err = cmp.Or(err, s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup.Data.Limit = "200kbit" })); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup.Data.Limit = "200kbit" }); err != nil {
 		return err
 	}
 	run := s.Command(ctx, "backup", "run")
@@ -63,9 +74,17 @@ func (s *site) startSlowBackup(ctx context.Context) error {
 func (s *site) completeSlowBackup(ctx context.Context) error {
 	var interrupted string
 	err := s.awaitJob(ctx, func(job *api.BackupJob) bool { interrupted = job.ID; return job.State == api.Running })
-	return cmp.Or(err, s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup.Data.Limit = "" }),
-		s.awaitJob(ctx, func(job *api.BackupJob) bool { return job.ID == interrupted && job.State == api.Done }),
-		s.Roost(ctx, "backup", "verify"))
+	if err != nil {
+		return err
+	}
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup.Data.Limit = "" }); err != nil {
+		return err
+	}
+	if err := s.awaitJob(ctx,
+		func(job *api.BackupJob) bool { return job.ID == interrupted && job.State == api.Done }); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "backup", "verify")
 }
 
 func (s *site) awaitJob(ctx context.Context, want func(*api.BackupJob) bool) error {

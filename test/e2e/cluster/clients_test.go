@@ -141,8 +141,13 @@ func (s *site) preparePods(ctx context.Context) error {
 
 // startPods starts the web server, and a writer on each host.
 func (s *site) startPods(ctx context.Context) error {
-	if err := errors.Join(s.preparePods(ctx), s.apply(ctx, "web.yaml"),
-		s.apply(ctx, "writers.yaml", "replicas: 3", fmt.Sprint("replicas: ", s.writers()))); err != nil {
+	if err := s.preparePods(ctx); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "web.yaml"); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "writers.yaml", "replicas: 3", fmt.Sprint("replicas: ", s.writers())); err != nil {
 		return err
 	}
 	s.kinds = append(s.kinds, podVolume, sharedVolume, podService)

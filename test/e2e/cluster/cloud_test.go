@@ -51,17 +51,26 @@ func TestCloud(t *testing.T) {
 	var owner string
 	s.Step("the control plane moves on request, and the gateway avoids it", func(ctx context.Context) (err error) {
 		owner, err = s.displaceGateway(ctx)
-		return errors.Join(err, old.checkConsole(ctx))
+		if err != nil {
+			return err
+		}
+		return old.checkConsole(ctx)
 	})
 	s.Step("that host loses its power, with one VM; the other keeps its connection", func(ctx context.Context) error {
-		if err := errors.Join(old.migrate(ctx, owner), g.migrate(ctx, worker)); err != nil {
+		if err := old.migrate(ctx, owner); err != nil {
+			return err
+		}
+		if err := g.migrate(ctx, worker); err != nil {
 			return err
 		}
 		return g.unbroken(ctx, "control plane lost: longest pause of a guest elsewhere", false,
 			func() error { return old.loseOwner(ctx, owner) })
 	})
 	s.Step("all power is cut, and the VMs start in their order", func(ctx context.Context) error {
-		return errors.Join(g.startBefore(ctx, old), s.vm(ctx, "delete old --yes"))
+		if err := g.startBefore(ctx, old); err != nil {
+			return err
+		}
+		return s.vm(ctx, "delete old --yes")
 	})
 	s.Step("the control plane is killed in mid-migration, and the VM runs once", func(ctx context.Context) error {
 		return g.killControlPlane(ctx)
@@ -105,7 +114,10 @@ func (s *site) installCloud(worker ...string) {
 	}
 	s.installOpenStack(machines)
 	s.Step("add a tunnel address, and upload an image", func(ctx context.Context) error {
-		return errors.Join(s.prepareGrowth(ctx), s.prepareGuests(ctx))
+		if err := s.prepareGrowth(ctx); err != nil {
+			return err
+		}
+		return s.prepareGuests(ctx)
 	})
 }
 
@@ -142,10 +154,13 @@ func (s *site) installOpenStack(machines []e2e.Machine) {
 
 // prepareGrowth makes the settings that the previous release does not have.
 func (s *site) prepareGrowth(ctx context.Context) error {
-	return errors.Join(s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
 		c.OpenStack.Physical["plant"] = "eth1"
-	}), s.addTunnel(ctx, first))
+	}); err != nil {
+		return err
+	}
+	return s.addTunnel(ctx, first)
 }
 
 // addTunnel gives a host the address that Open vSwitch needs without the kernel's datapath.
@@ -171,7 +186,13 @@ func (s *site) addControllers(ctx context.Context) error {
 	if err := s.join(ctx, second, third); err != nil {
 		return err
 	}
-	return errors.Join(s.addTunnel(ctx, second), s.addTunnel(ctx, third), s.declareRedundancy(ctx))
+	if err := s.addTunnel(ctx, second); err != nil {
+		return err
+	}
+	if err := s.addTunnel(ctx, third); err != nil {
+		return err
+	}
+	return s.declareRedundancy(ctx)
 }
 
 func (s *site) awaitCloud(ctx context.Context) error {
@@ -179,24 +200,42 @@ func (s *site) awaitCloud(ctx context.Context) error {
 		return err
 	}
 	_, err := s.awaitOwner(ctx)
-	return errors.Join(err, s.fetchCloud(ctx), s.awaitHealthy(ctx))
+	if err != nil {
+		return err
+	}
+	if err := s.fetchCloud(ctx); err != nil {
+		return err
+	}
+	return s.awaitHealthy(ctx)
 }
 
 func (s *site) addHypervisor(ctx context.Context) error {
 	s.machines[worker], s.workers = s.machines[fourth], []string{worker}
 	delete(s.machines, fourth)
 	mac := s.machines[worker].MAC()
-	if err := errors.Join(s.powerOn(ctx, worker), s.awaitHost(ctx, mac, e2e.Discovered),
-		s.Publish(ctx, "compute")); err != nil {
+	if err := s.powerOn(ctx, worker); err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, mac, e2e.Discovered); err != nil {
+		return err
+	}
+	if err := s.Publish(ctx, "compute"); err != nil {
 		return err
 	}
 	if err := s.Roost(ctx, "host", "approve", mac, "--personality", "worker", "--as", worker,
 		"--release", s.Digest("compute")); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitHost(ctx, worker, inService), s.addTunnel(ctx, worker),
-		s.awaitHost(ctx, worker, e2e.Ready(time.Time{}, "openstack-compute")),
-		s.CheckPorts(ctx, s.machines[worker], "compute"))
+	if err := s.awaitHost(ctx, worker, inService); err != nil {
+		return err
+	}
+	if err := s.addTunnel(ctx, worker); err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, worker, e2e.Ready(time.Time{}, "openstack-compute")); err != nil {
+		return err
+	}
+	return s.CheckPorts(ctx, s.machines[worker], "compute")
 }
 
 // failMetadataAgent starts the agent without Open vSwitch's database. It must exit, and then connect.
@@ -218,7 +257,10 @@ func (s *site) awaitOwner(ctx context.Context) (owner string, err error) {
 		}
 		var h api.Host
 		owner = status.Placement.OpenStack[0].Name
-		return errors.Join(s.Query(ctx, &h, "host", "show", owner), e2e.Ready(time.Time{}, "openstack-controller")(&h))
+		if err := s.Query(ctx, &h, "host", "show", owner); err != nil {
+			return err
+		}
+		return e2e.Ready(time.Time{}, "openstack-controller")(&h)
 	})
 	return owner, err
 }
@@ -258,7 +300,13 @@ func (s *site) moveControlPlane(ctx context.Context, to string) error {
 	err = s.awaitAPIs(ctx)
 	s.Figure("planned move: until all APIs respond", e2e.Since(began))
 	_, ready := s.awaitOwner(ctx)
-	return errors.Join(err, ready, s.CheckPorts(ctx, s.machines[to], "1"))
+	if err != nil {
+		return err
+	}
+	if ready != nil {
+		return ready
+	}
+	return s.CheckPorts(ctx, s.machines[to], "1")
 }
 
 func (g *guest) convert(ctx context.Context) error {
@@ -282,7 +330,10 @@ func (g *guest) convert(ctx context.Context) error {
 	if err == nil && files != "" {
 		err = fmt.Errorf("%s remains", files)
 	}
-	return errors.Join(err, g.awaitHealthy(ctx))
+	if err != nil {
+		return err
+	}
+	return g.awaitHealthy(ctx)
 }
 
 // loseHost cuts the power of the guest's host. After the evacuation that host returns, and must not start the VM.
@@ -295,14 +346,18 @@ func (g *guest) loseHost(ctx context.Context, event, host string, meanwhile ...f
 		began := time.Now()
 		err := g.powerOff(host)
 		for _, measure := range meanwhile {
-			err = errors.Join(err, measure(began))
-		}
-		err = errors.Join(err, g.await(ctx, func() error {
-			if len(g.runningOn(ctx)) == 0 {
-				return errors.New("no other host has started the VM")
+			if err == nil {
+				err = measure(began)
 			}
-			return nil
-		}))
+		}
+		if err == nil {
+			err = g.await(ctx, func() error {
+				if len(g.runningOn(ctx)) == 0 {
+					return errors.New("no other host has started the VM")
+				}
+				return nil
+			})
+		}
 		if !migrating {
 			g.Figure(event+": until the VM starts elsewhere", e2e.Since(began))
 		}
@@ -310,7 +365,10 @@ func (g *guest) loseHost(ctx context.Context, event, host string, meanwhile ...f
 	}); err != nil {
 		return err
 	}
-	return errors.Join(g.returnHypervisor(ctx, host), g.runsOnce(ctx))
+	if err := g.returnHypervisor(ctx, host); err != nil {
+		return err
+	}
+	return g.runsOnce(ctx)
 }
 
 func (g *guest) lockHost(ctx context.Context) error {
@@ -325,7 +383,13 @@ func (g *guest) lockHost(ctx context.Context) error {
 		return err
 	}
 	g.Figure("lock of a host with VMs", e2e.Since(began))
-	return errors.Join(g.Roost(ctx, "host", "unlock", host, "--wait"), g.awaitNova(ctx), g.runsOnce(ctx))
+	if err := g.Roost(ctx, "host", "unlock", host, "--wait"); err != nil {
+		return err
+	}
+	if err := g.awaitNova(ctx); err != nil {
+		return err
+	}
+	return g.runsOnce(ctx)
 }
 
 // awaitNova waits until all services of nova are enabled and up.
@@ -346,8 +410,10 @@ func (s *site) awaitNova(ctx context.Context) error {
 func (g *guest) resize(ctx context.Context) error {
 	for _, command := range []string{"server resize --flavor more --wait", "server migrate --wait"} {
 		if err := g.restarted(ctx, command, func() error {
-			return errors.Join(g.openstack(ctx, nil, command+" "+g.name),
-				g.openstack(ctx, nil, "server resize confirm "+g.name))
+			if err := g.openstack(ctx, nil, command+" "+g.name); err != nil {
+				return err
+			}
+			return g.openstack(ctx, nil, "server resize confirm "+g.name)
 		}); err != nil {
 			return err
 		}
@@ -379,18 +445,24 @@ func (g *guest) loseOwner(ctx context.Context, owner string) error {
 	if err := g.openstack(ctx, nil, "network create last"); err != nil {
 		return err
 	}
-	return errors.Join(g.loseHost(ctx, "control plane lost", owner, func(began time.Time) error {
+	if err := g.loseHost(ctx, "control plane lost", owner, func(began time.Time) error {
 		err := g.awaitAPIs(ctx)
 		g.Figure("control plane lost: until all APIs respond", e2e.Since(began))
 		return err
-	}), g.checkNetwork(ctx, "last"))
+	}); err != nil {
+		return err
+	}
+	return g.checkNetwork(ctx, "last")
 }
 
 // checkNetwork checks that neutron and OVN both have a network.
 func (s *site) checkNetwork(ctx context.Context, name string) error {
 	var network struct{ ID string }
 	owner, err := s.awaitOwner(ctx)
-	if err := errors.Join(err, s.openstack(ctx, &network, "network show "+name)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, &network, "network show "+name); err != nil {
 		return err
 	}
 	return s.Script(ctx, s.machines[owner],
@@ -402,7 +474,12 @@ func (g *guest) coldStart(ctx context.Context) error {
 	return g.restarted(ctx, "shutdown and start of the site", func() error {
 		err := g.shutDown(ctx, nil)
 		began := time.Now()
-		err = errors.Join(err, g.powerOn(ctx, all...), g.awaitAPIs(ctx))
+		if err == nil {
+			err = g.powerOn(ctx, all...)
+		}
+		if err == nil {
+			err = g.awaitAPIs(ctx)
+		}
 		g.Figure("power on of all hosts: until all APIs respond", e2e.Since(began))
 		return err
 	})

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -27,20 +26,36 @@ func TestCloudFaults(t *testing.T) {
 	})
 	s.Step("update to these sources", func(ctx context.Context) error {
 		return g.restarted(ctx, "update of one host", func() error {
-			return errors.Join(s.UpdateAll("2", first)(ctx), s.prepareGrowth(ctx))
+			if err := s.UpdateAll("2", first)(ctx); err != nil {
+				return err
+			}
+			return s.prepareGrowth(ctx)
 		})
 	})
 	s.Step("the cloud grows, and its host loses power at each step of the move", func(ctx context.Context) error {
 		return g.restarted(ctx, "growth with three power cuts", func() error { return s.interruptMove(ctx) })
 	})
 	s.Step("on another host, the control plane shows the VM in Horizon", func(ctx context.Context) error {
-		return errors.Join(s.Roost(ctx, "service", "move", "openstack", "--to", third, "--wait"), s.awaitAPIs(ctx),
-			s.checkNetwork(ctx, "last"), g.checkHorizon(ctx))
+		if err := s.Roost(ctx, "service", "move", "openstack", "--to", third, "--wait"); err != nil {
+			return err
+		}
+		if err := s.awaitAPIs(ctx); err != nil {
+			return err
+		}
+		if err := s.checkNetwork(ctx, "last"); err != nil {
+			return err
+		}
+		return g.checkHorizon(ctx)
 	})
 	s.Step("the VM's disk moves to Ceph on request", func(ctx context.Context) error { return g.convert(ctx) })
 	s.Step("the source of a migration loses its power, and an evacuation fails", func(ctx context.Context) error {
-		if err := errors.Join(s.AwaitFencing(ctx, first, "armed"), s.Script(ctx, s.machines[third], failEvacuation),
-			g.startMigration(ctx, first, second)); err != nil {
+		if err := s.AwaitFencing(ctx, first, "armed"); err != nil {
+			return err
+		}
+		if err := s.Script(ctx, s.machines[third], failEvacuation); err != nil {
+			return err
+		}
+		if err := g.startMigration(ctx, first, second); err != nil {
 			return err
 		}
 		return g.loseHost(ctx, "source lost", first, func(time.Time) error { return g.awaitSecondEvacuation(ctx) })
@@ -70,8 +85,10 @@ func (g *guest) awaitSecondEvacuation(ctx context.Context) error {
 		SELECT message FROM instance_faults UNION SELECT details FROM instance_faults" | grep -q injected`)
 	for _, other := range []string{second, third} {
 		if other != host {
-			err = errors.Join(err, g.Script(ctx, g.machines[other],
-				"! grep -ls '<nova:name>"+g.name+"<' /etc/libvirt/qemu/*.xml >&2"))
+			if err == nil {
+				err = g.Script(ctx, g.machines[other],
+					"! grep -ls '<nova:name>"+g.name+"<' /etc/libvirt/qemu/*.xml >&2")
+			}
 		}
 	}
 	return err
@@ -94,26 +111,42 @@ func (s *site) interruptMove(ctx context.Context) error {
 	} {
 		err := s.await(ctx, func() error { return s.Script(ctx, m, fmt.Sprintf(pauseMove, condition)) })
 		if err == nil && i == 0 {
-			err = errors.Join(s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller")),
-				s.openstack(ctx, nil, "network create last"), s.addControllers(ctx))
+			err = s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller"))
+			if err == nil {
+				err = s.openstack(ctx, nil, "network create last")
+			}
+			if err == nil {
+				err = s.addControllers(ctx)
+			}
 		}
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(s.await(ctx, func() error {
+		if err := s.await(ctx, func() error {
 			return s.Script(ctx, m, "systemctl status openstack-move-databases | grep -q 'sleep 4711'")
-		}), s.powerOff(first), s.powerOn(ctx, first)); err != nil {
+		}); err != nil {
+			return err
+		}
+		if err := s.powerOff(first); err != nil {
+			return err
+		}
+		if err := s.powerOn(ctx, first); err != nil {
 			return err
 		}
 		fmt.Fprintf(s.Out, "      %s power cut at: %s\n", time.Now().Format(time.TimeOnly), condition)
 	}
-	return errors.Join(s.awaitCloud(ctx), s.checkNetwork(ctx, "last"))
+	if err := s.awaitCloud(ctx); err != nil {
+		return err
+	}
+	return s.checkNetwork(ctx, "last")
 }
 
 func (g *guest) checkHorizon(ctx context.Context) error {
 	logIn, err := e2e.HorizonLogin(g.Path("access", "cloud"))
-	err = errors.Join(err, e2e.TrustAuthority(ctx, g.Path("browser", "operator"), g.Path("access", "cloud", "ca.crt")))
 	if err != nil {
+		return err
+	}
+	if err := e2e.TrustAuthority(ctx, g.Path("browser", "operator"), g.Path("access", "cloud", "ca.crt")); err != nil {
 		return err
 	}
 	g.AllowIdle(5 * time.Minute)
@@ -129,8 +162,14 @@ func (s *site) limitMigration(ctx context.Context, host string, rate int) error 
 
 // startMigration returns while the memory of the VM is being copied.
 func (g *guest) startMigration(ctx context.Context, from, to string) error {
-	if err := errors.Join(g.awaitNova(ctx), g.limitMigration(ctx, from, 2), g.openstack(ctx, nil,
-		"--os-compute-api-version 2.30 server migrate --live-migration --host "+to+" "+g.name)); err != nil {
+	if err := g.awaitNova(ctx); err != nil {
+		return err
+	}
+	if err := g.limitMigration(ctx, from, 2); err != nil {
+		return err
+	}
+	if err := g.openstack(ctx, nil,
+		"--os-compute-api-version 2.30 server migrate --live-migration --host "+to+" "+g.name); err != nil {
 		return err
 	}
 	return g.await(ctx, func() error {
@@ -145,11 +184,17 @@ func (g *guest) churn(ctx context.Context) error {
 		return err
 	}
 	_, err = g.ask(ctx, "churn")
-	if err := errors.Join(err, g.limitMigration(ctx, host, 8)); err != nil {
+	if err != nil {
 		return err
 	}
-	return errors.Join(g.lockHost(ctx), g.Script(ctx, g.machines[host],
-		"journalctl -b -u 'openstack-*' | grep 'Live migration not completed after'"))
+	if err := g.limitMigration(ctx, host, 8); err != nil {
+		return err
+	}
+	if err := g.lockHost(ctx); err != nil {
+		return err
+	}
+	return g.Script(ctx, g.machines[host],
+		"journalctl -b -u 'openstack-*' | grep 'Live migration not completed after'")
 }
 
 // fillCeph lowers the full ratio to the usage, which blocks all writes. The guest's must continue afterwards.
@@ -158,7 +203,10 @@ func (g *guest) fillCeph(ctx context.Context) error {
 		Nodes []struct{ Utilization float64 }
 	}
 	other, err := g.startGuest(ctx, "spare", "")
-	if err := errors.Join(err, g.ceph(ctx, &usage, "osd", "df")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.ceph(ctx, &usage, "osd", "df"); err != nil {
 		return err
 	}
 	fullest := 0.0
@@ -167,21 +215,37 @@ func (g *guest) fillCeph(ctx context.Context) error {
 	}
 	setRatios := func(nearly, backfill, full float64) (err error) {
 		for name, ratio := range map[string]float64{"nearfull": nearly, "backfillfull": backfill, "full": full} {
-			err = errors.Join(err, g.ceph(ctx, nil, "osd", "set-"+name+"-ratio", fmt.Sprintf("%.4f", ratio)))
+			if err == nil {
+				err = g.ceph(ctx, nil, "osd", "set-"+name+"-ratio", fmt.Sprintf("%.4f", ratio))
+			}
 		}
 		return err
 	}
 	return g.unbroken(ctx, "full Ceph: longest pause of a guest's writes", true, func() error {
-		if err := errors.Join(setRatios(fullest/2, fullest-0.004, fullest-0.002), g.await(ctx, func() error {
+		if err := setRatios(fullest/2, fullest-0.004, fullest-0.002); err != nil {
+			return err
+		}
+		if err := g.await(ctx, func() error {
 			_, err := g.stock(ctx, "", "sh", "-c", "timeout 60 rados -p cinder put probe /etc/passwd; test $? = 124")
 			return err
-		})); err != nil {
+		}); err != nil {
 			return err
 		}
-		if err := errors.Join(g.Roost(ctx, "ceph", "raise-full-ratio"), g.awaitAPIs(ctx)); err != nil {
+		if err := g.Roost(ctx, "ceph", "raise-full-ratio"); err != nil {
 			return err
 		}
-		return errors.Join(g.openstack(ctx, nil, "server delete --wait "+other.name), setRatios(0.85, 0.9, 0.95),
-			g.awaitHealthy(ctx), g.runsOnce(ctx))
+		if err := g.awaitAPIs(ctx); err != nil {
+			return err
+		}
+		if err := g.openstack(ctx, nil, "server delete --wait "+other.name); err != nil {
+			return err
+		}
+		if err := setRatios(0.85, 0.9, 0.95); err != nil {
+			return err
+		}
+		if err := g.awaitHealthy(ctx); err != nil {
+			return err
+		}
+		return g.runsOnce(ctx)
 	})
 }

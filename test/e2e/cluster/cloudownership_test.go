@@ -32,18 +32,23 @@ func (g *guest) killControlPlane(ctx context.Context) error {
 			return err
 		}
 		source := g.machines[from]
-		if err := errors.Join(
-			g.Script(ctx, source, "systemctl kill --signal=STOP openstack-nova-compute; "+
-				"virsh dumpxml --inactive $(virsh list --name) >/run/domain.xml"),
-			g.Script(ctx, g.machines[owner], "systemctl kill --signal=KILL openstack-nova-workers openstack-queue"),
-			g.limitMigration(ctx, from, 1000),
-			g.await(ctx, func() error {
-				if hosts := g.runningOn(ctx); !slices.Equal(hosts, []string{to}) {
-					return fmt.Errorf("the VM runs on %v", hosts)
-				}
-				return nil
-			}),
-		); err != nil {
+		if err := g.Script(ctx, source, "systemctl kill --signal=STOP openstack-nova-compute; "+
+			"virsh dumpxml --inactive $(virsh list --name) >/run/domain.xml"); err != nil {
+			return err
+		}
+		if err := g.Script(ctx, g.machines[owner],
+			"systemctl kill --signal=KILL openstack-nova-workers openstack-queue"); err != nil {
+			return err
+		}
+		if err := g.limitMigration(ctx, from, 1000); err != nil {
+			return err
+		}
+		if err := g.await(ctx, func() error {
+			if hosts := g.runningOn(ctx); !slices.Equal(hosts, []string{to}) {
+				return fmt.Errorf("the VM runs on %v", hosts)
+			}
+			return nil
+		}); err != nil {
 			return err
 		}
 		// The target powers its copy off once nova counts the source as down, which can be while the start waits.
@@ -52,18 +57,29 @@ func (g *guest) killControlPlane(ctx context.Context) error {
 		if err != nil && slices.Contains(g.runningOn(ctx), to) {
 			return err
 		}
-		return errors.Join(g.Script(ctx, source, "systemctl kill --signal=KILL openstack-nova-compute"),
-			g.awaitAPIs(ctx))
+		if err := g.Script(ctx, source, "systemctl kill --signal=KILL openstack-nova-compute"); err != nil {
+			return err
+		}
+		return g.awaitAPIs(ctx)
 	})
 }
 
 // startBefore orders the start of the VM before that of an older one on the same host, and cuts all power.
 func (g *guest) startBefore(ctx context.Context, older *guest) error {
 	host, err := g.host(ctx)
-	if err := errors.Join(err, g.awaitNova(ctx),
-		g.openstack(ctx, nil, "server set --property roost:start-order=1 "+g.name),
-		g.openstack(ctx, nil, "server set --property roost:start-order=2 "+older.name),
-		older.migrate(ctx, host)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.awaitNova(ctx); err != nil {
+		return err
+	}
+	if err := g.openstack(ctx, nil, "server set --property roost:start-order=1 "+g.name); err != nil {
+		return err
+	}
+	if err := g.openstack(ctx, nil, "server set --property roost:start-order=2 "+older.name); err != nil {
+		return err
+	}
+	if err := older.migrate(ctx, host); err != nil {
 		return err
 	}
 	if err := g.await(ctx, func() error {
@@ -91,21 +107,31 @@ func (g *guest) cutAllPower(ctx context.Context, event string, prepare func() er
 			return err
 		}
 		began := time.Now()
-		err := errors.Join(g.powerOn(ctx, all...), g.await(ctx, func() error {
-			hosts := g.runningOn(ctx)
-			if len(hosts) > 1 {
-				g.T.Errorf("the VM runs on %v", hosts)
-			}
-			if len(hosts) == 0 {
-				return errors.New("no host has started the VM")
-			}
-			return nil
-		}))
+		err := g.powerOn(ctx, all...)
+		if err == nil {
+			err = g.await(ctx, func() error {
+				hosts := g.runningOn(ctx)
+				if len(hosts) > 1 {
+					g.T.Errorf("the VM runs on %v", hosts)
+				}
+				if len(hosts) == 0 {
+					return errors.New("no host has started the VM")
+				}
+				return nil
+			})
+		}
 		g.Figure(event+": until the VM starts", e2e.Since(began))
-		err = errors.Join(err, g.awaitPing(ctx))
+		if err == nil {
+			err = g.awaitPing(ctx)
+		}
 		g.Figure(event+": until the guest responds to ping", e2e.Since(began))
-		err = errors.Join(err, g.awaitAPIs(ctx))
+		if err == nil {
+			err = g.awaitAPIs(ctx)
+		}
 		g.Figure(event+": until all APIs respond too", e2e.Since(began))
-		return errors.Join(err, g.awaitHealthy(ctx))
+		if err != nil {
+			return err
+		}
+		return g.awaitHealthy(ctx)
 	})
 }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -64,9 +63,13 @@ func (s *site) coldStartWithout(late string) (active string) {
 	s.T.Helper()
 	s.loseAll(s.powerCut(), time.Second, s.except(late)...)
 	s.Step(late+" returns: the site heals", func(ctx context.Context) (err error) {
-		if err = errors.Join(s.powerOn(ctx, late), s.awaitHealed(ctx)); err == nil {
-			active, err = s.Active(ctx)
+		if err := s.powerOn(ctx, late); err != nil {
+			return err
 		}
+		if err := s.awaitHealed(ctx); err != nil {
+			return err
+		}
+		active, err = s.Active(ctx)
 		return err
 	})
 	return active

@@ -49,13 +49,25 @@ func (g *debianGuest) createResources(ctx context.Context) error {
 	var floating struct {
 		Address string `json:"floating_ip_address"`
 	}
-	err := errors.Join(os.WriteFile(g.Path("access", "login.pub"), []byte(g.AuthorizedKey()), 0o644),
-		g.openstack(ctx, nil, "keypair create login --public-key login.pub"),
-		g.openstack(ctx, nil, "security group create ssh"),
-		g.openstack(ctx, nil, "security group rule create ssh --protocol tcp --dst-port 22"),
-		g.openstack(ctx, nil, "port create "+g.name+" --network inner --security-group ssh"),
-		g.openstack(ctx, &floating, "floating ip create outside --port "+g.name),
-		g.openstack(ctx, &volume, "volume create data --size 1"))
+	err := os.WriteFile(g.Path("access", "login.pub"), []byte(g.AuthorizedKey()), 0o644)
+	if err == nil {
+		err = g.openstack(ctx, nil, "keypair create login --public-key login.pub")
+	}
+	if err == nil {
+		err = g.openstack(ctx, nil, "security group create ssh")
+	}
+	if err == nil {
+		err = g.openstack(ctx, nil, "security group rule create ssh --protocol tcp --dst-port 22")
+	}
+	if err == nil {
+		err = g.openstack(ctx, nil, "port create "+g.name+" --network inner --security-group ssh")
+	}
+	if err == nil {
+		err = g.openstack(ctx, &floating, "floating ip create outside --port "+g.name)
+	}
+	if err == nil {
+		err = g.openstack(ctx, &volume, "volume create data --size 1")
+	}
 	if g.address, g.volume = floating.Address, volume.ID; err != nil {
 		return err
 	}
@@ -82,7 +94,10 @@ func (g *debianGuest) awaitStatus(ctx context.Context, show, want string, transi
 }
 
 func (g *debianGuest) create(ctx context.Context) error {
-	if err := errors.Join(g.awaitCompute(ctx, time.Time{}), g.awaitNova(ctx)); err != nil {
+	if err := g.awaitCompute(ctx, time.Time{}); err != nil {
+		return err
+	}
+	if err := g.awaitNova(ctx); err != nil {
 		return err
 	}
 	if err := g.openstack(ctx, nil, "--os-compute-api-version 2.74 server create "+g.name+
@@ -96,7 +111,10 @@ func (g *debianGuest) create(ctx context.Context) error {
 func (g *debianGuest) checkAcceleration(ctx context.Context) error {
 	out, err := g.Exec(ctx, g.Worker, `set -- $(grep -sl ^qemu-system /proc/[0-9]*/comm); echo "processes: $#."
 		cd "${1%/comm}"; cat task/*/comm || true; ls -l fd || true`) // threads and descriptors come and go
-	return errors.Join(err, containsAll(out, "processes: 1.", "/dev/kvm", "kvm-vcpu:0", "/dev/vhost-net", "\nvhost-"))
+	if err != nil {
+		return err
+	}
+	return containsAll(out, "processes: 1.", "/dev/kvm", "kvm-vcpu:0", "/dev/vhost-net", "\nvhost-")
 }
 
 var consoleControl = regexp.MustCompile(`\x1b(\[[0-9;?=!]*)?[A-Za-z]`)
@@ -184,7 +202,10 @@ func (g *debianGuest) checkFirmware(ctx context.Context) error {
 func (g *debianGuest) awaitAgent(ctx context.Context) error {
 	return g.Poll(ctx, clientInterval, func() error {
 		out, err := g.virsh(ctx, "guestinfo --hostname")
-		return errors.Join(err, containsAll(out, g.name))
+		if err != nil {
+			return err
+		}
+		return containsAll(out, g.name)
 	})
 }
 
@@ -231,7 +252,13 @@ func (g *debianGuest) tunneled(ctx context.Context, size int, action func() erro
 		}
 		return err
 	}
-	if err := errors.Join(count(&before), action(), count(&after)); err != nil {
+	if err := count(&before); err != nil {
+		return err
+	}
+	if err := action(); err != nil {
+		return err
+	}
+	if err := count(&after); err != nil {
 		return err
 	}
 	if received, sent := after[0]-before[0], after[1]-before[1]; min(received, sent) < size {

@@ -103,7 +103,10 @@ func TestCloudDPDK(t *testing.T) {
 	})
 	s.Step("its vhost-user port passes a ping", func(ctx context.Context) error { return g.pingVhost(ctx) })
 	s.Step("it does so again after a restart of the host", func(ctx context.Context) error {
-		return errors.Join(s.restartHypervisor(ctx, first), g.pingVhost(ctx))
+		if err := s.restartHypervisor(ctx, first); err != nil {
+			return err
+		}
+		return g.pingVhost(ctx)
 	})
 }
 
@@ -128,7 +131,10 @@ func (s *site) uplinkSteps() {
 		return awaitCut(ctx, true)
 	})
 	s.Step("after a restart, the switch has a link through it", func(ctx context.Context) error {
-		if err := errors.Join(s.restartHypervisor(ctx, worker), awaitCut(ctx, false)); err != nil {
+		if err := s.restartHypervisor(ctx, worker); err != nil {
+			return err
+		}
+		if err := awaitCut(ctx, false); err != nil {
 			return err
 		}
 		var log strings.Builder
@@ -187,8 +193,13 @@ func (s *site) installVirtualHypervisor(settings string) {
 	s.machines[worker], s.workers = s.Worker, []string{worker}
 	s.Step("a VM boots from the network, and becomes a hypervisor", func(ctx context.Context) error {
 		mac := s.Worker.MAC()
-		if err := errors.Join(s.powerOn(ctx, worker), s.Publish(ctx, "compute"),
-			s.awaitHost(ctx, mac, e2e.Discovered)); err != nil {
+		if err := s.powerOn(ctx, worker); err != nil {
+			return err
+		}
+		if err := s.Publish(ctx, "compute"); err != nil {
+			return err
+		}
+		if err := s.awaitHost(ctx, mac, e2e.Discovered); err != nil {
 			return err
 		}
 		if err := s.Roost(ctx, "host", "approve", mac, "--personality", "worker", "--as", worker,
@@ -220,8 +231,10 @@ func (s *site) startWithDevices(ctx context.Context) error {
 	if err := s.await(ctx, func() error { return s.checkFunctions(ctx) }); err != nil {
 		return err
 	}
-	if err := errors.Join(s.Poll(ctx, clientInterval, func() error { return s.checkHeartbeats(ctx) }),
-		s.openstack(ctx, nil, "port create direct --network outside --vnic-type direct")); err != nil {
+	if err := s.Poll(ctx, clientInterval, func() error { return s.checkHeartbeats(ctx) }); err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil, "port create direct --network outside --vnic-type direct"); err != nil {
 		return err
 	}
 	if err := s.openstack(ctx, nil,
@@ -249,8 +262,10 @@ func (s *site) startWithDevices(ctx context.Context) error {
 func (s *site) checkHeartbeats(ctx context.Context) error {
 	var agents []struct{ Alive bool }
 	var services []struct{ State string }
-	err := errors.Join(s.openstack(ctx, &agents, "network agent list --agent-type nic --host "+worker),
-		s.openstack(ctx, &services, "compute service list --service nova-compute --host "+worker))
+	err := s.openstack(ctx, &agents, "network agent list --agent-type nic --host "+worker)
+	if err == nil {
+		err = s.openstack(ctx, &services, "compute service list --service nova-compute --host "+worker)
+	}
 	if err == nil && (len(agents) != 1 || !agents[0].Alive || len(services) != 1 || services[0].State != "up") {
 		err = fmt.Errorf("the SR-IOV agent is %+v, and nova-compute is %+v", agents, services)
 	}

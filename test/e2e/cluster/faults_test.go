@@ -55,14 +55,25 @@ func (s *site) vanishWhileJoining(ctx context.Context) error {
 		return err
 	}
 	start := time.Now()
-	if err := errors.Join(s.powerOff(joining), s.awaitFailover(ctx, joining)); err != nil {
+	if err := s.powerOff(joining); err != nil {
+		return err
+	}
+	if err := s.awaitFailover(ctx, joining); err != nil {
 		return err
 	}
 	s.measure("host vanishes while it joins", start, nil, s.kinds...)
-	if err := errors.Join(s.awaitAlarm(ctx, "host-offline", "power"), s.powerOn(ctx, joining)); err != nil {
+	if err := s.awaitAlarm(ctx, "host-offline", "power"); err != nil {
 		return err
 	}
-	return s.await(ctx, func() error { return errors.Join(s.checkHosts(ctx), s.checkPlacement(ctx)) })
+	if err := s.powerOn(ctx, joining); err != nil {
+		return err
+	}
+	return s.await(ctx, func() error {
+		if err := s.checkHosts(ctx); err != nil {
+			return err
+		}
+		return s.checkPlacement(ctx)
+	})
 }
 
 // tooFewHosts asks for three copies on the disks of two hosts, and then for one again.
@@ -90,7 +101,10 @@ func (s *site) foreignDisk(ctx context.Context) error {
 		return err
 	}
 	before, err := s.Exec(ctx, m, sum)
-	if err := errors.Join(err, s.setDisks(ctx, second, s.disk(second, 0), foreign)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.setDisks(ctx, second, s.disk(second, 0), foreign); err != nil {
 		return err
 	}
 	if err := s.awaitAlarm(ctx, "ceph-disk-refused", "wipe"); err != nil {
@@ -99,7 +113,10 @@ func (s *site) foreignDisk(ctx context.Context) error {
 	if after, err := s.Exec(ctx, m, sum); err != nil || after != before {
 		return fmt.Errorf("the disk's checksum was %s, and is %s: %w", before, after, err)
 	}
-	return errors.Join(s.setDisks(ctx, second, s.disk(second, 0)), s.awaitHealed(ctx))
+	if err := s.setDisks(ctx, second, s.disk(second, 0)); err != nil {
+		return err
+	}
+	return s.awaitHealed(ctx)
 }
 
 // resetMonitor damages the database of one monitor, and replaces it.
@@ -109,14 +126,19 @@ func (s *site) resetMonitor(ctx context.Context) error {
 	}
 	const damage = "echo damaged >/var/lib/ceph/mon/ceph-" + third + "/store.db/CURRENT\n" +
 		"systemctl kill --signal=KILL ceph-mon@" + third
-	if err := errors.Join(s.Script(ctx, s.machines[third], damage),
-		s.awaitAlarm(ctx, "ceph-monitor-down", "monitor")); err != nil {
+	if err := s.Script(ctx, s.machines[third], damage); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-monitor-down", "monitor"); err != nil {
 		return err
 	}
 	if err := s.awaitTwoMonitors(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.Roost(ctx, "ceph", "reset-monitor", third), s.awaitHealed(ctx))
+	if err := s.Roost(ctx, "ceph", "reset-monitor", third); err != nil {
+		return err
+	}
+	return s.awaitHealed(ctx)
 }
 
 func (s *site) awaitTwoMonitors(ctx context.Context) error {
@@ -134,8 +156,13 @@ func (s *site) fillMonitor(ctx context.Context) error {
 	const fill = `fallocate --length $(df --output=avail,size -B1 /var | awk 'END {printf "%.0f", $1 - $2 * 0.015}') ` +
 		"/var/lib/ceph/mon/ceph-" + third + ".damaged/filler" // in the database that resetMonitor has left
 	m := s.machines[third]
-	if err := errors.Join(s.Script(ctx, m, fill), s.awaitAlarm(ctx, "ceph-monitor-full", "roost ceph prune"),
-		s.Script(ctx, m, "systemctl restart --no-block ceph-mon@"+third)); err != nil {
+	if err := s.Script(ctx, m, fill); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-monitor-full", "roost ceph prune"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, m, "systemctl restart --no-block ceph-mon@"+third); err != nil {
 		return err
 	}
 	if err := s.awaitTwoMonitors(ctx); err != nil {
@@ -144,7 +171,10 @@ func (s *site) fillMonitor(ctx context.Context) error {
 	if err := s.awaitSteady(ctx, time.Now(), nil); err != nil {
 		return err
 	}
-	return errors.Join(s.Roost(ctx, "ceph", "prune", third, "--yes"), s.awaitHealed(ctx))
+	if err := s.Roost(ctx, "ceph", "prune", third, "--yes"); err != nil {
+		return err
+	}
+	return s.awaitHealed(ctx)
 }
 
 // loseMonitors deletes the databases of all monitors, and power-cycles the site.
@@ -159,7 +189,10 @@ func (s *site) loseMonitors(ctx context.Context) error {
 			}
 		}
 	}
-	if err := errors.Join(s.powerOff(s.hosts...), s.powerOn(ctx, s.hosts...)); err != nil {
+	if err := s.powerOff(s.hosts...); err != nil {
+		return err
+	}
+	if err := s.powerOn(ctx, s.hosts...); err != nil {
 		return err
 	}
 	if err := s.awaitAlarm(ctx, "ceph-monitors-lost", "roost ceph rebuild"); err != nil {
@@ -183,7 +216,10 @@ func (s *site) rebuild(ctx context.Context) error {
 	if err := s.awaitHealthy(ctx); err != nil {
 		return err
 	}
-	if err := errors.Join(s.checkSpread(ctx), s.startWriter(ctx)); err != nil {
+	if err := s.checkSpread(ctx); err != nil {
+		return err
+	}
+	if err := s.startWriter(ctx); err != nil {
 		return err
 	}
 	return s.awaitSteady(ctx, time.Now(), nil)
@@ -191,7 +227,10 @@ func (s *site) rebuild(ctx context.Context) error {
 
 // returnRemoved powers a host on after it was forgotten. Its monitor and its OSD must not rejoin.
 func (s *site) returnRemoved(ctx context.Context) error {
-	if err := errors.Join(s.powerOff(second), s.awaitFailover(ctx, second)); err != nil {
+	if err := s.powerOff(second); err != nil {
+		return err
+	}
+	if err := s.awaitFailover(ctx, second); err != nil {
 		return err
 	}
 	if err := s.forget(ctx, second); err != nil {
@@ -205,11 +244,17 @@ func (s *site) returnRemoved(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := errors.Join(s.await(ctx, without), s.powerOn(ctx, second)); err != nil {
+	if err := s.await(ctx, without); err != nil {
+		return err
+	}
+	if err := s.powerOn(ctx, second); err != nil {
 		return err
 	}
 	if err := s.awaitAlarm(ctx, "removed-host-running", "Power the machine off"); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitSteady(ctx, time.Now(), nil), without())
+	if err := s.awaitSteady(ctx, time.Now(), nil); err != nil {
+		return err
+	}
+	return without()
 }

@@ -17,20 +17,44 @@ import (
 func (s *site) fenceSteps() {
 	s.T.Helper()
 	s.Step("a guarded pod on "+first+" writes to a volume", func(ctx context.Context) error {
-		if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "claim.yaml"),
-			s.apply(ctx, "stateful.yaml", "HOST", first)); err != nil {
+		if err := s.prepareWriters(ctx); err != nil {
 			return err
 		}
-		return errors.Join(s.awaitWriter(ctx, first), s.Script(ctx, s.machines[first], "grep -x 0 "+podFreezer),
-			s.awaitHealthy(ctx), s.recordLeaders(ctx), s.AwaitFencing(ctx, first, "armed"))
+		if err := s.preparePods(ctx); err != nil {
+			return err
+		}
+		if err := s.apply(ctx, "claim.yaml"); err != nil {
+			return err
+		}
+		if err := s.apply(ctx, "stateful.yaml", "HOST", first); err != nil {
+			return err
+		}
+		if err := s.awaitWriter(ctx, first); err != nil {
+			return err
+		}
+		if err := s.Script(ctx, s.machines[first], "grep -x 0 "+podFreezer); err != nil {
+			return err
+		}
+		if err := s.awaitHealthy(ctx); err != nil {
+			return err
+		}
+		if err := s.recordLeaders(ctx); err != nil {
+			return err
+		}
+		return s.AwaitFencing(ctx, first, "armed")
 	})
 	s.Step(first+" loses its cable, and is fenced: the pod runs elsewhere", s.fenceWriter)
 	s.Step("the cable is restored: the host returns by itself", func(ctx context.Context) error {
 		if err := s.setCables(true, first); err != nil {
 			return err
 		}
-		return errors.Join(s.await(ctx, func() error { return s.checkIsolated(ctx, false) }), s.awaitHealthy(ctx),
-			s.Script(ctx, s.machines[first], `! grep -qsa 'write[r].py' /proc/[0-9]*/cmdline`))
+		if err := s.await(ctx, func() error { return s.checkIsolated(ctx, false) }); err != nil {
+			return err
+		}
+		if err := s.awaitHealthy(ctx); err != nil {
+			return err
+		}
+		return s.Script(ctx, s.machines[first], `! grep -qsa 'write[r].py' /proc/[0-9]*/cmdline`)
 	})
 	s.Step("the volume has all records, of one writer after the other", func(ctx context.Context) error {
 		acknowledged := s.ledger.ofKind(movedVolume).acknowledged()
@@ -38,7 +62,10 @@ func (s *site) fenceSteps() {
 		if writers := writersOf(stored); err == nil && (len(writers) != 2 || writers[0] != first) {
 			err = fmt.Errorf("the volume was written by %v", writers)
 		}
-		return errors.Join(err, s.compare(movedVolume, acknowledged, stored))
+		if err != nil {
+			return err
+		}
+		return s.compare(movedVolume, acknowledged, stored)
 	})
 	s.Step("delete the pod and its volume", func(ctx context.Context) error {
 		if err := s.deleteWriters(ctx); err != nil {
@@ -59,7 +86,9 @@ func (s *site) recordLeaders(ctx context.Context) error {
 	}
 	holder, err := s.kubectl(ctx, "get", "lease", "kube-controller-manager", "--namespace=kube-system",
 		"-o", "jsonpath={.spec.holderIdentity}")
-	err = errors.Join(err, s.ceph(ctx, &quorum, "quorum_status"))
+	if err == nil {
+		err = s.ceph(ctx, &quorum, "quorum_status")
+	}
 	holder, _, _ = strings.Cut(holder, "_")
 	s.Figure("leaders of the monitors and of the controller managers", quorum.Leader+", "+holder)
 	return err
@@ -82,7 +111,10 @@ func (s *site) fenceWriter(ctx context.Context) error {
 	}
 	s.Figure("from the loss of a host until its pod writes elsewhere, by lease",
 		moved.acknowledged()[0].at.Sub(start).Round(time.Second).String())
-	return errors.Join(s.Script(ctx, s.machines[first], "grep -x 1 "+podFreezer), s.checkIsolated(ctx, true))
+	if err := s.Script(ctx, s.machines[first], "grep -x 1 "+podFreezer); err != nil {
+		return err
+	}
+	return s.checkIsolated(ctx, true)
 }
 
 // checkIsolated checks that Ceph blocklists a host and that the first one's node is out of service, or neither.

@@ -23,7 +23,10 @@ func (s *site) displaceGateway(ctx context.Context) (owner string, err error) {
 	if err != nil {
 		return "", err
 	}
-	return owner, errors.Join(s.moveControlPlane(ctx, owner), s.awaitGatewayLeaves(ctx, owner))
+	if err := s.moveControlPlane(ctx, owner); err != nil {
+		return owner, err
+	}
+	return owner, s.awaitGatewayLeaves(ctx, owner)
 }
 
 func (s *site) awaitGatewayLeaves(ctx context.Context, host string) error {
@@ -39,16 +42,31 @@ func (s *site) awaitGatewayLeaves(ctx context.Context, host string) error {
 // loseGateway cuts the power of the gateway's host, once both guests are elsewhere, and measures the outage by ping.
 func (g *guest) loseGateway(ctx context.Context, other *guest) error {
 	owner, err := g.awaitOwner(ctx)
-	if err := errors.Join(err, g.awaitGatewayLeaves(ctx, owner)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.awaitGatewayLeaves(ctx, owner); err != nil {
 		return err
 	}
 	gateway, err := g.gateway(ctx)
-	if err := errors.Join(err, g.migrate(ctx, owner), other.migrate(ctx, owner), g.awaitPing(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.migrate(ctx, owner); err != nil {
+		return err
+	}
+	if err := other.migrate(ctx, owner); err != nil {
+		return err
+	}
+	if err := g.awaitPing(ctx); err != nil {
 		return err
 	}
 	if err := g.unbroken(ctx, "gateway lost: longest pause of a TCP stream", false, func() error {
 		began := time.Now()
-		err := errors.Join(g.powerOff(gateway), g.awaitPing(ctx))
+		err := g.powerOff(gateway)
+		if err == nil {
+			err = g.awaitPing(ctx)
+		}
 		g.Figure("gateway lost: until a guest responds to ping (target 5 s)", e2e.Since(began))
 		return err
 	}); err != nil {

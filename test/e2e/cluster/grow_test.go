@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -40,13 +39,19 @@ func TestGrow(t *testing.T) {
 	s.Step("with three copies and an address, the site becomes redundant", s.makeRedundant)
 	s.Step("the first host loses its power: all clients continue",
 		s.sparing(s.except(first), "host lost", func(ctx context.Context) error {
-			return errors.Join(s.powerOff(first), s.awaitFailover(ctx, first))
+			if err := s.powerOff(first); err != nil {
+				return err
+			}
+			return s.awaitFailover(ctx, first)
 		}))
 	s.Step("forget the first host", func(ctx context.Context) error {
 		if err := s.forget(ctx, first, "--wait"); err != nil {
 			return err
 		}
-		return errors.Join(s.await(ctx, func() error { return s.checkNodes(ctx) }), s.awaitSteady(ctx, time.Now(), nil))
+		if err := s.await(ctx, func() error { return s.checkNodes(ctx) }); err != nil {
+			return err
+		}
+		return s.awaitSteady(ctx, time.Now(), nil)
 	})
 	s.Step("a pod on another host finds all that the claim held", s.openClaim(second))
 	s.finish()
@@ -67,7 +72,10 @@ const oldFile = "written under the previous release"
 
 // fillClaim writes a file system into the image of a claim.
 func (s *site) fillClaim(ctx context.Context) error {
-	if err := errors.Join(s.preparePods(ctx), s.apply(ctx, "claim.yaml")); err != nil {
+	if err := s.preparePods(ctx); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "claim.yaml"); err != nil {
 		return err
 	}
 	if _, err := s.stock(ctx, "", "kubectl", "wait", "--for=jsonpath={.status.phase}=Bound", "pvc/moved",

@@ -41,7 +41,13 @@ func (s *site) fetchCloud(ctx context.Context) error {
 func (s *site) prepareGuests(ctx context.Context) error {
 	kernel, initrd, err := s.Guest(ctx)
 	ready := e2e.Ready(time.Time{}, "openstack-controller", "openstack-compute")
-	if err := errors.Join(err, s.awaitHost(ctx, first, ready), s.fetchCloud(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, first, ready); err != nil {
+		return err
+	}
+	if err := s.fetchCloud(ctx); err != nil {
 		return err
 	}
 	for name, content := range map[string][]byte{"aki": kernel, "ari": initrd, "raw": make([]byte, 1<<20)} {
@@ -56,14 +62,25 @@ func (s *site) prepareGuests(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(
-		s.openstack(ctx, nil, fmt.Sprintf("image create guest --disk-format raw --file raw --property kernel_id=%s "+
+	if err := s.openstack(ctx, nil,
+		fmt.Sprintf("image create guest --disk-format raw --file raw --property kernel_id=%s "+
 			"--property ramdisk_id=%s --property os_command_line=console=ttyS0 --property os_shutdown_timeout=1",
-			parts[0].ID, parts[1].ID)),
-		s.openstack(ctx, nil, "security group create guests"),
-		s.openstack(ctx, nil, "security group rule create guests --protocol tcp --dst-port 80:81"),
-		s.openstack(ctx, nil, "security group rule create guests --protocol icmp"),
-		s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") }), s.awaitHost(ctx, first, ready))
+			parts[0].ID, parts[1].ID)); err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil, "security group create guests"); err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil, "security group rule create guests --protocol tcp --dst-port 80:81"); err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil, "security group rule create guests --protocol icmp"); err != nil {
+		return err
+	}
+	if err := s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") }); err != nil {
+		return err
+	}
+	return s.awaitHost(ctx, first, ready)
 }
 
 // guest is a VM with a floating address.
@@ -79,7 +96,10 @@ func (s *site) startGuest(ctx context.Context, name, flags string) (*guest, erro
 	}
 	err := s.openstack(ctx, nil, "--os-compute-api-version 2.74 server create "+name+
 		" --flavor guest --image guest --network inner --security-group guests --wait "+flags)
-	if err := errors.Join(err, s.openstack(ctx, &floating, "floating ip create outside")); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := s.openstack(ctx, &floating, "floating ip create outside"); err != nil {
 		return nil, err
 	}
 	g := &guest{s, name, floating.Address}
@@ -223,7 +243,7 @@ func (g *guest) restarted(ctx context.Context, figure string, action func() erro
 		return err
 	}
 	var now reply
-	return errors.Join(g.await(ctx, func() error {
+	if err := g.await(ctx, func() error {
 		now, err = g.ask(ctx, "read")
 		st.mu.Lock()
 		defer st.mu.Unlock()
@@ -237,7 +257,10 @@ func (g *guest) restarted(ctx context.Context, figure string, action func() erro
 		}
 		g.Figure(figure+": until the guest has booted and responds", e2e.Since(began))
 		return nil
-	}), g.await(ctx, func() error { return g.runsOnce(ctx) }))
+	}); err != nil {
+		return err
+	}
+	return g.await(ctx, func() error { return g.runsOnce(ctx) })
 }
 
 // runningOn returns the hosts that have a process of the VM.

@@ -124,7 +124,10 @@ func (s *site) awaitRedundant(ctx context.Context) error {
 	if err := s.await(ctx, func() error { return s.checkSpread(ctx) }); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitHealthy(ctx), s.Roost(ctx, "site", "status"))
+	if err := s.awaitHealthy(ctx); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "site", "status")
 }
 
 // checkServices checks that the site reports the truth about a site of three hosts: with all of them every service

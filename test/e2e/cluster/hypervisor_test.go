@@ -73,14 +73,20 @@ func TestHypervisor(t *testing.T) {
 	s.Step("the guest writes to both disks, and syncs them", g.writeData)
 
 	s.Step("the hypervisor loses its power, and returns", func(ctx context.Context) error {
-		if err := errors.Join(s.powerOff(worker), s.awaitHost(ctx, worker, offline)); err != nil {
+		if err := s.powerOff(worker); err != nil {
+			return err
+		}
+		if err := s.awaitHost(ctx, worker, offline); err != nil {
 			return err
 		}
 		began := time.Now()
 		if err := s.powerOn(ctx, worker); err != nil {
 			return err
 		}
-		return errors.Join(s.awaitCompute(ctx, began), s.awaitHost(ctx, worker, e2e.Ready(began, "ceph")))
+		if err := s.awaitCompute(ctx, began); err != nil {
+			return err
+		}
+		return s.awaitHost(ctx, worker, e2e.Ready(began, "ceph"))
 	})
 	s.Step("its OSD is up, with a part of the guest's disks", s.awaitWorkerData("cinder"))
 	s.Step("the guest boots again", g.awaitBoot)
@@ -88,12 +94,21 @@ func TestHypervisor(t *testing.T) {
 	s.Step("the guest runs exactly once", g.runsOnce)
 	s.Step("both disks have their data", g.checkData)
 	s.Step("it still uses KVM, vhost-net, RBD and the kernel's datapath", func(ctx context.Context) error {
-		return errors.Join(g.checkAcceleration(ctx), g.checkDisks(ctx), s.awaitKernelDatapath(ctx))
+		if err := g.checkAcceleration(ctx); err != nil {
+			return err
+		}
+		if err := g.checkDisks(ctx); err != nil {
+			return err
+		}
+		return s.awaitKernelDatapath(ctx)
 	})
 	s.Step("no unit has hit a limit after the power cut", checkLimits)
 	s.Step("the guest gets a lease on the LAN, through the hypervisor's own NIC", g.joinLAN)
 	s.Step("a reset drains the hypervisor's OSD, and erases it", func(ctx context.Context) error {
-		return errors.Join(s.openstack(ctx, nil, "server delete --wait "+g.name), s.resetWorker(ctx))
+		if err := s.openstack(ctx, nil, "server delete --wait "+g.name); err != nil {
+			return err
+		}
+		return s.resetWorker(ctx)
 	})
 }
 
@@ -102,13 +117,18 @@ func (s *site) resetWorker(ctx context.Context) error {
 	if err := s.Roost(ctx, "host", "reset", worker, "--yes", "--wait"); err != nil {
 		return err
 	}
-	return errors.Join(s.Eventually(ctx, func() error {
+	if err := s.Eventually(ctx, func() error {
 		if s.Worker.Running() {
 			return errors.New("the machine is on")
 		}
 		return nil
-	}), e2e.Tool(ctx, "cmp", "--bytes", fmt.Sprint(diskSize), s.Worker.DataPath(0), "/dev/zero"),
-		s.Script(ctx, s.Controller, "rbd export glance/$(rbd ls glance | head -1) - >/dev/null"))
+	}); err != nil {
+		return err
+	}
+	if err := e2e.Tool(ctx, "cmp", "--bytes", fmt.Sprint(diskSize), s.Worker.DataPath(0), "/dev/zero"); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, "rbd export glance/$(rbd ls glance | head -1) - >/dev/null")
 }
 
 // makeHypervisorSite is the step that creates a container and a VM, each with a data disk and a second NIC.
@@ -166,10 +186,19 @@ func (s *site) declareSecondNetwork(ctx context.Context) error {
 	if err := s.addTunnel(ctx, first); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitHost(ctx, first, e2e.Ready(began, "openstack-controller")),
-		s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-compute")),
-		s.fetchCloud(ctx), s.FetchCeph(ctx),
-		s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") }))
+	if err := s.awaitHost(ctx, first, e2e.Ready(began, "openstack-controller")); err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-compute")); err != nil {
+		return err
+	}
+	if err := s.fetchCloud(ctx); err != nil {
+		return err
+	}
+	if err := s.FetchCeph(ctx); err != nil {
+		return err
+	}
+	return s.await(ctx, func() error { return s.openstack(ctx, nil, "router show edge") })
 }
 
 // installHypervisor installs the discovered VM. It needs a tunnel address because the controller's userspace datapath
@@ -194,14 +223,19 @@ func (s *site) installHypervisor(ctx context.Context) error {
 // awaitCompute waits until the worker's compute services have become ready after a time, and the APIs are ready.
 func (s *site) awaitCompute(ctx context.Context, after time.Time) error {
 	s.AllowIdle(25 * time.Minute) // the emulated start of nova-compute is one silent step
-	return errors.Join(s.awaitHost(ctx, worker, e2e.Ready(after, "openstack-compute")),
-		s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller", "openstack-compute")))
+	if err := s.awaitHost(ctx, worker, e2e.Ready(after, "openstack-compute")); err != nil {
+		return err
+	}
+	return s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "openstack-controller", "openstack-compute"))
 }
 
 func (s *site) awaitKernelDatapath(ctx context.Context) error {
 	return s.Poll(ctx, clientInterval, func() error {
 		out, err := s.Exec(ctx, s.Worker, "echo type=$(ovs-vsctl get bridge br-int datapath_type); ovs-dpctl show")
-		return errors.Join(err, containsAll(out, "type=system", "system@ovs-system", tunnelPort+" (geneve"))
+		if err != nil {
+			return err
+		}
+		return containsAll(out, "type=system", "system@ovs-system", tunnelPort+" (geneve")
 	})
 }
 
@@ -233,8 +267,10 @@ func (s *site) checkWorkerData(ctx context.Context, pool string) error {
 			} `json:"stat_sum"`
 		} `json:"pg_stats"`
 	}
-	if err := errors.Join(s.ceph(ctx, &osds, "osd", "ls-tree", worker),
-		s.ceph(ctx, &list, "pg", "ls-by-pool", pool)); err != nil {
+	if err := s.ceph(ctx, &osds, "osd", "ls-tree", worker); err != nil {
+		return err
+	}
+	if err := s.ceph(ctx, &list, "pg", "ls-by-pool", pool); err != nil {
 		return err
 	}
 	stored := 0

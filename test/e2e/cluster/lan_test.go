@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 
@@ -14,8 +13,10 @@ var leaseInLAN = regexp.MustCompile(`10\.77\.0\.\d+`)
 // joinLAN gives the guest a NIC on the LAN of the hosts, and logs in there from now on. Its frames cross the bridge
 // that the worker got with its approval, and the kernel's datapath.
 func (g *debianGuest) joinLAN(ctx context.Context) error {
-	if err := errors.Join(g.openstack(ctx, nil, "port create plain --network lan --no-fixed-ip"),
-		g.openstack(ctx, nil, "server add port "+g.name+" plain")); err != nil {
+	if err := g.openstack(ctx, nil, "port create plain --network lan --no-fixed-ip"); err != nil {
+		return err
+	}
+	if err := g.openstack(ctx, nil, "server add port "+g.name+" plain"); err != nil {
 		return err
 	}
 	if err := g.Poll(ctx, clientInterval, func() error {
@@ -32,5 +33,8 @@ func (g *debianGuest) joinLAN(ctx context.Context) error {
 	if err == nil && out != string(data) {
 		err = fmt.Errorf("sent %d bytes, and received %d different ones", len(data), len(out))
 	}
-	return errors.Join(err, g.Script(ctx, g.Worker, "ping -c 1 -w 120 -M do -s 1472 "+g.address))
+	if err != nil {
+		return err
+	}
+	return g.Script(ctx, g.Worker, "ping -c 1 -w 120 -M do -s 1472 "+g.address)
 }

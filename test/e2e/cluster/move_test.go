@@ -43,7 +43,10 @@ func TestMove(t *testing.T) {
 			return err
 		}
 		s.Figure("from the first change until the former subnet is removed", e2e.Since(began))
-		return errors.Join(s.awaitHealed(ctx), s.checkSubnets(ctx))
+		if err := s.awaitHealed(ctx); err != nil {
+			return err
+		}
+		return s.checkSubnets(ctx)
 	}))
 	s.loseAll(s.powerCut(), time.Second, s.hosts...)
 	s.finish()
@@ -63,13 +66,25 @@ func TestMoveAlone(t *testing.T) {
 	s.Step("the former subnet is removed", s.ApplySubnets("", management, storage))
 	s.Step("after a cold start, clients write again", func(ctx context.Context) error {
 		began := time.Now()
-		if err := errors.Join(s.fetchAccess(ctx), s.powerOff(first), s.powerOn(ctx, first)); err != nil {
+		if err := s.fetchAccess(ctx); err != nil {
 			return err
 		}
-		if err := errors.Join(s.awaitHost(ctx, first, e2e.Ready(began, "ceph")), s.startWriter(ctx)); err != nil {
+		if err := s.powerOff(first); err != nil {
 			return err
 		}
-		return errors.Join(s.awaitSteady(ctx, time.Now(), nil), s.checkSubnets(ctx))
+		if err := s.powerOn(ctx, first); err != nil {
+			return err
+		}
+		if err := s.awaitHost(ctx, first, e2e.Ready(began, "ceph")); err != nil {
+			return err
+		}
+		if err := s.startWriter(ctx); err != nil {
+			return err
+		}
+		if err := s.awaitSteady(ctx, time.Now(), nil); err != nil {
+			return err
+		}
+		return s.checkSubnets(ctx)
 	})
 	s.finish()
 }

@@ -65,15 +65,23 @@ func (s *site) loseHost(f fault, host string) {
 	s.Step(fmt.Sprintf("%s loses its %s: all clients continue", host, f.name),
 		s.sparing(others, f.name+" lost", func(ctx context.Context) error {
 			active, err := s.Active(ctx)
-			if err := errors.Join(err, f.inject(host)); err != nil {
+			if err != nil {
+				return err
+			}
+			if err := f.inject(host); err != nil {
 				return err
 			}
 			s.Figure("active controller at that time", active)
 			if err := s.awaitFailover(ctx, host); err != nil {
 				return err
 			}
-			return errors.Join(s.await(ctx, func() error { return s.checkServices(ctx, others) }),
-				s.Roost(ctx, "site", "status"), s.Roost(ctx, "alarm", "list"))
+			if err := s.await(ctx, func() error { return s.checkServices(ctx, others) }); err != nil {
+				return err
+			}
+			if err := s.Roost(ctx, "site", "status"); err != nil {
+				return err
+			}
+			return s.Roost(ctx, "alarm", "list")
 		}))
 	s.Step(host+" returns: the site heals", s.sparing(others, f.name+" restored", func(ctx context.Context) error {
 		if err := f.repair(ctx, host); err != nil {
@@ -199,7 +207,10 @@ func (s *site) finish() {
 	s.T.Helper()
 	s.recordPauses()
 	s.Step("no acknowledged record is lost", func(ctx context.Context) error {
-		return errors.Join(s.verify(ctx), s.Roost(ctx, "alarm", "list"))
+		if err := s.verify(ctx); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "alarm", "list")
 	})
 }
 

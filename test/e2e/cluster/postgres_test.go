@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -49,13 +48,18 @@ func TestPostgres(t *testing.T) {
 	d.survives(fault{"planned move", move, returnsByItself})
 	d.survives(s.powerCut())
 	d.survives(fault{"cable", func(hosts ...string) error {
-		return errors.Join(d.startIntruder(ctx, hosts[0]), s.setCables(false, hosts...))
+		if err := d.startIntruder(ctx, hosts[0]); err != nil {
+			return err
+		}
+		return s.setCables(false, hosts...)
 	}, d.refuseIntruder})
 	d.survives(fault{"stop that hangs", func(hosts ...string) error {
 		// The server waits for its stopped children.
-		return errors.Join(s.Script(ctx, s.machines[hosts[0]],
-			"for p in $(cat /proc/$(systemctl show -P MainPID db)/task/*/children); do kill -STOP $p || true; done"),
-			move())
+		if err := s.Script(ctx, s.machines[hosts[0]],
+			"for p in $(cat /proc/$(systemctl show -P MainPID db)/task/*/children); do kill -STOP $p || true; done"); err != nil {
+			return err
+		}
+		return move()
 	}, returnsByItself})
 	d.survives(fault{"host that hangs", func(hosts ...string) error {
 		return s.Script(ctx, s.machines[hosts[0]], "kill -STOP -1")
@@ -64,7 +68,10 @@ func TestPostgres(t *testing.T) {
 		return s.machines[hosts[0]].SetDiskFault(ctx, 0, lab.DiskStalls)
 	}, d.replaceDisk})
 	d.survives(fault{"cable, with a BMC", func(hosts ...string) error {
-		return errors.Join(s.AddBMC(ctx, hosts[0]), s.setCables(false, hosts...))
+		if err := s.AddBMC(ctx, hosts[0]); err != nil {
+			return err
+		}
+		return s.setCables(false, hosts...)
 	}, d.awaitReturn})
 	d.storageLinkSteps()
 }
@@ -83,11 +90,16 @@ func (d *database) storageLinkSteps() {
 		if err := d.SetSubnets(ctx, "", management, storage); err != nil {
 			return err
 		}
-		return errors.Join(d.followMove(ctx), d.awaitHealthy(ctx))
+		if err := d.followMove(ctx); err != nil {
+			return err
+		}
+		return d.awaitHealthy(ctx)
 	})
 	d.survives(fault{"storage link (target 300 s)", func(hosts ...string) error {
-		return errors.Join(d.Roost(d.T.Context(), "site", "handover", hosts[0]),
-			d.machines[hosts[0]].SetNICCable(1, false))
+		if err := d.Roost(d.T.Context(), "site", "handover", hosts[0]); err != nil {
+			return err
+		}
+		return d.machines[hosts[0]].SetNICCable(1, false)
 	}, d.awaitReturn})
 }
 
@@ -97,8 +109,16 @@ func (d *database) awaitReturn(ctx context.Context, hosts ...string) error {
 
 func (d *database) replaceDisk(ctx context.Context, hosts ...string) error {
 	m := d.machines[hosts[0]]
-	return errors.Join(m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks), m.PowerOn(ctx),
-		d.awaitReturn(ctx, hosts...))
+	if err := m.PowerOff(); err != nil {
+		return err
+	}
+	if err := m.SetDiskFault(ctx, 0, lab.DiskWorks); err != nil {
+		return err
+	}
+	if err := m.PowerOn(ctx); err != nil {
+		return err
+	}
+	return d.awaitReturn(ctx, hosts...)
 }
 
 // startIntruder starts a process that writes to the volume, and that the guard does not freeze. It logs the time of
@@ -115,7 +135,10 @@ func (d *database) startIntruder(ctx context.Context, host string) error {
 // refuseIntruder restores the cable of a host whose volume has moved. It may complete no write before its restart.
 func (d *database) refuseIntruder(ctx context.Context, hosts ...string) error {
 	restored := time.Now().Unix()
-	if err := errors.Join(d.setCables(true, hosts...), d.AwaitFencing(ctx, hosts[0], "unarmed")); err != nil {
+	if err := d.setCables(true, hosts...); err != nil {
+		return err
+	}
+	if err := d.AwaitFencing(ctx, hosts[0], "unarmed"); err != nil {
 		return err
 	}
 	return d.Script(ctx, d.machines[hosts[0]], fmt.Sprintf("test $(tail -n 1 /var/tmp/intruder) -lt %d", restored))
@@ -138,8 +161,11 @@ func (d *database) create(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Script(ctx, d.machines[host],
-		psql+` -U postgres -c "alter role postgres password 'lab'; create table ledger (n int)"`), d.awaitHealthy(ctx))
+	if err := d.Script(ctx, d.machines[host],
+		psql+` -U postgres -c "alter role postgres password 'lab'; create table ledger (n int)"`); err != nil {
+		return err
+	}
+	return d.awaitHealthy(ctx)
 }
 
 func (d *database) query(ctx context.Context, seconds, sql string) (string, error) {
@@ -207,7 +233,10 @@ func (d *database) survives(f fault) {
 			return err
 		})
 		d.Figure("pause of PostgreSQL's commits: "+f.name, fmt.Sprintf("%.1f s", pause.Seconds()))
-		return errors.Join(err, d.Roost(ctx, "service", "show", "db"))
+		if err != nil {
+			return err
+		}
+		return d.Roost(ctx, "service", "show", "db")
 	})
 	d.Step(f.name+": the former host is eligible again, and no row is lost", func(ctx context.Context) error {
 		if err := f.repair(ctx, host); err != nil {
@@ -218,10 +247,17 @@ func (d *database) survives(f fault) {
 			return err
 		}
 		for _, other := range d.except(g.Instances[0].HostName) { // a host that was reset may be the owner again
-			err = errors.Join(err,
-				d.Script(ctx, d.machines[other], "test ! -e /var/lib/postgresql/main; ! systemctl is-active db"))
+			if err == nil {
+				err = d.Script(ctx, d.machines[other], "test ! -e /var/lib/postgresql/main; ! systemctl is-active db")
+			}
 		}
-		return errors.Join(err, d.awaitHealthy(ctx), d.checkRows(ctx))
+		if err != nil {
+			return err
+		}
+		if err := d.awaitHealthy(ctx); err != nil {
+			return err
+		}
+		return d.checkRows(ctx)
 	})
 }
 

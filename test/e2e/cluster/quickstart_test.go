@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"io"
 	"os"
 	"os/exec"
@@ -76,7 +75,10 @@ func (s *site) typeSection(title string) (out string) {
 	roost := s.Path("bin", "roost")
 	s.Step("compile roost", func(ctx context.Context) error {
 		s.AllowIdle(25 * time.Minute) // the compiler is silent
-		return errors.Join(os.Mkdir(s.Path("bin"), 0o755), e2e.Compile(ctx, s.Fixture.Source, ".", roost))
+		if err := os.Mkdir(s.Path("bin"), 0o755); err != nil {
+			return err
+		}
+		return e2e.Compile(ctx, s.Fixture.Source, ".", roost)
 	})
 	s.Step("build the release, and start the lab", func(ctx context.Context) error {
 		before = strings.Replace(before, "roost build ", "roost build --source '"+s.Fixture.Source+"' ", 1)

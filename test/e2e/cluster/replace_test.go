@@ -50,7 +50,10 @@ func (s *site) interrupt(ctx context.Context, kind string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.powerOff(active), s.powerOn(ctx, active))
+	if err := s.powerOff(active); err != nil {
+		return err
+	}
+	return s.powerOn(ctx, active)
 }
 
 // setDisks replaces the entries of a host's disks.
@@ -101,7 +104,10 @@ func (s *site) retireDisk(ctx context.Context) error {
 }
 
 func (s *site) drainHost(ctx context.Context) error {
-	if err := errors.Join(s.join(ctx, fourth), s.setDisks(ctx, fourth, s.disk(fourth, 0))); err != nil {
+	if err := s.join(ctx, fourth); err != nil {
+		return err
+	}
+	if err := s.setDisks(ctx, fourth, s.disk(fourth, 0)); err != nil {
 		return err
 	}
 	s.osds = 4
@@ -122,13 +128,22 @@ func (s *site) drainHost(ctx context.Context) error {
 	if err := s.awaitHealed(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.powerOff(third), s.setDisks(ctx, third), s.fetchAccess(ctx))
+	if err := s.powerOff(third); err != nil {
+		return err
+	}
+	if err := s.setDisks(ctx, third); err != nil {
+		return err
+	}
+	return s.fetchAccess(ctx)
 }
 
 // replaceFirst forgets the host that created Ceph. Its successor must join that cluster: the clients' ceph.conf has
 // its ID.
 func (s *site) replaceFirst(ctx context.Context) error {
-	if err := errors.Join(s.powerOff(first), s.awaitFailover(ctx, first)); err != nil {
+	if err := s.powerOff(first); err != nil {
+		return err
+	}
+	if err := s.awaitFailover(ctx, first); err != nil {
 		return err
 	}
 	if err := s.forget(ctx, first); err != nil {
@@ -143,10 +158,19 @@ func (s *site) replaceFirst(ctx context.Context) error {
 	if err := s.blank(ctx, first, "c5"); err != nil {
 		return err
 	}
-	if err := errors.Join(s.setDisks(ctx, first, s.disk(first, 0)), s.join(ctx, first)); err != nil {
+	if err := s.setDisks(ctx, first, s.disk(first, 0)); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitHealed(ctx), s.checkSpread(ctx), s.fetchAccess(ctx))
+	if err := s.join(ctx, first); err != nil {
+		return err
+	}
+	if err := s.awaitHealed(ctx); err != nil {
+		return err
+	}
+	if err := s.checkSpread(ctx); err != nil {
+		return err
+	}
+	return s.fetchAccess(ctx)
 }
 
 // blank gives a host a new machine.
@@ -163,12 +187,23 @@ func (s *site) reinstall(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.powerOff(fourth), s.awaitFailover(ctx, fourth)); err != nil {
+	if err := s.powerOff(fourth); err != nil {
+		return err
+	}
+	if err := s.awaitFailover(ctx, fourth); err != nil {
 		return err
 	}
 	m, kept := s.machines[fourth], s.Path("kept.raw")
-	if err := errors.Join(os.Rename(m.DataPath(0), kept), m.Remove(), s.blank(ctx, fourth, m.Name),
-		os.Rename(kept, m.DataPath(0))); err != nil {
+	if err := os.Rename(m.DataPath(0), kept); err != nil {
+		return err
+	}
+	if err := m.Remove(); err != nil {
+		return err
+	}
+	if err := s.blank(ctx, fourth, m.Name); err != nil {
+		return err
+	}
+	if err := os.Rename(kept, m.DataPath(0)); err != nil {
 		return err
 	}
 	if err := s.forget(ctx, fourth, "--keep-disks"); err != nil {
@@ -177,7 +212,13 @@ func (s *site) reinstall(ctx context.Context) error {
 	if err := s.join(ctx, fourth); err != nil {
 		return err
 	}
-	if err := errors.Join(s.powerOff(fourth), s.powerOn(ctx, fourth), s.awaitHealed(ctx)); err != nil {
+	if err := s.powerOff(fourth); err != nil {
+		return err
+	}
+	if err := s.powerOn(ctx, fourth); err != nil {
+		return err
+	}
+	if err := s.awaitHealed(ctx); err != nil {
 		return err
 	}
 	if now, err := s.osdsOn(ctx, fourth); err != nil || now != osd {

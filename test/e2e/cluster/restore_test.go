@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -41,7 +40,13 @@ func TestRestore(t *testing.T) {
 	s.Step("two more blank hosts join, and an empty Ceph starts", s.regrow)
 	s.Step("one command restores every record", s.restoreAll)
 	s.Step("the site is redundant, and its backups continue", func(ctx context.Context) error {
-		return cmp.Or(s.awaitRedundant(ctx), s.BackUpData(ctx), s.Roost(ctx, "backup", "verify"))
+		if err := s.awaitRedundant(ctx); err != nil {
+			return err
+		}
+		if err := s.BackUpData(ctx); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "backup", "verify")
 	})
 
 	s.Step("install another site with the same name", s.installOther)
@@ -55,7 +60,10 @@ func (s *recovery) backUp(ctx context.Context) error {
 	if err := s.startClients(writing); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.EnableBackups(ctx), s.awaitSteady(ctx, time.Now(), s.hosts)); err != nil {
+	if err := s.EnableBackups(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitSteady(ctx, time.Now(), s.hosts); err != nil {
 		return err
 	}
 	for _, k := range s.kinds {
@@ -103,15 +111,23 @@ func (s *recovery) shrink(ctx context.Context) error {
 }
 
 func (s *recovery) restoreAll(ctx context.Context) error {
-	if err := cmp.Or(s.Roost(ctx, "backup", "restore", "--all"), s.renewAccess(ctx)); err != nil {
+	if err := s.Roost(ctx, "backup", "restore", "--all"); err != nil {
 		return err
 	}
-	return errors.Join(s.checkSaved(ctx, s.kinds...),
-		s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") }))
+	if err := s.renewAccess(ctx); err != nil {
+		return err
+	}
+	if err := s.checkSaved(ctx, s.kinds...); err != nil {
+		return err
+	}
+	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") })
 }
 
 func (s *recovery) renewAccess(ctx context.Context) error {
-	return cmp.Or(os.RemoveAll(s.Path("access", "ceph.client.admin.keyring")), s.fetchAccess(ctx))
+	if err := os.RemoveAll(s.Path("access", "ceph.client.admin.keyring")); err != nil {
+		return err
+	}
+	return s.fetchAccess(ctx)
 }
 
 func (s *recovery) checkSaved(ctx context.Context, kinds ...kind) (all error) {
@@ -123,13 +139,24 @@ func (s *recovery) checkSaved(ctx context.Context, kinds ...kind) (all error) {
 }
 
 func (s *recovery) endDrill(ctx context.Context) error {
-	return errors.Join(s.Refused(ctx, []string{"readOnly"}, "backup", "run"), s.Roost(ctx, "backup", "verify"),
-		s.Controller.PowerOff(), s.checkTarget(ctx))
+	if err := s.Refused(ctx, []string{"readOnly"}, "backup", "run"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "verify"); err != nil {
+		return err
+	}
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	return s.checkTarget(ctx)
 }
 
 func (s *recovery) destroy(ctx context.Context) error {
 	for i, host := range s.hosts {
-		if err := errors.Join(s.machines[host].Remove(), s.blank(ctx, host, fmt.Sprint("c", 5+i))); err != nil {
+		if err := s.machines[host].Remove(); err != nil {
+			return err
+		}
+		if err := s.blank(ctx, host, fmt.Sprint("c", 5+i)); err != nil {
 			return err
 		}
 	}
@@ -138,7 +165,10 @@ func (s *recovery) destroy(ctx context.Context) error {
 }
 
 func (s *recovery) regrow(ctx context.Context) error {
-	if err := cmp.Or(s.join(ctx, second, third), s.declareRedundancy(ctx)); err != nil {
+	if err := s.join(ctx, second, third); err != nil {
+		return err
+	}
+	if err := s.declareRedundancy(ctx); err != nil {
 		return err
 	}
 	return s.StartEmptyCeph(ctx)
@@ -150,12 +180,28 @@ func (s *recovery) installOther(ctx context.Context) (err error) {
 	if s.Controller, err = s.Add(ctx, m); err != nil {
 		return err
 	}
-	if err := errors.Join(s.turnOff(ctx), os.Rename(s.Path("site"), s.Path("first")), os.RemoveAll(s.Path("config")),
-		os.Remove(s.Path("access", "ceph.client.admin.keyring")),
-		s.InitSite(ctx, "--ceph", s.Controller.DataID(0), "--ceph-copies", "1")); err != nil {
+	if err := s.turnOff(ctx); err != nil {
 		return err
 	}
-	return cmp.Or(s.InstallController(ctx), s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "ceph")), s.FetchCeph(ctx))
+	if err := os.Rename(s.Path("site"), s.Path("first")); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(s.Path("config")); err != nil {
+		return err
+	}
+	if err := os.Remove(s.Path("access", "ceph.client.admin.keyring")); err != nil {
+		return err
+	}
+	if err := s.InitSite(ctx, "--ceph", s.Controller.DataID(0), "--ceph-copies", "1"); err != nil {
+		return err
+	}
+	if err := s.InstallController(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, first, e2e.Ready(time.Time{}, "ceph")); err != nil {
+		return err
+	}
+	return s.FetchCeph(ctx)
 }
 
 func (s *recovery) restoreFrom(ctx context.Context) error {
@@ -163,9 +209,22 @@ func (s *recovery) restoreFrom(ctx context.Context) error {
 		return []string{"backup", "restore", recordsItem, "volumes/records", "--from", s.Path("target.yaml"),
 			"--root-key", s.Path(site, "root.key")}
 	}
-	return errors.Join(s.Refused(ctx, []string{"this is another key"}, withKeyOf("site")...),
-		s.Roost(ctx, withKeyOf("first")...), s.checkSaved(ctx, rbdImage), s.checkTarget(ctx),
-		s.setTarget(ctx, "data/"), s.Refused(ctx, []string{"belongs to another site"}, "backup", "run"))
+	if err := s.Refused(ctx, []string{"this is another key"}, withKeyOf("site")...); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, withKeyOf("first")...); err != nil {
+		return err
+	}
+	if err := s.checkSaved(ctx, rbdImage); err != nil {
+		return err
+	}
+	if err := s.checkTarget(ctx); err != nil {
+		return err
+	}
+	if err := s.setTarget(ctx, "data/"); err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{"belongs to another site"}, "backup", "run")
 }
 
 func (s *recovery) setTarget(ctx context.Context, prefix string) error {
@@ -183,7 +242,13 @@ func (s *recovery) fillUp(ctx context.Context) error {
 			Used int64 `json:"total_used_raw_bytes"`
 		}
 	}
-	if err := cmp.Or(s.setTarget(ctx, "other-data/"), s.BackUpData(ctx), s.ceph(ctx, &df, "df")); err != nil {
+	if err := s.setTarget(ctx, "other-data/"); err != nil {
+		return err
+	}
+	if err := s.BackUpData(ctx); err != nil {
+		return err
+	}
+	if err := s.ceph(ctx, &df, "df"); err != nil {
 		return err
 	}
 	if err := s.StockScript(ctx, fmt.Sprint("rbd snap ls volumes/records | grep roost; rados --pool volumes "+
@@ -198,8 +263,15 @@ func (s *recovery) fillUp(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.BackUpData(ctx),
-		s.Refused(ctx, []string{"90 % full"}, "backup", "restore", recordsItem, "--replace", "--yes"),
-		s.StockScript(ctx, `test "$(rbd ls volumes; rbd snap ls volumes/records)" = records`),
-		s.checkSaved(ctx, rbdImage))
+	if err := s.BackUpData(ctx); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"90 % full"}, "backup", "restore", recordsItem, "--replace",
+		"--yes"); err != nil {
+		return err
+	}
+	if err := s.StockScript(ctx, `test "$(rbd ls volumes; rbd snap ls volumes/records)" = records`); err != nil {
+		return err
+	}
+	return s.checkSaved(ctx, rbdImage)
 }

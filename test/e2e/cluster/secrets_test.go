@@ -25,9 +25,11 @@ func TestSecrets(t *testing.T) {
 	})
 	s.Step("a controller is stolen, forgotten and replaced", s.replaceStolen)
 	s.Step("clients write to S3, and with a user of their own to RBD and CephFS", func(ctx context.Context) error {
-		return errors.Join(s.ceph(ctx, nil, "auth", "get-or-create", "client.writer", "mon", "allow *",
-			"osd", "allow *", "mds", "allow *", "--format=plain", "-o", "ceph.client.writer.keyring"),
-			s.startClients(ctx))
+		if err := s.ceph(ctx, nil, "auth", "get-or-create", "client.writer", "mon", "allow *",
+			"osd", "allow *", "mds", "allow *", "--format=plain", "-o", "ceph.client.writer.keyring"); err != nil {
+			return err
+		}
+		return s.startClients(ctx)
 	})
 	s.Step("a rotation starts, and waits for the active controller, which loses its power", s.interruptRotation)
 	s.Step("the rotation completes", func(ctx context.Context) error {
@@ -37,8 +39,13 @@ func TestSecrets(t *testing.T) {
 		}
 		s.Figure("rotation, from the return of the host", e2e.Since(began))
 		s.measure("rotation", began, nil, rbdImage, cephFS)
-		return errors.Join(os.Remove(s.Path("access", "ceph.client.admin.keyring")), s.fetchAccess(ctx),
-			s.awaitHealed(ctx))
+		if err := os.Remove(s.Path("access", "ceph.client.admin.keyring")); err != nil {
+			return err
+		}
+		if err := s.fetchAccess(ctx); err != nil {
+			return err
+		}
+		return s.awaitHealed(ctx)
 	})
 	s.Step("each old credential is refused", func(ctx context.Context) error {
 		return s.trySecrets(ctx, "try", "refused")
@@ -68,30 +75,53 @@ func (s *site) rotateAll(hosts ...string) {
 	})
 	s.Step("a pod on each host writes to its volumes", func(ctx context.Context) error {
 		s.kinds = append(s.kinds, podVolume, sharedVolume)
-		if err := errors.Join(s.fetchAccess(ctx), s.prepareWriters(ctx), s.preparePods(ctx),
-			s.apply(ctx, "secrets.yaml"),
-			s.apply(ctx, "writers.yaml", "replicas: 3", fmt.Sprint("replicas: ", len(hosts)),
-				", service]", "]")); err != nil {
+		if err := s.fetchAccess(ctx); err != nil {
+			return err
+		}
+		if err := s.prepareWriters(ctx); err != nil {
+			return err
+		}
+		if err := s.preparePods(ctx); err != nil {
+			return err
+		}
+		if err := s.apply(ctx, "secrets.yaml"); err != nil {
+			return err
+		}
+		if err := s.apply(ctx, "writers.yaml", "replicas: 3", fmt.Sprint("replicas: ", len(hosts)),
+			", service]", "]"); err != nil {
 			return err
 		}
 		return s.awaitSteady(ctx, time.Now(), hosts)
 	})
 	var credential struct{ ID string }
 	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
-		return errors.Join(s.openstack(ctx, nil, "user create visitor --password visitor"),
-			s.openstack(ctx, &credential, "credential create visitor kept"), s.trySecrets(ctx, "copy", "accepted"))
+		if err := s.openstack(ctx, nil, "user create visitor --password visitor"); err != nil {
+			return err
+		}
+		if err := s.openstack(ctx, &credential, "credential create visitor kept"); err != nil {
+			return err
+		}
+		return s.trySecrets(ctx, "copy", "accepted")
 	})
 	s.Step("rotate: the VM keeps its records, and its boot ID if it can migrate", func(ctx context.Context) error {
 		return g.keepsWriting(ctx, func() error {
-			return errors.Join(s.Roost(ctx, "site", "rotate-secrets", "--yes"), s.finishRotation(ctx))
+			if err := s.Roost(ctx, "site", "rotate-secrets", "--yes"); err != nil {
+				return err
+			}
+			return s.finishRotation(ctx)
 		})
 	})
 	s.Step("each old credential is refused", func(ctx context.Context) error {
 		return s.trySecrets(ctx, "try", "refused")
 	})
 	s.Step("a stored credential and the VM's screen are readable", func(ctx context.Context) error {
-		return errors.Join(s.fetchCloud(ctx), s.openstack(ctx, nil, "credential show "+credential.ID),
-			g.checkConsole(ctx))
+		if err := s.fetchCloud(ctx); err != nil {
+			return err
+		}
+		if err := s.openstack(ctx, nil, "credential show "+credential.ID); err != nil {
+			return err
+		}
+		return g.checkConsole(ctx)
 	})
 	s.Step("the VM restarts with every record", func(ctx context.Context) error {
 		return g.restarted(ctx, "hard reboot", func() error {
@@ -100,8 +130,13 @@ func (s *site) rotateAll(hosts ...string) {
 	})
 	s.Step("the pods still write, and a new kubeconfig reads their nodes' metrics", func(ctx context.Context) error {
 		s.hosts = hosts
-		return errors.Join(s.fetchAccess(ctx), s.awaitSteady(ctx, time.Now(), s.hosts),
-			s.await(ctx, func() error { return s.checkMetrics(ctx, s.hosts) }))
+		if err := s.fetchAccess(ctx); err != nil {
+			return err
+		}
+		if err := s.awaitSteady(ctx, time.Now(), s.hosts); err != nil {
+			return err
+		}
+		return s.await(ctx, func() error { return s.checkMetrics(ctx, s.hosts) })
 	})
 	s.Step("aggregated API servers trust only the new CAs", func(ctx context.Context) error {
 		return s.await(ctx, func() error {
@@ -122,13 +157,22 @@ func (s *site) rotateAll(hosts ...string) {
 // forgetHypervisor offers the worker's certificates to the first host, before and after the worker is forgotten.
 func (g *guest) forgetHypervisor(ctx context.Context) error {
 	script, err := os.ReadFile("testdata/peer.py")
-	if err := errors.Join(err, g.Upload(ctx, "peer.py", string(script)), g.migrate(ctx, first)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.Upload(ctx, "peer.py", string(script)); err != nil {
+		return err
+	}
+	if err := g.migrate(ctx, first); err != nil {
 		return err
 	}
 	for _, name := range []string{"libvirt", "relay"} {
 		pair, err := g.Exec(ctx, g.machines[worker],
 			"cd /var/lib/roost/openstack-compute; cat "+name+".crt "+name+".key")
-		if err := errors.Join(err, g.Upload(ctx, name+".pem", pair+"\n")); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := g.Upload(ctx, name+".pem", pair+"\n"); err != nil {
 			return err
 		}
 	}
@@ -142,11 +186,22 @@ func (g *guest) forgetHypervisor(ctx context.Context) error {
 		})
 	}
 	before, err := g.ask(ctx, "read")
-	if err := errors.Join(err, offer("libvirt accepted\nrelay accepted")); err != nil {
+	if err != nil {
 		return err
 	}
-	if err := errors.Join(g.powerOff(worker), g.awaitHost(ctx, worker, offline),
-		g.site.forget(ctx, worker, "--force"), offer("libvirt refused\nrelay refused")); err != nil {
+	if err := offer("libvirt accepted\nrelay accepted"); err != nil {
+		return err
+	}
+	if err := g.powerOff(worker); err != nil {
+		return err
+	}
+	if err := g.awaitHost(ctx, worker, offline); err != nil {
+		return err
+	}
+	if err := g.site.forget(ctx, worker, "--force"); err != nil {
+		return err
+	}
+	if err := offer("libvirt refused\nrelay refused"); err != nil {
 		return err
 	}
 	return g.await(ctx, func() error {
@@ -162,7 +217,13 @@ func (g *guest) forgetHypervisor(ctx context.Context) error {
 func (s *site) trySecrets(ctx context.Context, verb, outcome string) error {
 	script, err := os.ReadFile("testdata/secrets.py")
 	status, failed := s.SiteStatus(ctx)
-	if err := errors.Join(err, failed, s.Upload(ctx, "try.py", string(script))); err != nil {
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	if err := s.Upload(ctx, "try.py", string(script)); err != nil {
 		return err
 	}
 	out, err := s.Exec(ctx, s.machines[first],
@@ -179,21 +240,39 @@ func (s *site) trySecrets(ctx context.Context, verb, outcome string) error {
 }
 
 func (s *site) replaceStolen(ctx context.Context) error {
-	if err := errors.Join(s.powerOff(third), s.awaitHost(ctx, third, offline),
-		s.Refused(ctx, []string{third + " is offline"}, "site", "rotate-secrets", "--yes"),
-		s.await(ctx, func() error { return s.forget(ctx, third) })); err != nil {
+	if err := s.powerOff(third); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitAlarm(ctx, "secrets-exposed", "roost site rotate-secrets"), s.join(ctx, fourth),
-		s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-			c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0), s.disk(fourth, 0)}
-		}), s.awaitRedundant(ctx))
+	if err := s.awaitHost(ctx, third, offline); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{third + " is offline"}, "site", "rotate-secrets", "--yes"); err != nil {
+		return err
+	}
+	if err := s.await(ctx, func() error { return s.forget(ctx, third) }); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "secrets-exposed", "roost site rotate-secrets"); err != nil {
+		return err
+	}
+	if err := s.join(ctx, fourth); err != nil {
+		return err
+	}
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0), s.disk(fourth, 0)}
+	}); err != nil {
+		return err
+	}
+	return s.awaitRedundant(ctx)
 }
 
 // interruptRotation cuts the power while the keys of the monitors and of client.admin change.
 func (s *site) interruptRotation(ctx context.Context) error {
 	active, err := s.Active(ctx)
-	if err := errors.Join(err, s.Roost(ctx, "site", "rotate-secrets", "--yes")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "site", "rotate-secrets", "--yes"); err != nil {
 		return err
 	}
 	reaches := func(text string) error {
@@ -206,13 +285,27 @@ func (s *site) interruptRotation(ctx context.Context) error {
 			return nil
 		})
 	}
-	return errors.Join(s.Refused(ctx, []string{"secrets are being rotated"}, "update", "start", s.Digest("1")),
-		reaches("switching"), s.powerOff(active), reaches("switching: "+active+" is offline"), s.powerOn(ctx, active))
+	if err := s.Refused(ctx, []string{"secrets are being rotated"}, "update", "start", s.Digest("1")); err != nil {
+		return err
+	}
+	if err := reaches("switching"); err != nil {
+		return err
+	}
+	if err := s.powerOff(active); err != nil {
+		return err
+	}
+	if err := reaches("switching: " + active + " is offline"); err != nil {
+		return err
+	}
+	return s.powerOn(ctx, active)
 }
 
 func (s *site) finishRotation(ctx context.Context) error {
 	var status api.SecretsStatus
-	err := errors.Join(s.Roost(ctx, "site", "secrets", "--wait"), s.Query(ctx, &status, "site", "secrets"))
+	err := s.Roost(ctx, "site", "secrets", "--wait")
+	if err == nil {
+		err = s.Query(ctx, &status, "site", "secrets")
+	}
 	if err == nil && (status.Rotation.Stage != api.Done || len(status.Exposures) > 0) {
 		err = fmt.Errorf("the state is %+v", status.Secrets)
 	}
@@ -246,7 +339,10 @@ func (g *guest) keepsWriting(ctx context.Context, action func() error) error {
 			_ = write() // only acknowledged records count
 		case err := <-done:
 			g.Figure("records of the VM during the rotation", fmt.Sprint(last.record))
-			return errors.Join(err, g.await(ctx, write))
+			if err != nil {
+				return err
+			}
+			return g.await(ctx, write)
 		}
 	}
 }

@@ -18,7 +18,10 @@ func (s *site) shutdownSteps(d *database) {
 	s.Step("it stores a row", insert)
 	s.Step("the site shuts down", func(ctx context.Context) error { return s.shutDown(ctx, nil) })
 	s.Step("two hosts return: PostgreSQL starts, after a clean stop", func(ctx context.Context) error {
-		if err := errors.Join(s.powerOn(ctx, third, second), insert(ctx)); err != nil {
+		if err := s.powerOn(ctx, third, second); err != nil {
+			return err
+		}
+		if err := insert(ctx); err != nil {
 			return err
 		}
 		host, err := s.AwaitInstance(ctx, "db")
@@ -37,7 +40,12 @@ func (s *site) shutdownSteps(d *database) {
 		return s.shutDown(ctx, func() error { return s.powerOff(active) })
 	})
 	s.Step("all hosts return", s.returnUnattended)
-	s.Step("no row is lost", func(ctx context.Context) error { return errors.Join(insert(ctx), d.checkRows(ctx)) })
+	s.Step("no row is lost", func(ctx context.Context) error {
+		if err := insert(ctx); err != nil {
+			return err
+		}
+		return d.checkRows(ctx)
+	})
 }
 
 // podShutdownSteps shut down Kubernetes and Ceph while pods write to volumes.
@@ -49,7 +57,10 @@ func (s *site) podShutdownSteps() {
 	}
 	s.Step("the site shuts down", func(ctx context.Context) (err error) {
 		before, err = pods(ctx)
-		return errors.Join(err, s.shutDown(ctx, nil))
+		if err != nil {
+			return err
+		}
+		return s.shutDown(ctx, nil)
 	})
 	s.Step("all hosts return", s.returnUnattended)
 	s.Step("no host was late", s.checkNoneLate)
@@ -96,7 +107,10 @@ func (s *site) shutDown(ctx context.Context, inject func() error) error {
 
 // returnUnattended powers all hosts on, and checks that no request, lock or fence remains.
 func (s *site) returnUnattended(ctx context.Context) error {
-	if err := errors.Join(s.powerOn(ctx, s.hosts...), s.awaitHealthy(ctx)); err != nil {
+	if err := s.powerOn(ctx, s.hosts...); err != nil {
+		return err
+	}
+	if err := s.awaitHealthy(ctx); err != nil {
 		return err
 	}
 	for _, name := range s.hosts {

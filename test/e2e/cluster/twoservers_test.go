@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -37,10 +36,16 @@ func TestTwoServers(t *testing.T) {
 	s.Step("a placement group turns laggy during the recovery: I/O resumes", s.expireReadLease)
 	s.Step(first+" loses its power: I/O waits", s.loseSurvivor)
 	s.Step(first+" returns: the site heals", func(ctx context.Context) error {
-		if err := errors.Join(s.powerOn(ctx, first), s.ceph(ctx, nil, "osd", "unset", "norecover")); err != nil {
+		if err := s.powerOn(ctx, first); err != nil {
 			return err
 		}
-		return errors.Join(s.awaitHealed(ctx), s.await(ctx, func() error { return s.checkSpread(ctx) }))
+		if err := s.ceph(ctx, nil, "osd", "unset", "norecover"); err != nil {
+			return err
+		}
+		if err := s.awaitHealed(ctx); err != nil {
+			return err
+		}
+		return s.await(ctx, func() error { return s.checkSpread(ctx) })
 	})
 	s.finish()
 }
@@ -53,7 +58,10 @@ func TestTwoServersCloud(t *testing.T) {
 	s.Build("2", "all-in-one-2")
 	s.installCloud()
 	s.Step("approve a second controller and a witness", func(ctx context.Context) error {
-		return errors.Join(s.joinWitness(ctx), s.addTunnel(ctx, second))
+		if err := s.joinWitness(ctx); err != nil {
+			return err
+		}
+		return s.addTunnel(ctx, second)
 	})
 	s.Step("with two copies and a third monitor, the cloud becomes redundant", func(ctx context.Context) error {
 		if err := s.mirror(ctx); err != nil {
@@ -78,8 +86,19 @@ func TestTwoServersCloud(t *testing.T) {
 	s.Step("the witness loses its power, and returns", func(ctx context.Context) error {
 		return kept.unbroken(ctx, "witness lost: longest pause of a guest's writes", true, func() error {
 			return s.sparing(s.except(witness), "witness lost", func(ctx context.Context) error {
-				return errors.Join(s.powerOff(witness), s.awaitFailover(ctx, witness), s.awaitAPIs(ctx),
-					s.powerOn(ctx, witness), s.awaitHealed(ctx))
+				if err := s.powerOff(witness); err != nil {
+					return err
+				}
+				if err := s.awaitFailover(ctx, witness); err != nil {
+					return err
+				}
+				if err := s.awaitAPIs(ctx); err != nil {
+					return err
+				}
+				if err := s.powerOn(ctx, witness); err != nil {
+					return err
+				}
+				return s.awaitHealed(ctx)
 			})(ctx)
 		})
 	})
@@ -104,18 +123,31 @@ func (s *site) verifyServers(ctx context.Context) error {
 // loseServer cuts the power of a server that has one guest and the control plane. That guest must start on the other
 // server, where the second guest and the pods continue to write.
 func (s *site) loseServer(ctx context.Context, lost, kept *guest, host, other string) error {
-	if err := errors.Join(s.awaitNova(ctx), lost.migrate(ctx, host), kept.migrate(ctx, other)); err != nil {
+	if err := s.awaitNova(ctx); err != nil {
 		return err
 	}
-	if owner, err := s.awaitOwner(ctx); err != nil || owner != host {
-		if err := errors.Join(err, s.moveControlPlane(ctx, host)); err != nil {
+	if err := lost.migrate(ctx, host); err != nil {
+		return err
+	}
+	if err := kept.migrate(ctx, other); err != nil {
+		return err
+	}
+	owner, err := s.awaitOwner(ctx)
+	if err != nil {
+		return err
+	}
+	if owner != host {
+		if err := s.moveControlPlane(ctx, host); err != nil {
 			return err
 		}
 	}
 	return kept.unbroken(ctx, host+" lost: longest pause of the writes of a guest on "+other, true, func() error {
 		return s.sparing([]string{other, witness}, "power lost", func(ctx context.Context) error {
-			return errors.Join(lost.loseHost(ctx, host+" lost", host,
-				func(time.Time) error { return s.awaitFailover(ctx, host) }), s.awaitHealed(ctx))
+			if err := lost.loseHost(ctx, host+" lost", host,
+				func(time.Time) error { return s.awaitFailover(ctx, host) }); err != nil {
+				return err
+			}
+			return s.awaitHealed(ctx)
 		})(ctx)
 	})
 }
@@ -124,7 +156,10 @@ func (s *site) joinWitness(ctx context.Context) error {
 	m := s.machines[third]
 	s.machines[witness] = m
 	delete(s.machines, third)
-	if err := errors.Join(s.join(ctx, second), m.PowerOn(ctx)); err != nil {
+	if err := s.join(ctx, second); err != nil {
+		return err
+	}
+	if err := m.PowerOn(ctx); err != nil {
 		return err
 	}
 	if err := s.awaitHost(ctx, m.MAC(), e2e.Discovered); err != nil {
@@ -150,18 +185,31 @@ func (s *site) mirror(ctx context.Context) error {
 }
 
 func (s *site) leaveAlone(ctx context.Context) error {
-	if active, err := s.Active(ctx); err != nil || active == second {
-		if err := errors.Join(err, s.Roost(ctx, "site", "handover")); err != nil {
+	active, err := s.Active(ctx)
+	if err != nil {
+		return err
+	}
+	if active == second {
+		if err := s.Roost(ctx, "site", "handover"); err != nil {
 			return err
 		}
 	}
-	if err := errors.Join(s.AwaitReport(ctx, second, time.Now()), s.Roost(ctx, "host", "lock", second)); err != nil {
+	if err := s.AwaitReport(ctx, second, time.Now()); err != nil {
 		return err
 	}
-	if err := errors.Join(s.AwaitFencing(ctx, second, "unarmed"), s.powerOff(second)); err != nil {
+	if err := s.Roost(ctx, "host", "lock", second); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitFailover(ctx, second), s.awaitAlarm(ctx, "ceph-single-copy", "only "+first))
+	if err := s.AwaitFencing(ctx, second, "unarmed"); err != nil {
+		return err
+	}
+	if err := s.powerOff(second); err != nil {
+		return err
+	}
+	if err := s.awaitFailover(ctx, second); err != nil {
+		return err
+	}
+	return s.awaitAlarm(ctx, "ceph-single-copy", "only "+first)
 }
 
 // expireReadLease shortens the read leases of the survivor's OSD until a write meets an expired one, in a placement
@@ -175,26 +223,42 @@ func (s *site) expireReadLease(ctx context.Context) error {
 		ceph tell osd.0 config unset osd_pool_default_read_lease_ratio
 		ceph osd unset nosnaptrim
 		wait $load`)
-	return errors.Join(err, s.awaitSteady(ctx, time.Now(), s.except(second)))
+	if err != nil {
+		return err
+	}
+	return s.awaitSteady(ctx, time.Now(), s.except(second))
 }
 
 func (s *site) returnStale(ctx context.Context) error {
 	began := time.Now()
-	if err := errors.Join(s.ceph(ctx, nil, "osd", "set", "norecover"), s.powerOn(ctx, second),
-		s.Roost(ctx, "host", "unlock", second)); err != nil {
+	if err := s.ceph(ctx, nil, "osd", "set", "norecover"); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitHost(ctx, second, e2e.Ready(began, "ceph")), s.AwaitFencing(ctx, first, "armed"))
+	if err := s.powerOn(ctx, second); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "unlock", second); err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, second, e2e.Ready(began, "ceph")); err != nil {
+		return err
+	}
+	return s.AwaitFencing(ctx, first, "armed")
 }
 
 // loseSurvivor checks that no write is acknowledged until the site has fenced the survivor, and Ceph has given up.
 func (s *site) loseSurvivor(ctx context.Context) error {
-	if err := errors.Join(s.awaitAlarm(ctx, "ceph-single-copy", "only "+first), s.powerOff(first)); err != nil {
+	if err := s.awaitAlarm(ctx, "ceph-single-copy", "only "+first); err != nil {
+		return err
+	}
+	if err := s.powerOff(first); err != nil {
 		return err
 	}
 	lost := time.Now().Add(time.Second) // an acknowledgement may be on its way
-	if err := errors.Join(s.AwaitFencing(ctx, first, "cleared"),
-		s.awaitAlarm(ctx, "ceph-server-needed", second+" may not have all data")); err != nil {
+	if err := s.AwaitFencing(ctx, first, "cleared"); err != nil {
+		return err
+	}
+	if err := s.awaitAlarm(ctx, "ceph-server-needed", second+" may not have all data"); err != nil {
 		return err
 	}
 	for _, k := range s.kinds {

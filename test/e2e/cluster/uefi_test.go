@@ -31,16 +31,23 @@ func (s *site) uefiSteps() {
 	g := &uefiGuest{guest: guest{site: s, name: "uefi"}}
 	var before, active string
 	s.Step("roost vm creates a VM with UEFI on the active controller", func(ctx context.Context) (err error) {
-		if err := errors.Join(os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644), s.awaitNova(ctx),
-			s.openstack(ctx, nil, "image create blank --disk-format raw --file raw --property os_shutdown_timeout=1"),
-		); err != nil {
+		if err := os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644); err != nil {
+			return err
+		}
+		if err := s.awaitNova(ctx); err != nil {
+			return err
+		}
+		if err := s.openstack(ctx, nil, "image create blank --disk-format raw --file raw --property os_shutdown_timeout=1"); err != nil {
 			return err
 		}
 		if before, err = s.vmResources(ctx); err == nil {
 			active, err = s.Active(ctx)
 		}
-		if err := errors.Join(err, s.vm(ctx, "create uefi --firmware uefi --tpm"+blankVM+
-			s.Path("login.pub"))); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.vm(ctx, "create uefi --firmware uefi --tpm"+blankVM+
+			s.Path("login.pub")); err != nil {
 			return err
 		}
 		if host, err := g.host(ctx); err != nil || host == active {
@@ -49,18 +56,27 @@ func (s *site) uefiSteps() {
 		return s.vm(ctx, "migrate uefi --to "+active)
 	})
 	s.Step("that host loses its power while it creates another VM", func(ctx context.Context) error {
-		if err := errors.Join(g.markVariables(ctx), s.AwaitFencing(ctx, active, "armed")); err != nil {
+		if err := g.markVariables(ctx); err != nil {
+			return err
+		}
+		if err := s.AwaitFencing(ctx, active, "armed"); err != nil {
 			return err
 		}
 		return s.interruptCreation(ctx, active)
 	})
 	s.Step("the first VM is evacuated with its UEFI variables and TPM", func(ctx context.Context) error {
-		return errors.Join(g.awaitVariables(ctx, active), s.returnHypervisor(ctx, active))
+		if err := g.awaitVariables(ctx, active); err != nil {
+			return err
+		}
+		return s.returnHypervisor(ctx, active)
 	})
 	s.Step("they follow it in a live and a cold migration", func(ctx context.Context) error {
 		for _, verbs := range [][]string{{"migrate uefi"}, {"stop uefi", "migrate uefi", "start uefi"}} {
 			from, err := g.host(ctx)
-			if err := errors.Join(err, s.vm(ctx, verbs...)); err != nil {
+			if err != nil {
+				return err
+			}
+			if err := s.vm(ctx, verbs...); err != nil {
 				return err
 			}
 			if err := g.awaitVariables(ctx, from); err != nil {
@@ -96,7 +112,9 @@ func (s *site) vmResources(ctx context.Context) (string, error) {
 	all, err := s.Exec(ctx, s.machines[first], novaRBD+"ls cinder")
 	for _, kind := range []string{"server", "volume", "port", "floating ip"} {
 		var list []struct{ ID string }
-		err = errors.Join(err, s.openstack(ctx, &list, kind+" list --sort-column ID"))
+		if err == nil {
+			err = s.openstack(ctx, &list, kind+" list --sort-column ID")
+		}
 		all += fmt.Sprint("\n", kind, list)
 	}
 	return all, err
@@ -118,14 +136,22 @@ func (s *site) interruptCreation(ctx context.Context, active string) error {
 		return errors.Join(err, errors.New("nova does not have the VM"))
 	})
 	s.AllowIdle(10 * time.Minute)
-	return errors.Join(err, s.powerOff(active), <-ended)
+	if err == nil {
+		err = s.powerOff(active)
+	}
+	return errors.Join(err, <-ended)
 }
 
 // returnHypervisor powers a host on, and waits until the site has recovered.
 func (s *site) returnHypervisor(ctx context.Context, host string) error {
 	began := time.Now()
-	return errors.Join(s.powerOn(ctx, host), s.awaitHost(ctx, host, e2e.Ready(began, "openstack-compute")),
-		s.awaitHealthy(ctx))
+	if err := s.powerOn(ctx, host); err != nil {
+		return err
+	}
+	if err := s.awaitHost(ctx, host, e2e.Ready(began, "openstack-compute")); err != nil {
+		return err
+	}
+	return s.awaitHealthy(ctx)
 }
 
 // withVariables runs a script on a host of the VM. $file has its UEFI variables, and $tpm the state of its TPM.

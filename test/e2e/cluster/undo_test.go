@@ -27,7 +27,13 @@ func TestCloudUndo(t *testing.T) {
 	var g, late *guest
 	s.Step("a VM starts", func(ctx context.Context) (err error) {
 		g, err = s.startGuest(ctx, "web", "")
-		return errors.Join(err, s.Publish(ctx, "broken"), s.Publish(ctx, "2"))
+		if err != nil {
+			return err
+		}
+		if err := s.Publish(ctx, "broken"); err != nil {
+			return err
+		}
+		return s.Publish(ctx, "2")
 	})
 	s.Step("a migration fails: the databases return to their snapshot", func(ctx context.Context) error {
 		return g.unbroken(ctx, "failed migration: longest pause of a guest", false,
@@ -35,20 +41,33 @@ func TestCloudUndo(t *testing.T) {
 	})
 	s.Step("an update migrates the databases", func(ctx context.Context) error {
 		return g.unbroken(ctx, "update: longest pause of a guest", false, func() error {
-			return errors.Join(s.Roost(ctx, "update", "start", s.Digest("2"), "--wait"), s.awaitSeries(ctx, "2025.1"))
+			if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--wait"); err != nil {
+				return err
+			}
+			return s.awaitSeries(ctx, "2025.1")
 		})
 	})
 	s.Step("another VM starts, and a host refuses to go back alone", func(ctx context.Context) (err error) {
 		late, err = s.startGuest(ctx, "late", "")
-		return errors.Join(err, s.Refused(ctx, []string{"roost update undo"}, "host", "rollback", second))
+		if err != nil {
+			return err
+		}
+		return s.Refused(ctx, []string{"roost update undo"}, "host", "rollback", second)
 	})
 	s.Step("undo: the later VM is named and shut down, the other returns", func(ctx context.Context) error {
 		if err := g.forget(ctx, late, []string{"update", "undo"}, "--wait"); err != nil {
 			return err
 		}
-		return errors.Join(s.awaitSeries(ctx, "2024.2"),
-			s.awaitHost(ctx, first, s.Runs("1")), s.awaitHost(ctx, second, s.Runs("1")),
-			s.awaitHost(ctx, third, s.Runs("1")))
+		if err := s.awaitSeries(ctx, "2024.2"); err != nil {
+			return err
+		}
+		if err := s.awaitHost(ctx, first, s.Runs("1")); err != nil {
+			return err
+		}
+		if err := s.awaitHost(ctx, second, s.Runs("1")); err != nil {
+			return err
+		}
+		return s.awaitHost(ctx, third, s.Runs("1"))
 	})
 }
 
@@ -66,9 +85,17 @@ func (s *site) writeEarlier(ctx context.Context) (err error) {
 	} {
 		text, cause := os.ReadFile(filepath.Join(s.Fixture.Source, from))
 		text = []byte(edit.Replace(string(text)))
-		err = errors.Join(err, cause, os.WriteFile(filepath.Join(s.Fixture.Dir, to), text, 0o644))
+		if err == nil {
+			err = cause
+		}
+		if err == nil {
+			err = os.WriteFile(filepath.Join(s.Fixture.Dir, to), text, 0o644)
+		}
 	}
-	return errors.Join(err, s.Roost(ctx, "lock", filepath.Join(s.Fixture.Dir, "cloud-earlier.yaml")))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "lock", filepath.Join(s.Fixture.Dir, "cloud-earlier.yaml"))
 }
 
 func (s *site) awaitSeries(ctx context.Context, want images.Version) error {
@@ -82,8 +109,13 @@ func (s *site) awaitSeries(ctx context.Context, want images.Version) error {
 }
 
 func (g *guest) failMigration(ctx context.Context) error {
-	if err := errors.Join(g.awaitSeries(ctx, "2024.2"), g.openstack(ctx, nil, "network create last"),
-		g.Roost(ctx, "update", "start", g.Digest("broken"))); err != nil {
+	if err := g.awaitSeries(ctx, "2024.2"); err != nil {
+		return err
+	}
+	if err := g.openstack(ctx, nil, "network create last"); err != nil {
+		return err
+	}
+	if err := g.Roost(ctx, "update", "start", g.Digest("broken")); err != nil {
 		return err
 	}
 	if err := g.await(ctx, func() error {
@@ -100,19 +132,33 @@ func (g *guest) failMigration(ctx context.Context) error {
 	err := g.awaitAPIs(ctx)
 	g.Figure("failed migration: from its start until all APIs respond", e2e.Since(began))
 	var server struct{ ID string }
-	err = errors.Join(err, g.await(ctx, func() error {
+	if err != nil {
+		return err
+	}
+	if err := g.await(ctx, func() error {
 		var u api.Update
 		if err := g.Query(ctx, &u, "update", "status"); err != nil || u.State != api.Paused {
 			return errors.Join(err, fmt.Errorf("the update is %s", u.State))
 		}
 		return nil
-	}), g.Roost(ctx, "update", "abort"), g.checkNetwork(ctx, "last"), g.openstack(ctx, &server, "server show web"))
-	if err != nil {
+	}); err != nil {
+		return err
+	}
+	if err := g.Roost(ctx, "update", "abort"); err != nil {
+		return err
+	}
+	if err := g.checkNetwork(ctx, "last"); err != nil {
+		return err
+	}
+	if err := g.openstack(ctx, &server, "server show web"); err != nil {
 		return err
 	}
 	owner, err := g.awaitOwner(ctx)
-	return errors.Join(err, g.Script(ctx, g.machines[owner],
-		"mariadb -Ne 'SELECT consumer_id FROM placement.allocations' | grep -q "+server.ID))
+	if err != nil {
+		return err
+	}
+	return g.Script(ctx, g.machines[owner],
+		"mariadb -Ne 'SELECT consumer_id FROM placement.allocations' | grep -q "+server.ID)
 }
 
 // forget runs a command that takes the databases back to before the VM late. The command must name that VM first, and
@@ -122,7 +168,10 @@ func (g *guest) forget(ctx context.Context, late *guest, command []string, flags
 	var plan strings.Builder
 	dry := g.Command(ctx, append(command, "--dry-run")...)
 	dry.Stdout, dry.Stderr = &plan, &plan
-	err := errors.Join(g.openstack(ctx, &server, "server show "+late.name), g.Run(dry))
+	err := g.openstack(ctx, &server, "server show "+late.name)
+	if err == nil {
+		err = g.Run(dry)
+	}
 	if fmt.Fprint(g.Out, &plan); err != nil || !strings.Contains(plan.String(), server.ID) {
 		return errors.Join(err, fmt.Errorf("the plan does not name VM %s", late.name))
 	}
@@ -130,7 +179,10 @@ func (g *guest) forget(ctx context.Context, late *guest, command []string, flags
 		return err
 	}
 	written, err := g.ask(ctx, "write 4711")
-	if err := errors.Join(err, g.Roost(ctx, append(append(command, "--yes"), flags...)...)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.Roost(ctx, append(append(command, "--yes"), flags...)...); err != nil {
 		return err
 	}
 	if err := g.await(ctx, func() error {
@@ -177,7 +229,10 @@ func (s *site) restoreSteps() *guest {
 			return err
 		}
 		late, err := s.startGuest(ctx, name, "")
-		if err := errors.Join(err, meanwhile()); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := meanwhile(); err != nil {
 			return err
 		}
 		return g.forget(ctx, late, []string{"openstack", "restore", s.Path(name)})
@@ -202,7 +257,10 @@ func (s *site) restoreSteps() *guest {
 
 func (g *guest) loseDatabases(ctx context.Context) error {
 	owner, err := g.awaitOwner(ctx)
-	if err := errors.Join(err, g.Roost(ctx, "site", "backup", g.Path("last"))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := g.Roost(ctx, "site", "backup", g.Path("last")); err != nil {
 		return err
 	}
 	if err := g.Script(ctx, g.machines[owner],
@@ -219,10 +277,25 @@ func (g *guest) loseDatabases(ctx context.Context) error {
 		return err
 	}
 	began := time.Now()
-	err = errors.Join(g.Roost(ctx, "openstack", "restore", g.Path("last"), "--yes"), g.awaitAPIs(ctx))
+	err = g.Roost(ctx, "openstack", "restore", g.Path("last"), "--yes")
+	if err == nil {
+		err = g.awaitAPIs(ctx)
+	}
 	g.Figure("restore: until all APIs respond", e2e.Since(began))
-	return errors.Join(err, g.checkNetwork(ctx, "inner"), g.await(ctx, func() error {
+	if err != nil {
+		return err
+	}
+	if err := g.checkNetwork(ctx, "inner"); err != nil {
+		return err
+	}
+	if err := g.await(ctx, func() error {
 		_, err := g.ask(ctx, "read")
-		return errors.Join(err, g.runsOnce(ctx))
-	}), g.awaitHealthy(ctx))
+		if err != nil {
+			return err
+		}
+		return g.runsOnce(ctx)
+	}); err != nil {
+		return err
+	}
+	return g.awaitHealthy(ctx)
 }

@@ -36,8 +36,13 @@ func TestVirtualHost(t *testing.T) {
 	s.Step("a slow backup of data starts on the first controller", s.startSlowBackup)
 	s.Step("the only monitor of their mounts loses its power: the clients continue", func(ctx context.Context) error {
 		defer s.measure("host lost", time.Now(), s.workers, s.kinds...)
-		return errors.Join(s.powerOff(first), s.awaitHost(ctx, first, offline),
-			s.awaitSteady(ctx, time.Now(), s.workers))
+		if err := s.powerOff(first); err != nil {
+			return err
+		}
+		if err := s.awaitHost(ctx, first, offline); err != nil {
+			return err
+		}
+		return s.awaitSteady(ctx, time.Now(), s.workers)
 	})
 	s.Step("the next controller completes that backup", s.completeSlowBackup)
 	s.Step("the VM loses its power, and its page cache: no acknowledged record is lost", s.cutVirtual)
@@ -68,7 +73,10 @@ func (s *site) joinVirtual(ctx context.Context) error {
 		return err
 	}
 	s.workers = []string{virtual}
-	if err := errors.Join(s.fetchAccess(ctx), s.apply(ctx, "tainted.yaml")); err != nil {
+	if err := s.fetchAccess(ctx); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "tainted.yaml"); err != nil {
 		return err
 	}
 	return s.awaitHost(ctx, virtual, e2e.Ready(time.Time{}, "kubernetes"))
@@ -76,8 +84,14 @@ func (s *site) joinVirtual(ctx context.Context) error {
 
 func (s *site) startKernelClients(ctx context.Context) error {
 	const pinned = "nodeName: " + virtual + "\n      tolerations: [{operator: Exists}]\n      affinity:"
-	if err := errors.Join(s.prepareWriters(ctx), s.preparePods(ctx), s.apply(ctx, "writers.yaml",
-		"replicas: 3", "replicas: 1", "affinity:", pinned, ", service]", "]")); err != nil {
+	if err := s.prepareWriters(ctx); err != nil {
+		return err
+	}
+	if err := s.preparePods(ctx); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "writers.yaml",
+		"replicas: 3", "replicas: 1", "affinity:", pinned, ", service]", "]"); err != nil {
 		return err
 	}
 	s.kinds = []kind{podVolume, sharedVolume}
@@ -102,7 +116,10 @@ func (s *site) inPod(ctx context.Context, pod, file string) (text string, err er
 }
 
 func (s *site) cutVirtual(ctx context.Context) error {
-	if err := errors.Join(s.powerOff(virtual), s.powerOn(ctx, virtual)); err != nil {
+	if err := s.powerOff(virtual); err != nil {
+		return err
+	}
+	if err := s.powerOn(ctx, virtual); err != nil {
 		return err
 	}
 	if err := s.awaitSteady(ctx, time.Now(), s.workers); err != nil {
@@ -119,7 +136,10 @@ func (s *site) cutVirtual(ctx context.Context) error {
 
 func (s *site) skewClock(ctx context.Context) error {
 	correct := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "clock-apart") }
-	if err := errors.Join(s.AwaitAlarms(ctx, correct), s.apply(ctx, "clock.yaml")); err != nil {
+	if err := s.AwaitAlarms(ctx, correct); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "clock.yaml"); err != nil {
 		return err
 	}
 	if err := s.awaitAlarm(ctx, "clock-apart", "ntp"); err != nil {
@@ -128,7 +148,10 @@ func (s *site) skewClock(ctx context.Context) error {
 	if _, err := s.stock(ctx, "", "kubectl", "delete", "pod", "clock", e2e.KubectlTimeout); err != nil {
 		return err
 	}
-	return errors.Join(s.AwaitAlarms(ctx, correct), s.Roost(ctx, "host", "logs", virtual, "--unit", "chrony.service"))
+	if err := s.AwaitAlarms(ctx, correct); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "logs", virtual, "--unit", "chrony.service")
 }
 
 func (s *site) restoreVirtual(ctx context.Context) error {
@@ -149,12 +172,21 @@ func (s *site) restoreVirtual(ctx context.Context) error {
 	}
 	acknowledged := append(s.ledger.ofKind(podVolume), s.ledger.ofKind(movedVolume)...).acknowledged()
 	stored, err := s.inPod(ctx, "on-"+second, "/volume/records")
-	return errors.Join(err, s.compare(movedVolume, acknowledged, stored), s.awaitWriter(ctx, second))
+	if err != nil {
+		return err
+	}
+	if err := s.compare(movedVolume, acknowledged, stored); err != nil {
+		return err
+	}
+	return s.awaitWriter(ctx, second)
 }
 
 func (s *site) powerOffBlocked(ctx context.Context) error {
 	const limit = (195 + 180 + 30) * time.Second // logind's wait for the kubelet, the deadline, and the emulator
-	if err := errors.Join(s.apply(ctx, "claim.yaml"), s.apply(ctx, "pinned.yaml", "HOST", virtual)); err != nil {
+	if err := s.apply(ctx, "claim.yaml"); err != nil {
+		return err
+	}
+	if err := s.apply(ctx, "pinned.yaml", "HOST", virtual); err != nil {
 		return err
 	}
 	err := s.await(ctx, func() error {
@@ -163,7 +195,13 @@ func (s *site) powerOffBlocked(ctx context.Context) error {
 		return err
 	})
 	vm, start := s.machines[virtual], time.Now()
-	if err := errors.Join(err, s.setCables(false, virtual), vm.Shutdown(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.setCables(false, virtual); err != nil {
+		return err
+	}
+	if err := vm.Shutdown(ctx); err != nil {
 		return err
 	}
 	s.AllowIdle(limit)

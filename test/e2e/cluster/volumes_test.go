@@ -19,7 +19,10 @@ func (s *site) volumeMoveSteps() {
 		if err := s.apply(ctx, "claim.yaml"); err != nil {
 			return err
 		}
-		return errors.Join(s.apply(ctx, "pinned.yaml", "HOST", first), s.awaitWriter(ctx, first))
+		if err := s.apply(ctx, "pinned.yaml", "HOST", first); err != nil {
+			return err
+		}
+		return s.awaitWriter(ctx, first)
 	})
 	s.Step("a pod on "+second+" does not get it from a healthy host", s.refuseSecondWriter)
 	s.Step(first+" loses its cable: the volume moves by Ceph's lock", func(ctx context.Context) error {
@@ -149,7 +152,10 @@ func (s *site) verifyMoved(ctx context.Context) error {
 	if _, err := s.stock(ctx, "", "kubectl", "delete", "pod", "on-"+third, e2e.KubectlTimeout); err != nil {
 		return err
 	}
-	if err := errors.Join(s.apply(ctx, "pinned.yaml", "HOST", first), s.awaitWriter(ctx, first)); err != nil {
+	if err := s.apply(ctx, "pinned.yaml", "HOST", first); err != nil {
+		return err
+	}
+	if err := s.awaitWriter(ctx, first); err != nil {
 		return err
 	}
 	acknowledged := s.ledger.ofKind(movedVolume).acknowledged()
@@ -160,5 +166,8 @@ func (s *site) verifyMoved(ctx context.Context) error {
 	if writers := writersOf(stored); !slices.Equal(writers, []string{first, second, third, first}) {
 		err = fmt.Errorf("the volume was written by %v", writers)
 	}
-	return errors.Join(err, s.compare(movedVolume, acknowledged, stored))
+	if err != nil {
+		return err
+	}
+	return s.compare(movedVolume, acknowledged, stored)
 }

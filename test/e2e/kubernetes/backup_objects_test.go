@@ -5,7 +5,6 @@ import (
 	"context"
 	_ "embed"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path"
 	"strings"
@@ -64,8 +63,10 @@ func (o *savedObjects) create(ctx context.Context) error {
 		return err
 	}
 	file := o.Path("web.tar")
-	return cmp.Or(tarball.WriteToFile(file, name.MustParseReference("registry.example/shop/web:1"), image),
-		o.Roost(ctx, "registry", "import", file))
+	if err := tarball.WriteToFile(file, name.MustParseReference("registry.example/shop/web:1"), image); err != nil {
+		return err
+	}
+	return o.Roost(ctx, "registry", "import", file)
 }
 
 // define returns the objects of every type that can be listed, each at TYPE/NAMESPACE/NAME, and the images.
@@ -79,7 +80,13 @@ func (o *savedObjects) define(ctx context.Context) (definition.Fields, error) {
 	text = text[max(strings.Index(text, "{"), 0):] // warnings of deprecated types precede it
 	var list struct{ Items []json.RawMessage }
 	var images api.RegistryImages
-	if err = cmp.Or(err, json.Unmarshal([]byte(text), &list), o.Query(ctx, &images, "registry", "list")); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal([]byte(text), &list); err != nil {
+		return nil, err
+	}
+	if err := o.Query(ctx, &images, "registry", "list"); err != nil {
 		return nil, err
 	}
 	fields := definition.Fields{}
@@ -88,11 +95,18 @@ func (o *savedObjects) define(ctx context.Context) (definition.Fields, error) {
 			Kind     string
 			Metadata struct{ Namespace, Name string }
 		}
-		err = errors.Join(err, json.Unmarshal(object, &head))
+		if err == nil {
+			err = json.Unmarshal(object, &head)
+		}
 		at := path.Join(head.Kind, cmp.Or(head.Metadata.Namespace, "-"), head.Metadata.Name)
-		err = errors.Join(err, fields.AddJSON(at, object))
+		if err == nil {
+			err = fields.AddJSON(at, object)
+		}
 	}
-	return fields, errors.Join(err, fields.Add("images", images.Items))
+	if err != nil {
+		return fields, err
+	}
+	return fields, fields.Add("images", images.Items)
 }
 
 func (o *savedObjects) read(ctx context.Context) (err error) {
@@ -103,24 +117,35 @@ func (o *savedObjects) read(ctx context.Context) (err error) {
 func (o *savedObjects) compare(ctx context.Context) error {
 	restored, err := o.define(ctx)
 	o.Figure("fields of objects that are compared", fmt.Sprint(len(o.original)))
-	return cmp.Or(err, compareDefinitions(o.original, restored, "entire site"))
+	if err != nil {
+		return err
+	}
+	return compareDefinitions(o.original, restored, "entire site")
 }
 
 func (o *savedObjects) deleteSnapshot(ctx context.Context) error {
 	_, err := o.Kubectl(ctx, "", "delete", "volumesnapshot", "--namespace", "default", "monday", e2e.KubectlTimeout)
-	return cmp.Or(err, o.Roost(ctx, "backup", "restore", "--all"))
+	if err != nil {
+		return err
+	}
+	return o.Roost(ctx, "backup", "restore", "--all")
 }
 
 // defineClaim returns a claim and its volume, with placeholders for their names.
 func (s *site) defineClaim(ctx context.Context, name string) (definition.Fields, error) {
 	fields := definition.Fields{}
 	claim, err := s.Kubectl(ctx, "", "get", "pvc", name, "--output=json")
-	if err = cmp.Or(err, fields.AddJSON("claim", []byte(claim))); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := fields.AddJSON("claim", []byte(claim)); err != nil {
 		return nil, err
 	}
 	value := func(path string) string { return strings.Trim(fields[path], `"`) }
 	volume, err := s.Kubectl(ctx, "", "get", "pv", value("claim/spec/volumeName"), "--output=json")
-	err = cmp.Or(err, fields.AddJSON("volume", []byte(volume)))
+	if err == nil {
+		err = fields.AddJSON("volume", []byte(volume))
+	}
 	fields.Replace(value("claim/spec/volumeName"), "VOLUME")
 	fields.Replace(value("claim/metadata/uid"), "UID")
 	fields.Replace(name, "NAME")
@@ -130,5 +155,11 @@ func (s *site) defineClaim(ctx context.Context, name string) (definition.Fields,
 func (s *site) compareClaims(ctx context.Context, original, restored string) error {
 	before, beforeErr := s.defineClaim(ctx, original)
 	after, afterErr := s.defineClaim(ctx, restored)
-	return cmp.Or(beforeErr, afterErr, compareDefinitions(before, after, "beside"))
+	if beforeErr != nil {
+		return beforeErr
+	}
+	if afterErr != nil {
+		return afterErr
+	}
+	return compareDefinitions(before, after, "beside")
 }

@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,8 +82,11 @@ func (d *databases) queryPod(ctx context.Context, pod, sql string) (string, erro
 }
 
 func (d *databases) create(ctx context.Context) error {
-	err := cmp.Or(d.Apply(ctx, "database.yaml"), d.ConfigureService(ctx, "db", spec.Service{Volume: "512MiB"}))
+	err := d.Apply(ctx, "database.yaml")
 	if err != nil {
+		return err
+	}
+	if err := d.ConfigureService(ctx, "db", spec.Service{Volume: "512MiB"}); err != nil {
 		return err
 	}
 	for _, item := range []string{podItem, serviceItem, stateItem} {
@@ -122,7 +124,9 @@ func (d *databases) load(ctx context.Context) (stop func() error, err error) {
 	_, err = d.Kubectl(ctx, "", "exec", "database-0", "--", "/usr/bin/bash", "-c",
 		"("+insert+" -h 127.0.0.1) >/dev/null 2>&1 &")
 	for _, item := range []string{serviceItem, stateItem} {
-		err = cmp.Or(err, d.Script(ctx, d.Controller, `systemd-run --quiet bash -c "`+insert+socketOf(item)+`"`))
+		if err == nil {
+			err = d.Script(ctx, d.Controller, `systemd-run --quiet bash -c "`+insert+socketOf(item)+`"`)
+		}
 	}
 	return func() error {
 		const end = "select pg_terminate_backend(pid) from pg_stat_activity where query like 'insert%'"
@@ -205,10 +209,18 @@ func (d *databases) abandonFreeze(ctx context.Context) error {
 
 func (d *databases) restoreBeside(ctx context.Context) error {
 	before, err := d.ImageSizes(ctx)
-	if err = cmp.Or(err,
-		d.Refused(ctx, []string{"choose another name"}, "backup", "restore", podItem, "data-database-0"),
-		d.Refused(ctx, []string{"create the namespace"}, "backup", "restore", podItem, "absent/copy"),
-		d.Roost(ctx, "backup", "restore", podItem, "data-database-1")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := d.Refused(ctx, []string{"choose another name"}, "backup", "restore", podItem,
+		"data-database-0"); err != nil {
+		return err
+	}
+	if err := d.Refused(ctx, []string{"create the namespace"}, "backup", "restore", podItem,
+		"absent/copy"); err != nil {
+		return err
+	}
+	if err := d.Roost(ctx, "backup", "restore", podItem, "data-database-1"); err != nil {
 		return err
 	}
 	if err := d.scale(ctx, 2); err != nil {
@@ -222,7 +234,10 @@ func (d *databases) restoreBeside(ctx context.Context) error {
 	if err := d.compareClaims(ctx, "data-database-0", "data-database-1"); err != nil {
 		return err
 	}
-	if err := cmp.Or(d.BackUpData(ctx), d.scale(ctx, 1)); err != nil { // the copy now has the snapshot of a backup
+	if err := d.BackUpData(ctx); err != nil { // the copy now has the snapshot of a backup
+		return err
+	}
+	if err := d.scale(ctx, 1); err != nil { // the copy now has the snapshot of a backup
 		return err
 	}
 	if _, err := d.Kubectl(ctx, "", "delete", "pvc", "data-database-1", e2e.KubectlTimeout); err != nil {
@@ -265,7 +280,10 @@ func (d *databases) restoreInPlace(ctx context.Context) error {
 		return err
 	}
 	restore := []string{"backup", "restore", podItem, "--replace", "--yes"}
-	if err := cmp.Or(d.Refused(ctx, []string{"is in use"}, restore...), d.scale(ctx, 0)); err != nil {
+	if err := d.Refused(ctx, []string{"is in use"}, restore...); err != nil {
+		return err
+	}
+	if err := d.scale(ctx, 0); err != nil {
 		return err
 	}
 	if _, err := d.Kubectl(ctx, "", "wait", "--for=delete", "pod/database-0", e2e.KubectlTimeout); err != nil {
@@ -277,14 +295,27 @@ func (d *databases) restoreInPlace(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return cmp.Or(d.Roost(ctx, restore...), d.scale(ctx, 1), d.checkRows(ctx, podItem, nil),
-		d.BackUpData(ctx)) // it reads all of the new image
+	if err := d.Roost(ctx, restore...); err != nil {
+		return err
+	}
+	if err := d.scale(ctx, 1); err != nil {
+		return err
+	}
+	if err := d.checkRows(ctx, podItem, nil); err != nil {
+		return err
+	}
+	return d.BackUpData(ctx) // it reads all of the new image
 }
 
 func (d *databases) restoreDirectory(ctx context.Context) error {
 	_, err := d.query(ctx, stateItem, "drop table ledger")
-	return cmp.Or(err, d.Roost(ctx, "backup", "restore", stateItem, "--replace", "--yes"),
-		d.checkRows(ctx, stateItem, nil))
+	if err != nil {
+		return err
+	}
+	if err := d.Roost(ctx, "backup", "restore", stateItem, "--replace", "--yes"); err != nil {
+		return err
+	}
+	return d.checkRows(ctx, stateItem, nil)
 }
 
 func (d *databases) restoreAll(ctx context.Context) error {
@@ -297,13 +328,23 @@ func (d *databases) restoreAll(ctx context.Context) error {
 			return fmt.Errorf("%s has started without its data", item)
 		}
 	}
-	if err := cmp.Or(d.Refused(ctx, []string{"restore --all"}, "backup", "run"),
-		d.Refused(ctx, []string{"snapshot/default/monday", notesItem}, "backup", "restore", "--all")); err != nil {
+	if err := d.Refused(ctx, []string{"restore --all"}, "backup", "run"); err != nil {
 		return err
 	}
-	err := errors.Join(d.checkRows(ctx, serviceItem, nil), d.checkRows(ctx, podItem, nil),
-		d.checkRows(ctx, stateItem, nil))
+	if err := d.Refused(ctx, []string{"snapshot/default/monday", notesItem}, "backup", "restore", "--all"); err != nil {
+		return err
+	}
+	err := d.checkRows(ctx, serviceItem, nil)
+	if err == nil {
+		err = d.checkRows(ctx, podItem, nil)
+	}
+	if err == nil {
+		err = d.checkRows(ctx, stateItem, nil)
+	}
 	d.Figure("from an empty Ceph to all databases", e2e.Since(start))
 	cleared := func(list []api.Alarm) bool { return !e2e.HasAlarm(list, "data-restore-needed") }
-	return cmp.Or(err, d.AwaitAlarms(ctx, cleared))
+	if err != nil {
+		return err
+	}
+	return d.AwaitAlarms(ctx, cleared)
 }

@@ -66,7 +66,10 @@ func (s *site) keepBusy(ctx context.Context, length time.Duration, controllers [
 	for ; time.Since(start) < length; rounds++ {
 		began := time.Now()
 		s.Progress(fmt.Sprint("round ", rounds))
-		if err := errors.Join(s.churn(ctx, rounds), allOnline(ctx, hosts.Admin)); err != nil {
+		if err := s.churn(ctx, rounds); err != nil {
+			return fmt.Errorf("round %d, after %s: %w", rounds, e2e.Since(start), err)
+		}
+		if err := allOnline(ctx, hosts.Admin); err != nil {
 			return fmt.Errorf("round %d, after %s: %w", rounds, e2e.Since(start), err)
 		}
 		if !sleep.For(ctx, busyRound-time.Since(began)) {

@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -57,7 +56,10 @@ func (s *site) rollBackState(ctx context.Context) error {
 	if err := s.RollBackComponents("ceph", "kubernetes")(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.Script(ctx, s.Controller, check), s.checkVolume(ctx, "first second third"))
+	if err := s.Script(ctx, s.Controller, check); err != nil {
+		return err
+	}
+	return s.checkVolume(ctx, "first second third")
 }
 
 func (s *site) refuseJump(ctx context.Context) error {

@@ -131,12 +131,20 @@ func (s *devices) refuse(ctx context.Context) error {
 	s.spare = entry("spare", cards[2].Address, 0)
 	another := s.fast
 	another.ID = "8086:1521"
-	return errors.Join(
-		s.refused(ctx, "the system disk", entry("bad", machine.Disks[0].Controllers[0], 0)),
-		s.refused(ctx, "first change the host's network", entry("bad", management[0].Bus, 0)),
-		s.refused(ctx, "two owners", entry("bad", "0000:00:1f.3", 0)), // SMBus, in one group with SATA
-		s.refused(ctx, "at most 7", entry("bad", s.fast.PCI, 8)),
-		s.refused(ctx, "instead of 8086:1521", another))
+	if err := s.refused(ctx, "the system disk", entry("bad", machine.Disks[0].Controllers[0], 0)); err != nil {
+		return err
+	}
+	if err := s.refused(ctx, "first change the host's network", entry("bad", management[0].Bus, 0)); err != nil {
+		return err
+	}
+	// SMBus, in one group with SATA
+	if err := s.refused(ctx, "two owners", entry("bad", "0000:00:1f.3", 0)); err != nil {
+		return err
+	}
+	if err := s.refused(ctx, "at most 7", entry("bad", s.fast.PCI, 8)); err != nil {
+		return err
+	}
+	return s.refused(ctx, "instead of 8086:1521", another)
 }
 
 // give configures devices, and waits for drivers.

@@ -42,8 +42,14 @@ func (s *site) exhaustPool(ctx context.Context) error {
 	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, kind) }); err != nil {
 		return err
 	}
-	err := errors.Join(page(e2e.PoolFirst), page(e2e.PoolLast), s.awaitEvent(ctx, "pool-c", "is exhausted"))
+	err := page(e2e.PoolFirst)
 	if err != nil {
+		return err
+	}
+	if err := page(e2e.PoolLast); err != nil {
+		return err
+	}
+	if err := s.awaitEvent(ctx, "pool-c", "is exhausted"); err != nil {
 		return err
 	}
 	err = s.CheckStatus(ctx, "https://"+e2e.PoolFirst+":7443/", "", http.StatusOK)
@@ -53,12 +59,17 @@ func (s *site) exhaustPool(ctx context.Context) error {
 	if err := kubectl("delete", "service", "pool-a"); err != nil {
 		return err
 	}
-	return errors.Join(
-		kubectl("wait", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}="+e2e.PoolFirst, "service/pool-c",
-			e2e.KubectlTimeout),
-		page(e2e.PoolFirst),
-		s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, kind) }),
-		kubectl("delete", "service,deployment,configmap", "--selector=app=exposed"))
+	if err := kubectl("wait", "--for=jsonpath={.status.loadBalancer.ingress[0].ip}="+e2e.PoolFirst, "service/pool-c",
+		e2e.KubectlTimeout); err != nil {
+		return err
+	}
+	if err := page(e2e.PoolFirst); err != nil {
+		return err
+	}
+	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return !e2e.HasAlarm(list, kind) }); err != nil {
+		return err
+	}
+	return kubectl("delete", "service,deployment,configmap", "--selector=app=exposed")
 }
 
 // awaitEvent waits until kubectl describe shows a text for a service.

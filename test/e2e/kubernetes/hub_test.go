@@ -147,9 +147,11 @@ func (u *user) forward(ctx context.Context) error {
 		return err
 	}
 	u.path = filepath.Dir(u.Fixture.Roost()) + ":" + u.Path("access") + ":" + os.Getenv("PATH")
-	if err := errors.Join(os.Symlink(program, u.Path("access", "kubectl")),
-		u.run(ctx, "roost kubernetes kubeconfig demo.kubeconfig"+viaHub, "roost site forward kubernetes"+viaHub),
-	); err != nil {
+	if err := os.Symlink(program, u.Path("access", "kubectl")); err != nil {
+		return err
+	}
+	if err := u.run(ctx, "roost kubernetes kubeconfig demo.kubeconfig"+viaHub,
+		"roost site forward kubernetes"+viaHub); err != nil {
 		return err
 	}
 	for target, port := range map[string]string{"kubernetes": "6443", "ssh": "2222"} {
@@ -161,14 +163,23 @@ func (u *user) forward(ctx context.Context) error {
 }
 
 func (u *user) useKubectl(ctx context.Context) error {
-	return errors.Join(
-		u.run(ctx, kubectl+"get nodes", "controller-0"),
-		u.run(ctx, kubectl+"auth whoami", "roost:admin"),
-		u.run(ctx, kubectl+"logs deployment/web", "CoreDNS-"),
-		u.run(ctx, "echo hello | "+kubectl+"exec -i friend-0 -- /usr/bin/tr a-z A-Z", "HELLO"),
-		u.run(ctx, roundTrip(kubectl+"exec -i friend-0 -- /usr/bin/cat"), ""),
-		// Each command must release its call.
-		u.run(ctx, fmt.Sprintf("for i in $(seq %d); do %sget --raw /readyz; done", 3*api.MaxCalls, kubectl), "ok"))
+	if err := u.run(ctx, kubectl+"get nodes", "controller-0"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, kubectl+"auth whoami", "roost:admin"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, kubectl+"logs deployment/web", "CoreDNS-"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, "echo hello | "+kubectl+"exec -i friend-0 -- /usr/bin/tr a-z A-Z", "HELLO"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, roundTrip(kubectl+"exec -i friend-0 -- /usr/bin/cat"), ""); err != nil {
+		return err
+	}
+	// Each command must release its call.
+	return u.run(ctx, fmt.Sprintf("for i in $(seq %d); do %sget --raw /readyz; done", 3*api.MaxCalls, kubectl), "ok")
 }
 
 func (u *user) streamKubectl(ctx context.Context) error {
@@ -185,14 +196,21 @@ func (u *user) streamKubectl(ctx context.Context) error {
 		return err
 	}
 	const get = `bash -ec 'exec 3<>/dev/tcp/127.0.0.1/8080; printf "GET /health HTTP/1.0\r\n\r\n" >&3; cat <&3'`
-	return errors.Join(u.run(ctx, get, "200 OK"), u.await(ctx, watch, "later"))
+	if err := u.run(ctx, get, "200 OK"); err != nil {
+		return err
+	}
+	return u.await(ctx, watch, "later")
 }
 
 func (u *user) useSSH(ctx context.Context) error {
-	return errors.Join(
-		u.run(ctx, ssh+`'echo $USER@$(uname -n) from $SSH_CLIENT'`, "admin@controller-0 from 127.0.0.1 "),
-		u.run(ctx, ssh+"exit 7 || echo status $?", "status 7"),
-		u.run(ctx, roundTrip(ssh+"cat"), ""))
+	if err := u.run(ctx, ssh+`'echo $USER@$(uname -n) from $SSH_CLIENT'`,
+		"admin@controller-0 from 127.0.0.1 "); err != nil {
+		return err
+	}
+	if err := u.run(ctx, ssh+"exit 7 || echo status $?", "status 7"); err != nil {
+		return err
+	}
+	return u.run(ctx, roundTrip(ssh+"cat"), "")
 }
 
 func (u *user) useConsole(ctx context.Context) error {
@@ -251,20 +269,35 @@ func (u *user) addReader(ctx context.Context) error {
 	if _, err := u.background(ctx, bob+"site forward kubernetes --port 16443"+viaHub, "Forwarding"); err != nil {
 		return err
 	}
-	return errors.Join(
-		u.run(ctx, his+"auth whoami", "roost:reader"),
-		u.Eventually(ctx, func() error { return u.run(ctx, his+"get pods", "friend-0") }), // once he is bound
-		u.run(ctx, his+"logs deployment/web", "CoreDNS-"),
-		u.run(ctx, fails(his+"get secrets"), "forbidden"),
-		u.run(ctx, fails(his+"delete pod friend-0"), "forbidden"),
-		u.run(ctx, fails(his+"exec friend-0 -- /usr/bin/true"), "forbidden"))
+	if err := u.run(ctx, his+"auth whoami", "roost:reader"); err != nil {
+		return err
+	}
+	// once he is bound
+	if err := u.Eventually(ctx, func() error { return u.run(ctx, his+"get pods", "friend-0") }); err != nil {
+		return err
+	}
+	if err := u.run(ctx, his+"logs deployment/web", "CoreDNS-"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, fails(his+"get secrets"), "forbidden"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, fails(his+"delete pod friend-0"), "forbidden"); err != nil {
+		return err
+	}
+	return u.run(ctx, fails(his+"exec friend-0 -- /usr/bin/true"), "forbidden")
 }
 
 func (u *user) checkAudit(ctx context.Context) error {
 	var hub, site []api.Record
 	var charter api.Charter
-	if err := errors.Join(u.Query(ctx, &hub, "fleet", "audit", "--limit", "1000"), u.Query(ctx, &site, "audit"),
-		u.Query(ctx, &charter, "hub", "charter")); err != nil {
+	if err := u.Query(ctx, &hub, "fleet", "audit", "--limit", "1000"); err != nil {
+		return err
+	}
+	if err := u.Query(ctx, &site, "audit"); err != nil {
+		return err
+	}
+	if err := u.Query(ctx, &charter, "hub", "charter"); err != nil {
 		return err
 	}
 	admin := charter.Admins[0].Name
@@ -302,18 +335,30 @@ func (u *user) stopHub(ctx context.Context) error {
 		return fmt.Errorf("the open SSH session did not fail: %s", session.output())
 	}
 	u.tab.Within(pageTimeout(), "!("+isLive+")")
-	err = errors.Join(
-		u.run(ctx, fails(kubectl+"get nodes"), ""),
-		u.run(ctx, fails(ssh+"true"), ""),
-		u.run(ctx, fails("roost console"+viaHub), unreachable),
-		u.run(ctx, fails("roost site forward ssh --port 0"+viaHub), unreachable),
-		u.run(ctx, "roost host list --site "+e2e.SiteName, "controller-0")) // the site itself is up
+	err = u.run(ctx, fails(kubectl+"get nodes"), "")
+	if err == nil {
+		err = u.run(ctx, fails(ssh+"true"), "")
+	}
+	if err == nil {
+		err = u.run(ctx, fails("roost console"+viaHub), unreachable)
+	}
+	if err == nil {
+		err = u.run(ctx, fails("roost site forward ssh --port 0"+viaHub), unreachable)
+	}
+	if err == nil {
+		err = u.run(ctx, "roost host list --site "+e2e.SiteName, "controller-0")
+	} // the site itself is up
 	page := consoletest.Eval[string](u.tab, `fetch('/hosts').then(r => r.text())`)
 	if !strings.Contains(page, unreachable) {
 		err = errors.Join(err, fmt.Errorf("the console responds with %q", page))
 	}
-	return errors.Join(err, u.await(ctx, u.forwards["ssh"], unreachable),
-		u.await(ctx, u.forwards["kubernetes"], unreachable))
+	if err != nil {
+		return err
+	}
+	if err := u.await(ctx, u.forwards["ssh"], unreachable); err != nil {
+		return err
+	}
+	return u.await(ctx, u.forwards["kubernetes"], unreachable)
 }
 
 func (u *user) restartHub(ctx context.Context) error {
@@ -325,13 +370,21 @@ func (u *user) restartHub(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(u.run(ctx, kubectl+"get nodes", "controller-0"), u.run(ctx, ssh+"uname -n", "controller-0"),
-		u.checkLive(ctx, "2 tills are down"))
+	if err := u.run(ctx, kubectl+"get nodes", "controller-0"); err != nil {
+		return err
+	}
+	if err := u.run(ctx, ssh+"uname -n", "controller-0"); err != nil {
+		return err
+	}
+	return u.checkLive(ctx, "2 tills are down")
 }
 
 func (u *user) interrupt(context.Context) error {
 	for target, forward := range u.forwards {
-		err := errors.Join(forward.Process.Signal(os.Interrupt), forward.wait())
+		err := forward.Process.Signal(os.Interrupt)
+		if err == nil {
+			err = forward.wait()
+		}
 		if err != nil {
 			return fmt.Errorf("the forward to %s: %w: %s", target, err, forward.output())
 		}

@@ -32,7 +32,10 @@ func (s *site) backUpLocalVolumes(ctx context.Context) error {
 			return cmp.Or(err, fmt.Errorf("the backup is %+v, want a %s one", b, want))
 		}
 	}
-	return cmp.Or(err, s.Roost(ctx, "backup", "verify"))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "backup", "verify")
 }
 
 // scaleLocal waits for so many pods, and until the host has detached the volumes of the others.
@@ -53,11 +56,19 @@ func (s *site) readRestored(ctx context.Context, pod string) error {
 }
 
 func (s *site) restoreLocalBeside(ctx context.Context) error {
-	if err := cmp.Or(s.Roost(ctx, "backup", "restore", localClaim, "data-local-1"),
-		s.Roost(ctx, "backup", "restore", rawClaim, "raw-local-1")); err != nil {
+	if err := s.Roost(ctx, "backup", "restore", localClaim, "data-local-1"); err != nil {
 		return err
 	}
-	if err := cmp.Or(s.scaleLocal(ctx, 2), s.readRestored(ctx, "local-1"), s.scaleLocal(ctx, 1)); err != nil {
+	if err := s.Roost(ctx, "backup", "restore", rawClaim, "raw-local-1"); err != nil {
+		return err
+	}
+	if err := s.scaleLocal(ctx, 2); err != nil {
+		return err
+	}
+	if err := s.readRestored(ctx, "local-1"); err != nil {
+		return err
+	}
+	if err := s.scaleLocal(ctx, 1); err != nil {
 		return err
 	}
 	_, err := s.Kubectl(ctx, "", "delete", "pvc/data-local-1", "pvc/raw-local-1", e2e.KubectlTimeout)
@@ -67,8 +78,13 @@ func (s *site) restoreLocalBeside(ctx context.Context) error {
 // restoreLocalInPlace replaces one volume. The other is lost, and pinned to a host that the site does not have.
 func (s *site) restoreLocalInPlace(ctx context.Context) error {
 	replace := []string{"backup", "restore", localClaim, "--replace", "--yes"}
-	if err := cmp.Or(s.Refused(ctx, []string{"is in use"}, replace...), s.scaleLocal(ctx, 0),
-		s.Roost(ctx, replace...)); err != nil {
+	if err := s.Refused(ctx, []string{"is in use"}, replace...); err != nil {
+		return err
+	}
+	if err := s.scaleLocal(ctx, 0); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, replace...); err != nil {
 		return err
 	}
 	b, err := s.NewestBackup(ctx, rawClaim)
@@ -77,7 +93,13 @@ func (s *site) restoreLocalInPlace(ctx context.Context) error {
 	}
 	saved, err := s.Kubectl(ctx, "", "get", "pv", b.Item, "--output=json")
 	host, hostErr := s.Kubectl(ctx, "", "get", "nodes", "--output=jsonpath={.items[0].metadata.labels.roost/host}")
-	if err := cmp.Or(err, hostErr, s.Script(ctx, s.Controller, "rm /var/lib/roost/volumes/"+b.Item)); err != nil {
+	if err != nil {
+		return err
+	}
+	if hostErr != nil {
+		return hostErr
+	}
+	if err := s.Script(ctx, s.Controller, "rm /var/lib/roost/volumes/"+b.Item); err != nil {
 		return err
 	}
 	for _, args := range [][]string{
@@ -89,10 +111,17 @@ func (s *site) restoreLocalInPlace(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := cmp.Or(s.Refused(ctx, []string{"restore --all"}, "backup", "run"),
-		s.Roost(ctx, "backup", "restore", "--all")); err != nil {
+	if err := s.Refused(ctx, []string{"restore --all"}, "backup", "run"); err != nil {
 		return err
 	}
-	return cmp.Or(s.scaleLocal(ctx, 1), s.readRestored(ctx, "local-0"),
-		s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil }))
+	if err := s.Roost(ctx, "backup", "restore", "--all"); err != nil {
+		return err
+	}
+	if err := s.scaleLocal(ctx, 1); err != nil {
+		return err
+	}
+	if err := s.readRestored(ctx, "local-0"); err != nil {
+		return err
+	}
+	return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })
 }

@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -23,8 +22,19 @@ func (s *site) protectPorts(ctx context.Context) error {
 	_, pod := s.Kubectl(ctx, "", tryPod("kube-system", `--overrides={"spec":{"containers":[{"name":"try",`+
 		`"image":"roost.local/pause:1.0","ports":[{"containerPort":22,"hostPort":22}]}]}}`)...)
 	const why = "is in use by the hosts"
-	return errors.Join(refused(service(22), why), refused(service(6443), why), refused(service(7443), why),
-		refused(pod, why), service(2222))
+	if err := refused(service(22), why); err != nil {
+		return err
+	}
+	if err := refused(service(6443), why); err != nil {
+		return err
+	}
+	if err := refused(service(7443), why); err != nil {
+		return err
+	}
+	if err := refused(pod, why); err != nil {
+		return err
+	}
+	return service(2222)
 }
 
 // checkRuntime checks the settings that containers get from containerd.
@@ -171,7 +181,10 @@ func (s *site) fillMemory(ctx context.Context) error {
 	}
 	if err := s.Poll(ctx, 5*time.Second, func() error {
 		_, err := s.Exec(ctx, s.Worker, podsLimit(3072))
-		return errors.Join(err, inPod("true"))
+		if err != nil {
+			return err
+		}
+		return inPod("true")
 	}); err != nil {
 		return err
 	}

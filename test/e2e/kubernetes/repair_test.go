@@ -37,7 +37,10 @@ func (s *site) repairSteps() {
 		if _, err := s.keeper(ctx, "! ls /data/dir"); err != nil {
 			return fmt.Errorf("want an error from the damaged directory: %w", err)
 		}
-		return errors.Join(s.awaitVolumeAlarms(ctx, true, false), s.Refused(ctx, []string{"in use"}, repair...))
+		if err := s.awaitVolumeAlarms(ctx, true, false); err != nil {
+			return err
+		}
+		return s.Refused(ctx, []string{"in use"}, repair...)
 	})
 	s.Step("the next pod cannot mount it", func(ctx context.Context) error {
 		if _, err := s.Kubectl(ctx, "", "delete", "pod", "keeper-0", e2e.KubectlTimeout); err != nil {
@@ -49,7 +52,10 @@ func (s *site) repairSteps() {
 		if err := s.Roost(ctx, repair...); err != nil {
 			return err
 		}
-		err := errors.Join(s.awaitVolumeAlarms(ctx, false, false), s.checkVolume(ctx, "first second third"))
+		err := s.awaitVolumeAlarms(ctx, false, false)
+		if err == nil {
+			err = s.checkVolume(ctx, "first second third")
+		}
 		_, lost := s.keeper(ctx, "grep -x orphan /data/lost+found/*")
 		return errors.Join(err, lost)
 	})

@@ -53,8 +53,14 @@ func (s *shop) makeLabs(ctx context.Context) (err error) {
 	s.outside = s.Lab
 	s.T.Cleanup(func() { s.Lab = s.outside })
 	inside, err := s.Lab.AddSite(ctx, 1, lab.Uplink{})
-	if err = cmp.Or(err, s.Roost(ctx, "hub", "init", s.Path("hub"), "--name", "lab", "--url",
-		"https://"+lab.PublicAddress+":8443", "--fleet-key", s.Path("fleet.key")), s.StartHub()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "hub", "init", s.Path("hub"), "--name", "lab", "--url",
+		"https://"+lab.PublicAddress+":8443", "--fleet-key", s.Path("fleet.key")); err != nil {
+		return err
+	}
+	if err := s.StartHub(); err != nil {
 		return err
 	}
 	host := e2e.Container("c1", "1")
@@ -67,12 +73,17 @@ func (s *shop) makeLabs(ctx context.Context) (err error) {
 }
 
 func (s *shop) join(ctx context.Context) error {
-	return errors.Join(
-		s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { c.PXE, c.Range = "off", "" }),
-		s.Roost(ctx, "hub", "charter", "--fleet-key", s.Path("fleet.key"), "--yes",
-			"--add-recovery-key", s.Path("recovery.key")),
-		s.Roost(ctx, "site", "join", "--group", "shops"),
-		s.Roost(ctx, "fleet", "root-key", "store", e2e.SiteName, s.Path("site", "root.key")))
+	if err := s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { c.PXE, c.Range = "off", "" }); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "hub", "charter", "--fleet-key", s.Path("fleet.key"), "--yes",
+		"--add-recovery-key", s.Path("recovery.key")); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "site", "join", "--group", "shops"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "fleet", "root-key", "store", e2e.SiteName, s.Path("site", "root.key"))
 }
 
 func (s *shop) insert(ctx context.Context) error {
@@ -105,18 +116,35 @@ func isSilent(s *api.FleetSite) bool { return s.State == api.SiteSilent }
 
 func (s *shop) save(ctx context.Context) error {
 	var status api.DataBackupStatus
-	if err := cmp.Or(s.insert(ctx), s.EnableBackups(ctx), s.Query(ctx, &status, "backup", "status")); err != nil {
+	if err := s.insert(ctx); err != nil {
 		return err
 	}
-	return cmp.Or(s.insert(ctx), s.awaitHub(ctx, func(listed *api.FleetSite) bool {
+	if err := s.EnableBackups(ctx); err != nil {
+		return err
+	}
+	if err := s.Query(ctx, &status, "backup", "status"); err != nil {
+		return err
+	}
+	if err := s.insert(ctx); err != nil {
+		return err
+	}
+	return s.awaitHub(ctx, func(listed *api.FleetSite) bool {
 		return len(listed.Backups) > 0 && listed.Backups[0].Created.After(status.Run.Ended)
-	}))
+	})
 }
 
 func (s *shop) bootSpare(ctx context.Context) (err error) {
 	iso, medium := s.Path("release.iso"), s.Path("spare.iso")
-	if err := cmp.Or(s.Roost(ctx, "image", "iso", s.Depot("1"), iso, "--release", s.Digest("1")),
-		s.Roost(ctx, "fleet", "medium", iso, medium), os.Remove(iso), s.Lab.StartDHCP()); err != nil {
+	if err := s.Roost(ctx, "image", "iso", s.Depot("1"), iso, "--release", s.Digest("1")); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "fleet", "medium", iso, medium); err != nil {
+		return err
+	}
+	if err := os.Remove(iso); err != nil {
+		return err
+	}
+	if err := s.Lab.StartDHCP(); err != nil {
 		return err
 	}
 	s.spare, err = s.Lab.Add(lab.Spec{
@@ -125,14 +153,17 @@ func (s *shop) bootSpare(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return cmp.Or(s.spare.PowerOn(ctx), s.Poll(ctx, 2*time.Second, func() error {
+	if err := s.spare.PowerOn(ctx); err != nil {
+		return err
+	}
+	return s.Poll(ctx, 2*time.Second, func() error {
 		var machines []api.WaitingMachine
 		if err := s.Query(ctx, &machines, "fleet", "machines"); err != nil || len(machines) == 0 {
 			return fmt.Errorf("no machine waits at the hub: %v", err)
 		}
 		s.words = machines[0].Fingerprint
 		return nil
-	}))
+	})
 }
 
 func (s *shop) verb(flags ...string) []string {
@@ -148,11 +179,21 @@ func unplug(m *lab.Machine) error {
 }
 
 func (s *shop) refuse(ctx context.Context) error {
-	return errors.Join(s.Refused(ctx, []string{"is connected"}, s.verb("--old-host-is-off")...),
-		s.Refused(ctx, []string{"is running"}, "site", "replace", s.Path("site"), "--backup", os.DevNull),
-		unplug(s.old), s.awaitHub(ctx, isSilent),
-		s.Refused(ctx, []string{"Data backup  20", "erase disk " + s.spare.DataID(1), "--old-host-is-off"},
-			s.verb()...))
+	if err := s.Refused(ctx, []string{"is connected"}, s.verb("--old-host-is-off")...); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"is running"}, "site", "replace", s.Path("site"), "--backup",
+		os.DevNull); err != nil {
+		return err
+	}
+	if err := unplug(s.old); err != nil {
+		return err
+	}
+	if err := s.awaitHub(ctx, isSilent); err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{"Data backup  20", "erase disk " + s.spare.DataID(1), "--old-host-is-off"},
+		s.verb()...)
 }
 
 // interrupter cancels a command when it prints a text.
@@ -183,7 +224,10 @@ func (s *shop) replace(ctx context.Context) error {
 		return nil
 	}
 	before, err := s.ListTarget(ctx)
-	if err = cmp.Or(err, run("testing the network")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := run("testing the network"); err != nil {
 		return err
 	}
 	if err := run("waiting for the rebuild"); err != nil {
@@ -192,12 +236,21 @@ func (s *shop) replace(ctx context.Context) error {
 	if after, err := s.ListTarget(ctx); err != nil || after != before {
 		return fmt.Errorf("the empty site has changed the target: %v\n%s", err, after)
 	}
-	if err := cmp.Or(s.Refused(ctx, []string{"restore --all"}, "backup", "run"), run(stepRebuild)); err != nil {
+	if err := s.Refused(ctx, []string{"restore --all"}, "backup", "run"); err != nil {
+		return err
+	}
+	if err := run(stepRebuild); err != nil {
 		return err
 	}
 	err = s.hasRows(ctx, 100)
 	s.Figure("from the command to both databases", e2e.Since(began))
-	return cmp.Or(err, s.Refused(ctx, []string{"is connected"}, s.verb("--old-host-is-off")...), s.BackUpData(ctx))
+	if err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"is connected"}, s.verb("--old-host-is-off")...); err != nil {
+		return err
+	}
+	return s.BackUpData(ctx)
 }
 
 const (
@@ -209,29 +262,56 @@ const (
 
 func (s *shop) returnOld(ctx context.Context) error {
 	began := time.Now()
-	err := cmp.Or(s.old.PowerOn(ctx), s.Poll(ctx, 2*time.Second, func() error {
-		return s.Script(ctx, s.old, noWorkloads+` && test $(($(cat /sys/class/net/eth0/flags) & 0x80)) != 0`) // NOARP
-	}))
+	err := s.old.PowerOn(ctx)
+	if err == nil {
+		err = s.Poll(ctx, 2*time.Second, func() error {
+			// NOARP.
+			return s.Script(ctx, s.old, noWorkloads+` && test $(($(cat /sys/class/net/eth0/flags) & 0x80)) != 0`)
+		})
+	}
 	s.Figure("from the old host's power-on until it has left the network", e2e.Since(began))
 	if console, _ := os.ReadFile(s.old.ConsoleLog()); err != nil || !strings.Contains(string(console), "REPLACED") {
 		return fmt.Errorf("its console does not show that it was replaced: %v", err)
 	}
-	return cmp.Or(s.hasRows(ctx, 100), s.Eventually(ctx, func() error {
+	if err := s.hasRows(ctx, 100); err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error {
 		return s.Roost(ctx, "host", "list", "--site", "hub:"+e2e.SiteName)
-	}))
+	})
 }
 
 func (s *shop) restartOld(ctx context.Context) error {
 	s.Controller = s.old
 	began := time.Now()
 	// The operator's context refuses the old host since it has met the spare.
-	err := cmp.Or(unplug(s.spare), s.old.PowerOff(), s.old.PowerOn(ctx), s.forgetRetired())
+	err := unplug(s.spare)
+	if err == nil {
+		err = s.old.PowerOff()
+	}
+	if err == nil {
+		err = s.old.PowerOn(ctx)
+	}
+	if err == nil {
+		err = s.forgetRetired()
+	}
 	if err == nil {
 		_, err = s.AwaitHost(ctx, "controller-0", e2e.HasReady(began, "ceph"))
 	}
-	return cmp.Or(err, s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "site-replaced") }),
-		s.Refused(ctx, []string{"has replaced this host"}, "backup", "run"), s.awaitHub(ctx, isSilent),
-		s.Script(ctx, s.old, noWorkloads+` && test -z "$(journalctl -q -b -u kubelet)"`))
+	if err != nil {
+		return err
+	}
+	if err := s.AwaitAlarms(ctx,
+		func(list []api.Alarm) bool { return e2e.HasAlarm(list, "site-replaced") }); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"has replaced this host"}, "backup", "run"); err != nil {
+		return err
+	}
+	if err := s.awaitHub(ctx, isSilent); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.old, noWorkloads+` && test -z "$(journalctl -q -b -u kubelet)"`)
 }
 
 func (s *shop) forgetRetired() error {
@@ -245,6 +325,14 @@ func (s *shop) forgetRetired() error {
 }
 
 func (s *shop) undo(ctx context.Context) error {
-	return cmp.Or(s.Roost(ctx, "site", "replace", e2e.SiteName, "--undo", "--yes"), s.hasRows(ctx, 200),
-		s.BackUpData(ctx), s.Roost(ctx, "backup", "verify"))
+	if err := s.Roost(ctx, "site", "replace", e2e.SiteName, "--undo", "--yes"); err != nil {
+		return err
+	}
+	if err := s.hasRows(ctx, 200); err != nil {
+		return err
+	}
+	if err := s.BackUpData(ctx); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "backup", "verify")
 }

@@ -44,16 +44,32 @@ func (s *site) removeOperators(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(await(first, asAdmin, ""), s.Roost(ctx, "operator", "add", "dora", "--role", "reader"),
-		await(first, asAdmin, "Forbidden"), s.Roost(ctx, "operator", "remove", "dora")); err != nil {
+	if err := await(first, asAdmin, ""); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "operator", "add", "dora", "--role", "reader"); err != nil {
+		return err
+	}
+	if err := await(first, asAdmin, "Forbidden"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "operator", "remove", "dora"); err != nil {
 		return err
 	}
 	second, err := s.addOperator(ctx, "dora", "operator")
 	if err != nil {
 		return err
 	}
-	return errors.Join(await(second, asEditor, ""), await(first, "get pods", "Forbidden"),
-		s.Roost(ctx, "operator", "remove", "dora"), await(second, "get pods", "Forbidden"))
+	if err := await(second, asEditor, ""); err != nil {
+		return err
+	}
+	if err := await(first, "get pods", "Forbidden"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "operator", "remove", "dora"); err != nil {
+		return err
+	}
+	return await(second, "get pods", "Forbidden")
 }
 
 // tryPod returns the arguments that have the API server admit a pod, without creating it.
@@ -76,10 +92,18 @@ func (s *site) confineOperator(ctx context.Context) error {
 	}
 	admin := func(line string) error { _, err := s.Kubectl(ctx, "", strings.Fields(line)...); return err }
 	mayRun := func(namespace string) error { _, err := asOperator(ctx, tryPod(namespace)...); return err }
-	if err := errors.Join(admin("create namespace shop"), admin("create namespace tools")); err != nil {
+	if err := admin("create namespace shop"); err != nil {
 		return err
 	}
-	if err := s.Eventually(ctx, func() error { return errors.Join(mayRun("shop"), mayRun("tools")) }); err != nil {
+	if err := admin("create namespace tools"); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error {
+		if err := mayRun("shop"); err != nil {
+			return err
+		}
+		return mayRun("tools")
+	}); err != nil {
 		return err
 	}
 	hostPath := `--overrides={"spec":{"volumes":[{"name":"v","hostPath":{"path":"/var/lib/roost"}}]}}`
@@ -99,8 +123,10 @@ func (s *site) confineOperator(ctx context.Context) error {
 			return fmt.Errorf("an operator may %s: %w", right, err)
 		}
 	}
-	if err := errors.Join(admin("label namespace shop pod-security.kubernetes.io/enforce=privileged"),
-		admin("create clusterrolebinding tools --clusterrole=cluster-admin --serviceaccount=tools:default")); err != nil {
+	if err := admin("label namespace shop pod-security.kubernetes.io/enforce=privileged"); err != nil {
+		return err
+	}
+	if err := admin("create clusterrolebinding tools --clusterrole=cluster-admin --serviceaccount=tools:default"); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error {
@@ -136,7 +162,10 @@ func (s *site) reconfigure(ctx context.Context) error {
 	if n, err := s.Number(ctx, "systemctl show --value -p NRestarts kubelet.service"); err != nil || n > 0 {
 		return fmt.Errorf("the kubelet failed %d times after its restart: %w", n, err)
 	}
-	return errors.Join(s.CheckWorkload(ctx), s.CheckQuietStart(ctx))
+	if err := s.CheckWorkload(ctx); err != nil {
+		return err
+	}
+	return s.CheckQuietStart(ctx)
 }
 
 // crashKubelet has the kubelet end a few seconds after each start. Its host must be degraded until that stops.

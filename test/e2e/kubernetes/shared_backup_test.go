@@ -1,7 +1,6 @@
 package kubernetes
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
@@ -20,7 +19,10 @@ func (s *site) sharedBackupSteps() {
 }
 
 func (s *site) backUpShared(ctx context.Context) error {
-	return cmp.Or(s.shareVolume(ctx), s.EnableLocalBackups(ctx, "rbd", "files"))
+	if err := s.shareVolume(ctx); err != nil {
+		return err
+	}
+	return s.EnableLocalBackups(ctx, "rbd", "files")
 }
 
 // readShared starts the pods. They must find the lines of the backup, and be able to write within their quota.
@@ -51,7 +53,10 @@ func (s *site) replaceShared(ctx context.Context) error {
 	if err == nil { // the kubelet unmounts it after the pods are gone
 		err = s.Eventually(ctx, func() error { return s.Roost(ctx, restore...) })
 	}
-	return cmp.Or(err, s.readShared(ctx))
+	if err != nil {
+		return err
+	}
+	return s.readShared(ctx)
 }
 
 func (s *site) recreateShared(ctx context.Context) error {
@@ -65,8 +70,17 @@ func (s *site) recreateShared(ctx context.Context) error {
 		}
 		return err
 	}
-	if err := cmp.Or(drop(), s.Roost(ctx, "backup", "restore", sharedItem, "shared")); err != nil {
+	if err := drop(); err != nil {
 		return err
 	}
-	return cmp.Or(s.readShared(ctx), drop(), s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil }))
+	if err := s.Roost(ctx, "backup", "restore", sharedItem, "shared"); err != nil {
+		return err
+	}
+	if err := s.readShared(ctx); err != nil {
+		return err
+	}
+	if err := drop(); err != nil {
+		return err
+	}
+	return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Backup = nil })
 }

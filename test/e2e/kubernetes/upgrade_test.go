@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -60,7 +59,10 @@ func (s *site) awaitServers(ctx context.Context) error {
 // withoutRestart returns a step during which these hosts must keep running, and their pods too.
 func (s *site) withoutRestart(run func(context.Context) error, hosts ...string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := errors.Join(s.awaitNodes(hosts...)(ctx), s.CheckWorkload(ctx)); err != nil {
+		if err := s.awaitNodes(hosts...)(ctx); err != nil {
+			return err
+		}
+		if err := s.CheckWorkload(ctx); err != nil {
 			return err
 		}
 		running := func() (string, error) {
@@ -128,7 +130,10 @@ func (s *site) moveAround(ctx context.Context) error {
 	if err := lost.PowerOff(); err != nil {
 		return err
 	}
-	if err := errors.Join(s.changeCluster(ctx, "the loss of the active controller"), lost.PowerOn(ctx)); err != nil {
+	if err := s.changeCluster(ctx, "the loss of the active controller"); err != nil {
+		return err
+	}
+	if err := lost.PowerOn(ctx); err != nil {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "controller-1", e2e.Serving)

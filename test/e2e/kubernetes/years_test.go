@@ -36,8 +36,19 @@ func TestYears(t *testing.T) {
 	s.Step("pods are replaced for longer than a certificate lasts", s.churn)
 	s.Step("its use of resources has leveled off without a restart", s.checkLevel)
 	s.Step("it is off until all its certificates have expired, and returns", func(ctx context.Context) error {
-		return errors.Join(s.Controller.PowerOff(), s.AwaitExpiry(ctx, time.Now()), s.bootWithVolume(ctx, s.lines),
-			s.CheckWorkload(ctx), s.CheckCertificates(ctx, s.Controller))
+		if err := s.Controller.PowerOff(); err != nil {
+			return err
+		}
+		if err := s.AwaitExpiry(ctx, time.Now()); err != nil {
+			return err
+		}
+		if err := s.bootWithVolume(ctx, s.lines); err != nil {
+			return err
+		}
+		if err := s.CheckWorkload(ctx); err != nil {
+			return err
+		}
+		return s.CheckCertificates(ctx, s.Controller)
 	})
 }
 
@@ -70,7 +81,10 @@ func resources() []resource {
 
 // sample checks the workloads, adds a line to the volume, and measures the resources.
 func (s *agingSite) sample(ctx context.Context) error {
-	err := errors.Join(s.checkVolume(ctx, s.lines), s.CheckWorkload(ctx))
+	err := s.checkVolume(ctx, s.lines)
+	if err == nil {
+		err = s.CheckWorkload(ctx)
+	}
 	s.lines += " more"
 	_, failed := s.keeper(ctx, "echo more >>/data/file; sync /data/file")
 	if s.samples == nil {
@@ -104,13 +118,19 @@ func (s *agingSite) update(ctx context.Context) error {
 	if err := s.UpdateComponents("ceph", "kubernetes")(ctx); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(s.Depot("2")), s.Eventually(ctx, func() error {
+	if err := os.RemoveAll(s.Depot("2")); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error {
 		var releases []api.Release
 		if err := s.Query(ctx, &releases, "release", "list"); err != nil || len(releases) > 3 {
 			return errors.Join(err, fmt.Errorf("the site still has %d releases", len(releases)))
 		}
 		return nil
-	}), s.sample(ctx))
+	}); err != nil {
+		return err
+	}
+	return s.sample(ctx)
 }
 
 func (s *agingSite) churn(ctx context.Context) error {
@@ -122,7 +142,10 @@ func (s *agingSite) churn(ctx context.Context) error {
 			return deleted
 		})
 		sleep.For(ctx, time.Until(began.Add(e2e.ShortLifetime*(n+1)/rounds)))
-		if err := errors.Join(err, s.sample(ctx)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.sample(ctx); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"errors"
 	"strings"
 )
 
@@ -13,18 +12,23 @@ func (s *site) removeOperator(ctx context.Context) error {
 	if err := s.Roost(ctx, "operator", "add", "carol", "--role", "operator", "--file", file); err != nil {
 		return err
 	}
-	if err := errors.Join(s.Roost(ctx, "--site", file, "ceph", "access", dir),
-		s.Roost(ctx, "--site", file, "openstack", "credentials", dir)); err != nil {
+	if err := s.Roost(ctx, "--site", file, "ceph", "access", dir); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "--site", file, "openstack", "credentials", dir); err != nil {
 		return err
 	}
 	script := func(lines ...string) func() error {
 		return func() error { return s.StockScript(ctx, source+strings.Join(lines, "\n")) }
 	}
-	if err := errors.Join(
-		s.Eventually(ctx, script("rbd ls volumes", "openstack token issue")),
-		script("ceph auth ls 2>&1 | grep 'access denied'", "openstack user list 2>&1 | grep 403",
-			"openstack server list")(),
-		s.Roost(ctx, "operator", "remove", "carol")); err != nil {
+	if err := s.Eventually(ctx, script("rbd ls volumes", "openstack token issue")); err != nil {
+		return err
+	}
+	if err := script("ceph auth ls 2>&1 | grep 'access denied'", "openstack user list 2>&1 | grep 403",
+		"openstack server list")(); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "operator", "remove", "carol"); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, script("rbd ls volumes 2>&1 | grep -i 'permission denied'",

@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 
@@ -81,19 +80,36 @@ func (s *site) useAll(n int) func(context.Context) error {
 		if err == nil && out != "Bound Bound" {
 			err = fmt.Errorf("claims are %q", out)
 		}
-		return errors.Join(err, s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx),
-			s.reachOutside("stored", n)(ctx))
+		if err != nil {
+			return err
+		}
+		if err := s.CheckWorkload(ctx); err != nil {
+			return err
+		}
+		if err := s.reachGuest("stored", n)(ctx); err != nil {
+			return err
+		}
+		return s.reachOutside("stored", n)(ctx)
 	}
 }
 
 // createOnSecond creates an object in Kubernetes and in OpenStack while release 2 runs.
 func (s *site) createOnSecond(ctx context.Context) error {
 	_, err := s.Kubectl(ctx, "", "create", "secret", "generic", "of-release-2")
-	return errors.Join(err, s.openstack(ctx, nil, "network", "create", "of-release-2"))
+	if err != nil {
+		return err
+	}
+	return s.openstack(ctx, nil, "network", "create", "of-release-2")
 }
 
 // checkCreated checks that the rollback has kept those objects, because no schema has changed.
 func (s *site) checkCreated(ctx context.Context) error {
 	_, err := s.Kubectl(ctx, "", "get", "secret", "of-release-2")
-	return errors.Join(err, s.openstack(ctx, nil, "network", "show", "of-release-2"), s.CheckCeph(ctx))
+	if err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil, "network", "show", "of-release-2"); err != nil {
+		return err
+	}
+	return s.CheckCeph(ctx)
 }

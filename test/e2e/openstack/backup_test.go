@@ -19,19 +19,30 @@ func (s *site) restoreVM(ctx context.Context) error {
 	if err := s.Roost(ctx, "backup", "restore", "vm/till", "twin"); err != nil {
 		return err
 	}
-	return cmp.Or(s.awaitBoot(ctx, "twin", 6), s.verbs(ctx, "delete twin --yes"))
+	if err := s.awaitBoot(ctx, "twin", 6); err != nil {
+		return err
+	}
+	return s.verbs(ctx, "delete twin --yes")
 }
 
 // backUpDebian backs the running VM "debian" up twice, and then turns backups of data off.
 func (s *site) backUpDebian(ctx context.Context) error {
 	var list api.DataBackups
-	err := cmp.Or(s.BackUpData(ctx), s.Query(ctx, &list, "backup", "list", "vm/debian"))
+	err := s.BackUpData(ctx)
+	if err == nil {
+		err = s.Query(ctx, &list, "backup", "list", "vm/debian")
+	}
 	if err != nil || len(list.Items) == 0 {
 		return cmp.Or(err, errors.New("the VM has no backup"))
 	}
 	first := list.Items[0]
-	if err := cmp.Or(s.BackUpData(ctx), s.Roost(ctx, "backup", "verify", "vm/debian"),
-		s.Query(ctx, &list, "backup", "list", "vm/debian")); err != nil {
+	if err := s.BackUpData(ctx); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "backup", "verify", "vm/debian"); err != nil {
+		return err
+	}
+	if err := s.Query(ctx, &list, "backup", "list", "vm/debian"); err != nil {
 		return err
 	}
 	second := list.Items[0]

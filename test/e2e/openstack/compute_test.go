@@ -185,9 +185,10 @@ func (s *site) openOutside(name string) func(context.Context) error {
 		if err := s.openstack(ctx, &floating, "floating", "ip", "create", "outside"); err != nil {
 			return err
 		}
-		return errors.Join(
-			s.openstack(ctx, nil, "router", "add", "subnet", "edge", "inner"),
-			s.openstack(ctx, nil, "server", "add", "floating", "ip", name, floating.Address))
+		if err := s.openstack(ctx, nil, "router", "add", "subnet", "edge", "inner"); err != nil {
+			return err
+		}
+		return s.openstack(ctx, nil, "server", "add", "floating", "ip", name, floating.Address)
 	}
 }
 

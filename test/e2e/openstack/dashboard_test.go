@@ -76,6 +76,8 @@ func (s *site) openDashboard(ctx context.Context) error {
 		return err
 	}
 	s.Figure("a browser logs in, makes a network and logs out", e2e.Since(start))
-	return errors.Join(s.openstack(ctx, nil, "network", "show", "clicked"),
-		s.openstack(ctx, nil, "subnet", "show", "clicked"))
+	if err := s.openstack(ctx, nil, "network", "show", "clicked"); err != nil {
+		return err
+	}
+	return s.openstack(ctx, nil, "subnet", "show", "clicked")
 }

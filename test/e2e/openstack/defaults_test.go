@@ -36,7 +36,10 @@ func TestOldDefaults(t *testing.T) {
 		s.Step("update to 0.4", s.updateTo("0.4"))
 		s.Step("the pod and the virtual machine run", s.checkStarts(2))
 		s.Step("it serves an ingress without its password", func(ctx context.Context) error {
-			return errors.Join(s.createIngresses(ctx), s.checkGuarded(http.StatusOK)(ctx))
+			if err := s.createIngresses(ctx); err != nil {
+				return err
+			}
+			return s.checkGuarded(http.StatusOK)(ctx)
 		})
 		s.Step("it has no firewall", s.AwaitFirewall(spec.FirewallOff))
 		s.Step("an import of an image is interrupted", s.interruptImport)
@@ -79,7 +82,13 @@ func (s *site) updateTo(n string) func(context.Context) error {
 // checkStarts returns the step that checks that the pods work, and that the virtual machine has started n times.
 func (s *site) checkStarts(n int) func(context.Context) error {
 	return func(ctx context.Context) error {
-		return errors.Join(s.forgetCloud(), s.CheckWorkload(ctx), s.reachGuest("stored", n)(ctx))
+		if err := s.forgetCloud(); err != nil {
+			return err
+		}
+		if err := s.CheckWorkload(ctx); err != nil {
+			return err
+		}
+		return s.reachGuest("stored", n)(ctx)
 	}
 }
 
@@ -108,8 +117,10 @@ func (s *site) checkPodsUndisturbed(ctx context.Context) error {
 func (s *site) checkGuarded(status int) func(context.Context) error {
 	const page = "://" + e2e.PoolFirst + "/health"
 	return func(ctx context.Context) error {
-		return errors.Join(s.AwaitStatus(ctx, "https"+page, "shop.example", http.StatusOK),
-			s.AwaitStatus(ctx, "http"+page, "admin.example", status))
+		if err := s.AwaitStatus(ctx, "https"+page, "shop.example", http.StatusOK); err != nil {
+			return err
+		}
+		return s.AwaitStatus(ctx, "http"+page, "admin.example", status)
 	}
 }
 
@@ -143,7 +154,10 @@ func (s *site) awaitMigration(ctx context.Context) error {
 	err := s.Eventually(ctx, func() error {
 		var c spec.SiteConfig
 		status, err := s.SiteStatus(ctx)
-		if err := errors.Join(err, s.Query(ctx, &c, "site", "config")); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.Query(ctx, &c, "site", "config"); err != nil {
 			return err
 		}
 		k, p := c.Kubernetes, status.Placement
@@ -161,7 +175,13 @@ func (s *site) awaitMigration(ctx context.Context) error {
 		return err
 	}
 	_, err = s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, allComponents()...))
-	return errors.Join(err, s.Roost(ctx, "site", "config", "history"), s.Roost(ctx, "site", "status"))
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "site", "config", "history"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "site", "status")
 }
 
 // awaitRetiredAlarms takes until ten minutes after the boot, when the host reports which of its checks are gone.
@@ -178,13 +198,23 @@ func (s *site) awaitRetiredAlarms(ctx context.Context) error {
 const sharedStatus = "CEPH_ARGS= ceph --conf shared/ceph.conf --keyring shared/ceph.client.admin.keyring status"
 
 func (s *site) issueSharedKey(ctx context.Context) error {
-	return errors.Join(s.Roost(ctx, "operator", "add", "bob", "--role", "admin", "--file", s.Path("bob.json")),
-		s.Roost(ctx, "ceph", "access", s.Path("access", "shared")), s.StockScript(ctx, sharedStatus))
+	if err := s.Roost(ctx, "operator", "add", "bob", "--role", "admin", "--file", s.Path("bob.json")); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "ceph", "access", s.Path("access", "shared")); err != nil {
+		return err
+	}
+	return s.StockScript(ctx, sharedStatus)
 }
 
 func (s *site) endSharedKey(ctx context.Context) error {
-	if err := errors.Join(s.Roost(ctx, "ceph", "access", s.Path("access", "own")),
-		s.StockScript(ctx, sharedStatus), s.Roost(ctx, "operator", "remove", "bob", "--yes")); err != nil {
+	if err := s.Roost(ctx, "ceph", "access", s.Path("access", "own")); err != nil {
+		return err
+	}
+	if err := s.StockScript(ctx, sharedStatus); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "operator", "remove", "bob", "--yes"); err != nil {
 		return err
 	}
 	if err := s.Eventually(ctx, func() error {

@@ -3,7 +3,6 @@ package openstack
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -121,15 +120,24 @@ func (s *site) defineVM(ctx context.Context, c *cloud, name string) (definition.
 	}
 	if name, ok := server["key_name"].(string); ok {
 		pair, err := d.record(ctx, nova+"os-keypairs/"+name+"?user_id="+server["user_id"].(string))
-		if err := cmp.Or(err, d.fields.Add("server/public_key", pair["public_key"])); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err := d.fields.Add("server/public_key", pair["public_key"]); err != nil {
 			return nil, err
 		}
 	}
 	domain, err := s.Exec(ctx, s.Controller, "virsh dumpxml --inactive "+vm.ID)
-	if err := cmp.Or(err, d.fields.AddXML("libvirt", []byte(domain))); err != nil {
+	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(d.addVolumes(ctx, vm), d.addPorts(ctx, vm, domain))
+	if err := d.fields.AddXML("libvirt", []byte(domain)); err != nil {
+		return nil, err
+	}
+	err = d.addVolumes(ctx, vm)
+	if err == nil {
+		err = d.addPorts(ctx, vm, domain)
+	}
 	return nameDisks(d.finish()), err
 }
 
@@ -137,7 +145,10 @@ func (d *definer) addVolumes(ctx context.Context, vm api.VM) error {
 	for i, disk := range slices.DeleteFunc(vm.Disks, func(d api.VMDisk) bool { return d.Volume == "" }) {
 		path := "volumes/" + strconv.Itoa(i)
 		attachment, err := d.record(ctx, nova+"servers/"+vm.ID+"/os-volume_attachments/"+disk.Volume)
-		if err := cmp.Or(err, d.fields.Add(path+"/nova", attachment)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := d.fields.Add(path+"/nova", attachment); err != nil {
 			return err
 		}
 		if _, err := d.fetch(ctx, path, cinder+"volumes/"+disk.Volume); err != nil {
@@ -170,10 +181,14 @@ func (d *definer) addPorts(ctx context.Context, vm api.VM, domain string) error 
 		}
 		err = d.fields.Add(path+"/tag", attachment["tag"])
 		for _, address := range floating {
-			err = cmp.Or(err, d.add(path+"/floating", address))
+			if err == nil {
+				err = d.add(path+"/floating", address)
+			}
 		}
 		for _, id := range port["security_groups"].([]any) {
-			err = cmp.Or(err, d.addGroup(ctx, id.(string)))
+			if err == nil {
+				err = d.addGroup(ctx, id.(string))
+			}
 		}
 		if err != nil {
 			return err

@@ -44,7 +44,13 @@ func (s *site) startIngress(ctx context.Context) error {
 func (s *site) createIngresses(ctx context.Context) error {
 	_, err := s.Exec(ctx, s.Controller, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc "+
 		"-subj /CN=shop.example -keyout /run/shop.key -out /run/shop.crt")
-	if err := errors.Join(err, s.SetPool(ctx), s.Apply(ctx, "exposed.yaml")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.SetPool(ctx); err != nil {
+		return err
+	}
+	if err := s.Apply(ctx, "exposed.yaml"); err != nil {
 		return err
 	}
 	_, secret := s.Kubectl(ctx, "", "create", "secret", "tls", "shop", "--cert=/run/shop.crt", "--key=/run/shop.key")
@@ -55,11 +61,19 @@ func (s *site) createIngresses(ctx context.Context) error {
 // checkIngress expects the ingress on port 443 of the pool's address, and Horizon on that of the host.
 func (s *site) checkIngress(ctx context.Context) error {
 	const page = "://" + e2e.PoolFirst + "/health"
-	return errors.Join(
-		s.AwaitStatus(ctx, "https"+page, "shop.example", http.StatusOK),
-		s.AwaitStatus(ctx, "http"+page, "admin.example", http.StatusServiceUnavailable),
-		s.CheckStatus(ctx, "http"+page, "plain.example", http.StatusServiceUnavailable),
-		s.CheckStatus(ctx, "http://"+e2e.PoolFirst+"/.well-known/acme-challenge/%2E%2E/%2e%2e/health", "plain.example",
-			http.StatusServiceUnavailable),
-		s.AwaitStatus(ctx, "https://"+lab.Controller+"/auth/login/", "", http.StatusOK))
+	if err := s.AwaitStatus(ctx, "https"+page, "shop.example", http.StatusOK); err != nil {
+		return err
+	}
+	if err := s.AwaitStatus(ctx, "http"+page, "admin.example", http.StatusServiceUnavailable); err != nil {
+		return err
+	}
+	if err := s.CheckStatus(ctx, "http"+page, "plain.example", http.StatusServiceUnavailable); err != nil {
+		return err
+	}
+	if err := s.CheckStatus(ctx, "http://"+e2e.PoolFirst+"/.well-known/acme-challenge/%2E%2E/%2e%2e/health",
+		"plain.example",
+		http.StatusServiceUnavailable); err != nil {
+		return err
+	}
+	return s.AwaitStatus(ctx, "https://"+lab.Controller+"/auth/login/", "", http.StatusOK)
 }

@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 )
@@ -10,9 +9,12 @@ import (
 // useLAN starts a virtual machine on the network that a new site has. It must get a lease from the LAN's DHCP server,
 // and respond to the LAN and to its own host, whose NIC it shares.
 func (s *site) useLAN(ctx context.Context) error {
-	if err := errors.Join(s.openstack(ctx, nil, "port", "create", "plain", "--network", "lan", "--no-fixed-ip"),
-		s.openstack(ctx, nil, "server", "create", "plain", "--flavor", "tiny", "--image", "guest", "--port", "plain",
-			"--wait")); err != nil {
+	if err := s.openstack(ctx, nil, "port", "create", "plain", "--network", "lan", "--no-fixed-ip"); err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil, "server", "create", "plain", "--flavor", "tiny", "--image", "guest", "--port",
+		"plain",
+		"--wait"); err != nil {
 		return err
 	}
 	var address string
@@ -27,7 +29,15 @@ func (s *site) useLAN(ctx context.Context) error {
 		return err
 	}
 	_, err := s.Client(ctx, "curl -sSf --max-time 30 --retry 5 --retry-connrefused http://"+address+"/")
-	return errors.Join(err, s.Script(ctx, s.Controller, "ping -c 1 -w 30 -M do -s 1472 "+address+
-		`; test "$(ovs-vsctl get port vms-lan trunks)" = "[0]"`), s.CheckGuestIsolation(ctx, address),
-		s.openstack(ctx, nil, "server", "delete", "plain", "--wait"))
+	if err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "ping -c 1 -w 30 -M do -s 1472 "+address+
+		`; test "$(ovs-vsctl get port vms-lan trunks)" = "[0]"`); err != nil {
+		return err
+	}
+	if err := s.CheckGuestIsolation(ctx, address); err != nil {
+		return err
+	}
+	return s.openstack(ctx, nil, "server", "delete", "plain", "--wait")
 }

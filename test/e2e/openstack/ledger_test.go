@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 
@@ -36,9 +35,13 @@ type ledger struct {
 }
 
 func (l *ledger) create(ctx context.Context) error {
-	if err := errors.Join(l.Upload(ctx, "ledger", string(append(ledgerSector(), make([]byte, 1<<20-512)...))),
-		l.openstack(ctx, nil, "image", "create", "--file", e2e.ClientDir+"/ledger", "ledger"),
-		l.verbs(ctx, "create ledger --image ledger"+smallVM)); err != nil {
+	if err := l.Upload(ctx, "ledger", string(append(ledgerSector(), make([]byte, 1<<20-512)...))); err != nil {
+		return err
+	}
+	if err := l.openstack(ctx, nil, "image", "create", "--file", e2e.ClientDir+"/ledger", "ledger"); err != nil {
+		return err
+	}
+	if err := l.verbs(ctx, "create ledger --image ledger"+smallVM); err != nil {
 		return err
 	}
 	return l.awaitLog(ctx, "ledger", "+++\n")

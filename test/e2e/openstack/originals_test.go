@@ -96,7 +96,10 @@ func (o *originals) createWeb(ctx context.Context) error {
 	}
 	_, err := o.cloud.create(ctx, cinder+"volumes",
 		`{"volume": {"name": "spare", "size": 1, "description": "Archive", "metadata": {"owner": "finance"}}}`)
-	return cmp.Or(err, o.verbs(ctx, "disk add web --size 1G"))
+	if err != nil {
+		return err
+	}
+	return o.verbs(ctx, "disk add web --size 1G")
 }
 
 func (o *originals) installTill(ctx context.Context) error {
@@ -137,7 +140,10 @@ func (o *originals) importMoved(ctx context.Context) error {
 	if o.ceph {
 		further = diskOnSATA
 	}
-	if err := cmp.Or(os.Mkdir(dir, 0o700), packOVA(ctx, dir, fmt.Sprintf(movedOVF, further))); err != nil {
+	if err := os.Mkdir(dir, 0o700); err != nil {
+		return err
+	}
+	if err := packOVA(ctx, dir, fmt.Sprintf(movedOVF, further)); err != nil {
 		return err
 	}
 	return o.verbs(ctx, "import "+dir+"/moved.ova --network net0=yard --network net1=lan --cpus 1 --memory 64M")
@@ -205,7 +211,10 @@ func (o *originals) powerOff(ctx context.Context, name string) error {
 		return err
 	}
 	destroy := fmt.Sprintf("virsh destroy %s || virsh domstate %[1]s | grep 'shut off'", vm.ID)
-	return cmp.Or(o.Script(ctx, o.Controller, destroy), o.awaitState(ctx, name, api.VMStopped))
+	if err := o.Script(ctx, o.Controller, destroy); err != nil {
+		return err
+	}
+	return o.awaitState(ctx, name, api.VMStopped)
 }
 
 func (o *originals) define(ctx context.Context, item string) (definition.Fields, error) {
@@ -290,7 +299,9 @@ func (o *originals) restoreBeside() {
 			}
 			err := o.check(ctx, item, name, beside)
 			if strings.HasPrefix(item, "vm/") {
-				err = errors.Join(err, o.verbs(ctx, "delete --yes "+name))
+				if err == nil {
+					err = o.verbs(ctx, "delete --yes "+name)
+				}
 			}
 			return err
 		})
@@ -349,7 +360,9 @@ func (o *originals) restoreAtAnotherSite(install func(context.Context) error, re
 			}
 			err := o.check(ctx, item, name, anotherSite)
 			if name == "efi" {
-				err = errors.Join(err, o.verbs(ctx, "stop efi"))
+				if err == nil {
+					err = o.verbs(ctx, "stop efi")
+				}
 			}
 			return err
 		})
@@ -361,8 +374,19 @@ type restoreFrom func(ctx context.Context, item, name string) error
 // installAnotherSite replaces the host with a blank one, and installs a site with new keys. Flags are for roost site
 // init. The directory of the first site becomes "first".
 func (s *site) installAnotherSite(ctx context.Context, components []string, flags ...string) (err error) {
-	if err := errors.Join(s.Controller.PowerOff(), s.Controller.Remove(), os.Rename(s.Path("site"), s.Path("first")),
-		os.RemoveAll(s.Path("config")), os.RemoveAll(s.Path("cloud"))); err != nil {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.Controller.Remove(); err != nil {
+		return err
+	}
+	if err := os.Rename(s.Path("site"), s.Path("first")); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(s.Path("config")); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(s.Path("cloud")); err != nil {
 		return err
 	}
 	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {

@@ -1,7 +1,6 @@
 package openstack
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -31,11 +30,26 @@ func TestReplace(t *testing.T) {
 
 func (s *site) replaceHost(ctx context.Context) (err error) {
 	iso, medium := s.Path("release.iso"), s.Path("spare.iso")
-	err = cmp.Or(s.Controller.SetCable(false), s.Controller.PowerOff(), s.Controller.Remove(),
-		s.ExportBackup(ctx, "site/demo", s.Path("saved")),
-		s.Roost(ctx, "image", "iso", s.Depot("1"), iso, "--release", s.Digest("1")),
-		s.Roost(ctx, "site", "medium", s.Path("site"), iso, medium), os.Remove(iso))
+	err = s.Controller.SetCable(false)
 	if err != nil {
+		return err
+	}
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.Controller.Remove(); err != nil {
+		return err
+	}
+	if err := s.ExportBackup(ctx, "site/demo", s.Path("saved")); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "image", "iso", s.Depot("1"), iso, "--release", s.Digest("1")); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "site", "medium", s.Path("site"), iso, medium); err != nil {
+		return err
+	}
+	if err := os.Remove(iso); err != nil {
 		return err
 	}
 	s.Controller, err = s.Lab.Add(lab.Spec{
@@ -45,14 +59,17 @@ func (s *site) replaceHost(ctx context.Context) (err error) {
 		return err
 	}
 	var found [][]byte
-	err = cmp.Or(s.Controller.PowerOn(ctx), s.Eventually(ctx, func() error {
+	err = s.Controller.PowerOn(ctx)
+	if err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error {
 		console, _ := os.ReadFile(s.Controller.ConsoleLog())
 		if found = regexp.MustCompile(`Fingerprint +([a-z ]+)\r`).FindSubmatch(console); found == nil {
 			return errors.New("the spare shows no fingerprint")
 		}
 		return nil
-	}))
-	if err != nil {
+	}); err != nil {
 		return err
 	}
 	return s.Roost(ctx, "site", "replace", s.Path("site"), "--backup", s.Path("saved", "site.backup"),

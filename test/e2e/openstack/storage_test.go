@@ -3,7 +3,6 @@ package openstack
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -61,7 +60,10 @@ func (s *site) importImage(ctx context.Context, file, format, contents string) e
 	if err == nil && (image.Format != format || !strings.HasPrefix(sum, fmt.Sprintf("%x", sha256.Sum256(want)))) {
 		err = fmt.Errorf("the image of %s is %s with SHA-256 %s", file, image.Format, sum)
 	}
-	return errors.Join(err, s.Roost(ctx, "vm", "image", "remove", "imported"))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "vm", "image", "remove", "imported")
 }
 
 func (s *site) importImages(ctx context.Context) error {
@@ -116,7 +118,10 @@ func (s *site) storageSteps() func(context.Context) error {
 	var before string
 	s.Step("an image is stored in Ceph", func(ctx context.Context) (err error) {
 		before, err = s.Exec(ctx, s.Controller, listPools)
-		return errors.Join(err, s.storeImage(ctx))
+		if err != nil {
+			return err
+		}
+		return s.storeImage(ctx)
 	})
 	s.Step("a volume is its clone", s.cloneVolume)
 	s.Step("a volume of a qcow2 image has its contents", s.convertVolume)
@@ -197,7 +202,10 @@ func (s *site) cloneVolume(ctx context.Context) error {
 	if want := "parent: glance/" + image.ID + "@snap"; err == nil && !strings.Contains(info, want) {
 		err = fmt.Errorf("the volume has no %s: %s", want, info)
 	}
-	return errors.Join(err, s.sameVolume(ctx, v.ID))
+	if err != nil {
+		return err
+	}
+	return s.sameVolume(ctx, v.ID)
 }
 
 // sameVolume compares a volume with the source of the image.

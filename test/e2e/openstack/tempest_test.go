@@ -77,23 +77,35 @@ func (s *tempest) configure(ctx context.Context) error {
 	var outside struct{ ID string }
 	for i := range images {
 		name := fmt.Sprint("guest-", i)
-		if err := errors.Join(s.verbs(ctx, "image add "+name+" "+filepath.Join(s.root, "srv/guest.raw")),
-			s.openstack(ctx, &images[i], "image", "show", name),
-			s.openstack(ctx, nil, words(fmt.Sprintf("flavor create %s --id %d --ram %d --disk 1", name, 101+i,
-				192+32*i))...)); err != nil {
+		if err := s.verbs(ctx, "image add "+name+" "+filepath.Join(s.root, "srv/guest.raw")); err != nil {
+			return err
+		}
+		if err := s.openstack(ctx, &images[i], "image", "show", name); err != nil {
+			return err
+		}
+		if err := s.openstack(ctx, nil, words(fmt.Sprintf("flavor create %s --id %d --ram %d --disk 1", name, 101+i,
+			192+32*i))...); err != nil {
 			return err
 		}
 	}
 	extensions, err := s.openstackText(ctx, words("extension list --network -f value -c Alias")...)
 	config, missing := os.ReadFile("testdata/tempest.conf")
-	if err := errors.Join(err, missing, s.openstack(ctx, &outside, "network", "show", "outside")); err != nil {
+	if err != nil {
+		return err
+	}
+	if missing != nil {
+		return missing
+	}
+	if err := s.openstack(ctx, &outside, "network", "show", "outside"); err != nil {
 		return err
 	}
 	config = fmt.Appendf(config, "[compute]\nimage_ref = %s\nimage_ref_alt = %s\n[network]\npublic_network_id = %s\n"+
 		"[network-feature-enabled]\napi_extensions = %s\n",
 		images[0].ID, images[1].ID, outside.ID, strings.Join(words(extensions), ","))
-	return errors.Join(os.WriteFile(s.Path("cloud", "tempest.conf"), config, 0o644),
-		e2e.Tool(ctx, "cp", "testdata/tempest-excluded", s.Path("cloud", "excluded")))
+	if err := os.WriteFile(s.Path("cloud", "tempest.conf"), config, 0o644); err != nil {
+		return err
+	}
+	return e2e.Tool(ctx, "cp", "testdata/tempest-excluded", s.Path("cloud", "excluded"))
 }
 
 // run is the step that runs the tests which match a regular expression of Python.

@@ -13,15 +13,25 @@ import (
 func (s *site) verifyWorkloads(ctx context.Context) error {
 	change := func(quota, service string) error {
 		_, err := s.Kubectl(ctx, "", strings.Fields("--namespace kube-system "+quota)...)
-		return errors.Join(err,
-			s.openstack(ctx, nil, "compute", "service", "set", service, "controller-0", "nova-compute"))
+		if err != nil {
+			return err
+		}
+		return s.openstack(ctx, nil, "compute", "service", "set", service, "controller-0", "nova-compute")
 	}
 	verify := func(want api.CheckStatus) error {
 		_, err := s.Verify(ctx, map[string]api.CheckStatus{"controller-0 pod": want, "controller-0 vm": want})
 		return err
 	}
-	if err := errors.Join(change("create quota none --hard persistentvolumeclaims=0", "--disable"),
-		verify(api.CheckFailed), change("delete quota none", "--enable"), verify(api.CheckPassed)); err != nil {
+	if err := change("create quota none --hard persistentvolumeclaims=0", "--disable"); err != nil {
+		return err
+	}
+	if err := verify(api.CheckFailed); err != nil {
+		return err
+	}
+	if err := change("delete quota none", "--enable"); err != nil {
+		return err
+	}
+	if err := verify(api.CheckPassed); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error {

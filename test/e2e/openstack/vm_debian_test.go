@@ -23,7 +23,10 @@ func (s *site) debianSteps() {
 	var guest *ssh.Client
 	s.Step("build a cloud image of Debian", func(ctx context.Context) (err error) {
 		image, err = cloudimage.Build(ctx, s.Output())
-		return errors.Join(err, os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644))
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(s.Path("login.pub"), []byte(s.AuthorizedKey()), 0o644)
 	})
 	s.Step("one command makes a VM of it that accepts SSH", func(ctx context.Context) (err error) {
 		s.AllowIdle(15 * time.Minute) // the guest is emulated
@@ -136,5 +139,8 @@ func (s *site) timeSnapshot(ctx context.Context, guest *ssh.Client) error {
 	if session, err = guest.NewSession(); err != nil {
 		return err
 	}
-	return errors.Join(<-taken, session.Run("sudo journalctl -b | grep guest-fsfreeze"))
+	if err := <-taken; err != nil {
+		return err
+	}
+	return session.Run("sudo journalctl -b | grep guest-fsfreeze")
 }

@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -36,7 +35,10 @@ func outside(f func(context.Context) error) chromedp.Action[chromedp.Void] {
 func (s *site) photograph(name string) chromedp.Action[chromedp.Void] {
 	return outside(func(ctx context.Context) error {
 		picture, err := chromedp.Run(ctx, chromedp.FullScreenshot(100))
-		return errors.Join(err, os.WriteFile(s.Path("browser", name+".png"), picture, 0o644))
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(s.Path("browser", name+".png"), picture, 0o644)
 	})
 }
 
@@ -46,7 +48,10 @@ const hasText = `(c => c.width > 0 && c.getContext('2d').getImageData(0, 0, c.wi
 
 func (s *site) typeAtScreen(ctx context.Context) error {
 	steps, err := s.openScreen(ctx, "web")
-	if err = errors.Join(err, e2e.TrustAuthority(ctx, s.Path("browser", "vm"), s.Path("cloud", "ca.crt"))); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := e2e.TrustAuthority(ctx, s.Path("browser", "vm"), s.Path("cloud", "ca.crt")); err != nil {
 		return err
 	}
 	logEnds := func(text string) chromedp.Action[chromedp.Void] {
@@ -78,7 +83,13 @@ func (s *site) useVMPages(ctx context.Context) error {
 	})
 	var image struct{ ID string }
 	steps, failed := s.openScreen(ctx, "web")
-	if err = errors.Join(err, failed, s.openstack(ctx, &image, "image", "show", "sector")); err != nil {
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	if err := s.openstack(ctx, &image, "image", "show", "sector"); err != nil {
 		return err
 	}
 	link := func(text string) chromedp.Action[chromedp.Void] {

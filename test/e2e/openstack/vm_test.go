@@ -1,7 +1,6 @@
 package openstack
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"encoding/json"
@@ -115,11 +114,17 @@ func installerISO() []byte {
 
 func (s *site) addBootImages(ctx context.Context) error {
 	const create = "image create --container-format bare --file " + e2e.ClientDir
-	return errors.Join(
-		s.Upload(ctx, "sector", string(append(bootSector(), make([]byte, 1<<20-512)...))),
-		s.Upload(ctx, "setup", string(installerISO())),
-		s.openstack(ctx, nil, words(create+"/sector --disk-format raw --property os_shutdown_timeout=0 sector")...),
-		s.openstack(ctx, nil, words(create+"/setup --disk-format iso setup")...))
+	if err := s.Upload(ctx, "sector", string(append(bootSector(), make([]byte, 1<<20-512)...))); err != nil {
+		return err
+	}
+	if err := s.Upload(ctx, "setup", string(installerISO())); err != nil {
+		return err
+	}
+	if err := s.openstack(ctx, nil,
+		words(create+"/sector --disk-format raw --property os_shutdown_timeout=0 sector")...); err != nil {
+		return err
+	}
+	return s.openstack(ctx, nil, words(create+"/setup --disk-format iso setup")...)
 }
 
 // cloudInventory lists the resources that belong to single VMs.
@@ -157,8 +162,10 @@ const smallVM = " --network yard --cpus 1 --memory 64M --disk 1G"
 
 func (s *site) createVM(ctx context.Context) error {
 	var vm api.VM
-	err := errors.Join(s.verbs(ctx, "create web --image sector --start-order 3"+smallVM),
-		s.Query(ctx, &vm, "vm", "show", "web"))
+	err := s.verbs(ctx, "create web --image sector --start-order 3"+smallVM)
+	if err == nil {
+		err = s.Query(ctx, &vm, "vm", "show", "web")
+	}
 	if err != nil || vm.State != api.VMRunning || len(vm.Addresses()) != 2 || vm.StartOrder == nil {
 		return errors.Join(err, fmt.Errorf("the VM is %+v", vm))
 	}
@@ -186,9 +193,11 @@ func (s *site) revertVM(ctx context.Context) error {
 
 func (s *site) growVM(ctx context.Context) error {
 	var vm api.VM
-	err := errors.Join(
-		s.verbs(ctx, "resize web --memory 96M --disk 2G --yes", "disk add web --size 1G", "nic add web --network yard"),
-		s.Query(ctx, &vm, "vm", "show", "web"))
+	err := s.verbs(ctx, "resize web --memory 96M --disk 2G --yes", "disk add web --size 1G",
+		"nic add web --network yard")
+	if err == nil {
+		err = s.Query(ctx, &vm, "vm", "show", "web")
+	}
 	if err != nil || vm.Memory != 96<<20 || len(vm.Disks) != 2 || vm.Disks[0].Size != 2<<30 || len(vm.NICs) != 2 {
 		return errors.Join(err, fmt.Errorf("the VM is %+v", vm))
 	}
@@ -217,13 +226,22 @@ func (s *site) crashVM(ctx context.Context) error {
 	}
 	kill := `kill -9 "$(cat /run/libvirt/qemu/$(virsh domname ` + vm.ID + `).pid)"`
 	for boot := 3; boot <= 5; boot++ {
-		if err := cmp.Or(s.Script(ctx, s.Controller, kill), s.awaitBoot(ctx, "till", boot)); err != nil {
+		if err := s.Script(ctx, s.Controller, kill); err != nil {
+			return err
+		}
+		if err := s.awaitBoot(ctx, "till", boot); err != nil {
 			return err
 		}
 	}
 	failed := func(list []api.Alarm) bool { return e2e.HasAlarm(list, "machine-failed") }
 	var events json.RawMessage
-	err := cmp.Or(s.Script(ctx, s.Controller, kill), s.AwaitAlarms(ctx, failed), s.Query(ctx, &events, "event", "list"))
+	err := s.Script(ctx, s.Controller, kill)
+	if err == nil {
+		err = s.AwaitAlarms(ctx, failed)
+	}
+	if err == nil {
+		err = s.Query(ctx, &events, "event", "list")
+	}
 	if err == nil && !strings.Contains(string(events), "restart 3 of 3 of virtual machine till") {
 		err = errors.New("the event log has no third restart")
 	}
@@ -246,8 +264,13 @@ func packOVA(ctx context.Context, dir, descriptor string) error {
 	pack := exec.CommandContext(ctx, "sh", "-ec", "truncate -s 1M moved.raw; "+
 		"qemu-img convert -O vmdk -o subformat=streamOptimized moved.raw root.vmdk; tar cf moved.ova *.ovf root.vmdk")
 	pack.Dir = dir
-	return errors.Join(os.WriteFile(dir+"/moved.raw", bootSector(), 0o644),
-		os.WriteFile(dir+"/moved.ovf", []byte(descriptor), 0o644), pack.Run())
+	if err := os.WriteFile(dir+"/moved.raw", bootSector(), 0o644); err != nil {
+		return err
+	}
+	if err := os.WriteFile(dir+"/moved.ovf", []byte(descriptor), 0o644); err != nil {
+		return err
+	}
+	return pack.Run()
 }
 
 // importVMs imports a file that the site converts, and one that it writes straight to its volume.
@@ -263,13 +286,20 @@ func (s *site) importVMs(ctx context.Context) error {
 	for source, disks := range map[string]int{"moved.ova": 2, "moved.raw --mac " + importedMAC: 1} {
 		var vm api.VM
 		verb := "import " + dir + "/" + source + " --network yard --cpus 1 --memory 64M"
-		err := errors.Join(s.verbs(ctx, verb), s.Query(ctx, &vm, "vm", "show", "moved"))
+		err := s.verbs(ctx, verb)
+		if err == nil {
+			err = s.Query(ctx, &vm, "vm", "show", "moved")
+		}
 		if err != nil || len(vm.Disks) != disks || len(vm.NICs) != 1 || vm.NICs[0].MAC != importedMAC {
 			return errors.Join(err, fmt.Errorf("the VM is %+v", vm))
 		}
-		if err := errors.Join(s.awaitBoot(ctx, "moved", 1),
-			s.Refused(ctx, []string{"in use by the VM moved"}, words("vm "+verb+" --name twin")...),
-			s.verbs(ctx, "delete moved --yes")); err != nil {
+		if err := s.awaitBoot(ctx, "moved", 1); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{"in use by the VM moved"}, words("vm "+verb+" --name twin")...); err != nil {
+			return err
+		}
+		if err := s.verbs(ctx, "delete moved --yes"); err != nil {
 			return err
 		}
 	}
@@ -292,7 +322,10 @@ func (s *site) interruptCreation(ctx context.Context) error {
 			return err
 		}
 	}
-	err := errors.Join(s.Eventually(ctx, isListed(true)), cmd.Process.Signal(os.Interrupt))
+	err := s.Eventually(ctx, isListed(true))
+	if err == nil {
+		err = cmd.Process.Signal(os.Interrupt)
+	}
 	if cmd.Wait(); err != nil || cmd.ProcessState.ExitCode() != 130 {
 		return errors.Join(err, fmt.Errorf("the command ended with %s", cmd.ProcessState))
 	}

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,14 +29,22 @@ func TestAddresses(t *testing.T) {
 	s.AddWorker()
 	s.Step("all use the management subnet", s.isAt("10.78."))
 	s.Step("no step of a move can be skipped", func(ctx context.Context) error {
-		return errors.Join(
-			s.Refusal(s.SetSubnets(ctx, "10.80.0.10", subnet(78), subnet(80, management)), "first add the subnet"),
-			s.Refusal(s.SetSubnets(ctx, "10.79.0.10", subnet(79, management)), "control plane uses it"))
+		if err := s.Refusal(s.SetSubnets(ctx, "10.80.0.10", subnet(78), subnet(80, management)),
+			"first add the subnet"); err != nil {
+			return err
+		}
+		return s.Refusal(s.SetSubnets(ctx, "10.79.0.10", subnet(79, management)), "control plane uses it")
 	})
 	move := s.ApplySubnets("10.79.0.10", subnet(77), subnet(78), subnet(79, management, provisioning))
 	s.Step("the site moves, and returns with the previous revision", func(ctx context.Context) error {
 		var before spec.SiteConfig
-		if err := errors.Join(s.Query(ctx, &before, "site", "config"), move(ctx), s.isAt("10.79.")(ctx)); err != nil {
+		if err := s.Query(ctx, &before, "site", "config"); err != nil {
+			return err
+		}
+		if err := move(ctx); err != nil {
+			return err
+		}
+		if err := s.isAt("10.79.")(ctx); err != nil {
 			return err
 		}
 		if err := s.Roost(ctx, "site", "config", "restore", fmt.Sprint(before.Revision)); err != nil {
@@ -56,13 +63,19 @@ func TestAddresses(t *testing.T) {
 // isAt returns a step that waits until the URLs of the store's members and of the controllers have a prefix.
 func (s *site) isAt(prefix string) func(context.Context) error {
 	return func(ctx context.Context) error {
-		if err := errors.Join(s.AwaitMoved(ctx), s.AwaitVoters(ctx, 3)); err != nil {
+		if err := s.AwaitMoved(ctx); err != nil {
+			return err
+		}
+		if err := s.AwaitVoters(ctx, 3); err != nil {
 			return err
 		}
 		return s.Eventually(ctx, func() error {
 			var record api.Site
 			status, err := s.SiteStatus(ctx)
-			if err := errors.Join(err, s.Query(ctx, &record, "site", "show")); err != nil {
+			if err != nil {
+				return err
+			}
+			if err := s.Query(ctx, &record, "site", "show"); err != nil {
 				return err
 			}
 			for _, m := range status.Store.Members {
@@ -119,14 +132,26 @@ func (s *site) readdressController(ctx context.Context) error {
 func (s *site) startCold(ctx context.Context) (err error) {
 	hosts := []string{"controller-0", "controller-1", "controller-2", "worker-0"}
 	for _, host := range hosts {
-		err = errors.Join(err, s.MachineOf(host).PowerOff())
+		if err == nil {
+			err = s.MachineOf(host).PowerOff()
+		}
 	}
 	began := time.Now()
 	for _, host := range hosts {
-		err = errors.Join(err, s.MachineOf(host).PowerOn(ctx))
+		if err == nil {
+			err = s.MachineOf(host).PowerOn(ctx)
+		}
 	}
 	for _, host := range hosts {
-		err = errors.Join(err, s.AwaitReport(ctx, host, began))
+		if err == nil {
+			err = s.AwaitReport(ctx, host, began)
+		}
 	}
-	return errors.Join(err, s.isAt("10.79.")(ctx), s.Roost(ctx, "alarm", "list"))
+	if err != nil {
+		return err
+	}
+	if err := s.isAt("10.79.")(ctx); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "alarm", "list")
 }

@@ -33,13 +33,29 @@ func TestBMC(t *testing.T) {
 func (s *site) fenceWorker(ctx context.Context) error {
 	err := s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}})
 	_, failed := s.AwaitInstance(ctx, "writer", "controller-0")
-	if err := errors.Join(err, failed, s.AwaitFencing(ctx, "worker-0", "unarmed"), s.awaitHeartbeats(ctx, "worker-0"),
-		s.Lab.SetSwitch(lab.Bridge, false)); err != nil {
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	if err := s.AwaitFencing(ctx, "worker-0", "unarmed"); err != nil {
+		return err
+	}
+	if err := s.awaitHeartbeats(ctx, "worker-0"); err != nil {
+		return err
+	}
+	if err := s.Lab.SetSwitch(lab.Bridge, false); err != nil {
 		return err
 	}
 	sleep.For(ctx, 25*time.Second)
-	if err := errors.Join(s.Lab.SetSwitch(lab.Bridge, true), s.AwaitReport(ctx, "worker-0", time.Now()),
-		s.awaitHeartbeats(ctx, "worker-0")); err != nil {
+	if err := s.Lab.SetSwitch(lab.Bridge, true); err != nil {
+		return err
+	}
+	if err := s.AwaitReport(ctx, "worker-0", time.Now()); err != nil {
+		return err
+	}
+	if err := s.awaitHeartbeats(ctx, "worker-0"); err != nil {
 		return err
 	}
 	var audit []api.Record
@@ -50,8 +66,13 @@ func (s *site) fenceWorker(ctx context.Context) error {
 	if slices.ContainsFunc(audit, attempted) {
 		return errors.New("the site tried to power the worker off")
 	}
-	err = errors.Join(s.Worker.SetCable(false), s.awaitTakeover(ctx, "worker-0", api.ProofPower),
-		s.Query(ctx, &audit, "audit"))
+	err = s.Worker.SetCable(false)
+	if err == nil {
+		err = s.awaitTakeover(ctx, "worker-0", api.ProofPower)
+	}
+	if err == nil {
+		err = s.Query(ctx, &audit, "audit")
+	}
 	if err == nil && !slices.ContainsFunc(audit, attempted) {
 		err = errors.New("the audit log has no power-off")
 	}
@@ -72,24 +93,43 @@ func (s *site) awaitHeartbeats(ctx context.Context, host string) error {
 }
 
 func (s *site) registerBMCs(ctx context.Context) error {
-	if err := errors.Join(s.AddBMC(ctx, "controller-0"), s.AddBMC(ctx, "worker-0")); err != nil {
+	if err := s.AddBMC(ctx, "controller-0"); err != nil {
+		return err
+	}
+	if err := s.AddBMC(ctx, "worker-0"); err != nil {
 		return err
 	}
 	b := s.Controller.BMC()
-	return errors.Join(
-		s.Refused(ctx, []string{"another machine"},
-			"host", "bmc", "worker-0", "--address", b.URL(), "--user", b.User, "--password-file", b.PasswordFile),
-		s.Refused(ctx, []string{"in-band"}, "host", "bmc", "worker-0"),
-		s.Refused(ctx, []string{"only controller", "--force"}, "host", "power", "controller-0", "off"),
-		s.CheckMemory(ctx, s.Controller, "roost-control.service", 150),
-		s.CheckMemory(ctx, s.Worker, "roostd.service", 60),
-	)
+	if err := s.Refused(ctx, []string{"another machine"},
+		"host", "bmc", "worker-0", "--address", b.URL(), "--user", b.User,
+		"--password-file", b.PasswordFile); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"in-band"}, "host", "bmc", "worker-0"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"only controller", "--force"}, "host", "power", "controller-0",
+		"off"); err != nil {
+		return err
+	}
+	if err := s.CheckMemory(ctx, s.Controller, "roost-control.service", 150); err != nil {
+		return err
+	}
+	return s.CheckMemory(ctx, s.Worker, "roostd.service", 60)
 }
 
 func (s *site) failFan(ctx context.Context) error {
 	_, err := s.Worker.StartBMC(redfish.FanFailed)
-	if err := errors.Join(err, s.Roost(ctx, "host", "bmc", "worker-0", "--check"),
-		s.Roost(ctx, "host", "sensors", "worker-0"), s.Roost(ctx, "host", "sensors", "worker-0", "--log")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "bmc", "worker-0", "--check"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "sensors", "worker-0"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "sensors", "worker-0", "--log"); err != nil {
 		return err
 	}
 	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "fan-failed") })
@@ -100,7 +140,9 @@ func (s *site) changeBMC(ctx context.Context) error {
 		redfish.OtherMachine: "another machine", redfish.NewCertificate: "certificate", redfish.NewPassword: "password",
 	} {
 		_, err := s.Worker.StartBMC(fault)
-		err = errors.Join(err, s.Refused(ctx, []string{text}, "host", "power", "worker-0", "off"))
+		if err == nil {
+			err = s.Refused(ctx, []string{text}, "host", "power", "worker-0", "off")
+		}
 		if err != nil || !s.Worker.Running() {
 			return fmt.Errorf("%s: running: %v, error: %v", fault, s.Worker.Running(), err)
 		}
@@ -111,7 +153,10 @@ func (s *site) changeBMC(ctx context.Context) error {
 // restartWorker runs an action, and waits until the worker serves in another boot.
 func (s *site) restartWorker(ctx context.Context, action func() error) error {
 	before, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
-	if err := errors.Join(err, action()); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := action(); err != nil {
 		return err
 	}
 	_, err = s.AwaitHost(ctx, "worker-0", func(h *api.Host) error {
@@ -125,8 +170,10 @@ func (s *site) restartWorker(ctx context.Context, action func() error) error {
 
 func (s *site) cycleWorker(ctx context.Context) error {
 	return s.restartWorker(ctx, func() error {
-		_, err := s.Worker.StartBMC(redfish.EarlyOff)
-		if err := errors.Join(err, s.Roost(ctx, "host", "power", "worker-0", "off")); err != nil || s.Worker.Running() {
+		if _, err := s.Worker.StartBMC(redfish.EarlyOff); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "host", "power", "worker-0", "off"); err != nil || s.Worker.Running() {
 			return fmt.Errorf("running: %v, error: %v", s.Worker.Running(), err)
 		}
 		return s.Roost(ctx, "host", "power", "worker-0", "on")

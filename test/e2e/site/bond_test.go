@@ -150,5 +150,8 @@ func (s *site) failSkip(ctx context.Context) error {
 	if len(failures) != 1 || !strings.Contains(failures[0].Reason, images.ErrSkippedRelease.Error()) {
 		return fmt.Errorf("the host reports the failures %+v", failures)
 	}
-	return errors.Join(s.Roost(ctx, "update", "abort"), s.Roost(ctx, "host", "clear", "controller-0"))
+	if err := s.Roost(ctx, "update", "abort"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "clear", "controller-0")
 }

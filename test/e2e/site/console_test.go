@@ -263,7 +263,10 @@ func (o *operator) failOver(ctx context.Context) error {
 	o.tab.Visit("/alarms")
 	o.tab.Within(patience(), isLive)
 	// The cable goes first: this computer's kernel would close the connections of a container that ends.
-	if err := errors.Join(o.MachineOf(name).SetCable(false), o.MachineOf(name).PowerOff()); err != nil {
+	if err := o.MachineOf(name).SetCable(false); err != nil {
+		return err
+	}
+	if err := o.MachineOf(name).PowerOff(); err != nil {
 		return err
 	}
 	start := time.Now()

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -52,7 +51,10 @@ func (s *site) loseActive(ctx context.Context) error {
 		return err
 	}
 	since := time.Now()
-	if err := errors.Join(s.AwaitReport(ctx, "worker-0", since), s.AwaitReport(ctx, next, since)); err != nil {
+	if err := s.AwaitReport(ctx, "worker-0", since); err != nil {
+		return err
+	}
+	if err := s.AwaitReport(ctx, next, since); err != nil {
 		return err
 	}
 	return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "host-offline") })
@@ -91,10 +93,18 @@ func (s *site) loseMajority(ctx context.Context) error {
 	for _, m := range status.Store.Members {
 		logs := func() error { return s.Roost(ctx, "host", "logs", m.Name, "--lines", "3") }
 		if m.UnreachableSince.IsZero() {
-			err = errors.Join(err, s.Eventually(ctx, logs))
+			if err == nil {
+				err = s.Eventually(ctx, logs)
+			}
 		}
 	}
-	return errors.Join(err, s.Roost(ctx, "site", "status"), s.Roost(ctx, "alarm", "list"))
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "site", "status"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "alarm", "list")
 }
 
 func (s *site) regainController(ctx context.Context) error {
@@ -137,11 +147,14 @@ func (s *site) bootAlone(ctx context.Context) error {
 	if status, err := s.SiteStatus(ctx); err != nil || !status.Stale || len(status.Store.Members) != 3 {
 		return fmt.Errorf("without quorum the status is %+v: %w", status, err)
 	}
-	return errors.Join(
-		s.Eventually(ctx, func() error { return s.Roost(ctx, "host", "logs", "controller-1", "--lines", "3") }),
-		s.Refused(ctx, []string{"cannot change the site"}, "alarm", "raise", "leak", "water"),
-		s.Refused(ctx, []string{"cannot sign in", "roost site status"}, "console"),
-	)
+	if err := s.Eventually(ctx,
+		func() error { return s.Roost(ctx, "host", "logs", "controller-1", "--lines", "3") }); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"cannot change the site"}, "alarm", "raise", "leak", "water"); err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{"cannot sign in", "roost site status"}, "console")
 }
 
 func (s *site) bootOthers(ctx context.Context) error {
@@ -152,7 +165,10 @@ func (s *site) bootOthers(ctx context.Context) error {
 	if err := s.regainController(ctx); err != nil {
 		return err
 	}
-	return errors.Join(s.AwaitReport(ctx, "worker-0", start), s.AwaitReport(ctx, "controller-1", start))
+	if err := s.AwaitReport(ctx, "worker-0", start); err != nil {
+		return err
+	}
+	return s.AwaitReport(ctx, "controller-1", start)
 }
 
 func (s *site) powerCycle(ctx context.Context, names ...string) error {

@@ -20,16 +20,23 @@ func TestDelta(t *testing.T) {
 	s.InstallPair()
 	s.Step("push release 2 from a depot that also has release 1", func(ctx context.Context) error {
 		both := s.Path("depot")
-		err := errors.Join(s.Roost(ctx, "release", "copy", s.Depot("1"), both, "--release", s.Digest("1")),
-			s.Roost(ctx, "release", "copy", s.Depot("2"), both, "--release", s.Digest("2")))
+		err := s.Roost(ctx, "release", "copy", s.Depot("1"), both, "--release", s.Digest("1"))
+		if err == nil {
+			err = s.Roost(ctx, "release", "copy", s.Depot("2"), both, "--release", s.Digest("2"))
+		}
 		began := time.Now()
-		err = errors.Join(err, s.Roost(ctx, "release", "push", both, "--release", s.Digest("2")))
+		if err == nil {
+			err = s.Roost(ctx, "release", "push", both, "--release", s.Digest("2"))
+		}
 		s.Figure("making, sending and rebuilding the delta", e2e.Since(began))
 		return err
 	})
 	s.Step("each host updates by the delta", func(ctx context.Context) error {
 		var u api.Update
-		err := errors.Join(s.UpdateAll("2", "worker-0", "controller-0")(ctx), s.Query(ctx, &u, "update", "status"))
+		err := s.UpdateAll("2", "worker-0", "controller-0")(ctx)
+		if err == nil {
+			err = s.Query(ctx, &u, "update", "status")
+		}
 		for _, h := range u.Hosts {
 			if s.Figure("bytes that "+h.Name+" saved", e2e.Megabytes(h.Saved)); h.Saved == 0 {
 				err = errors.Join(err, fmt.Errorf("%s downloaded the full image", h.Name))
@@ -38,15 +45,20 @@ func TestDelta(t *testing.T) {
 		return err
 	})
 	s.Step("the hosts stage the next release", func(ctx context.Context) error {
-		return errors.Join(s.Publish(ctx, "next"), s.Roost(ctx, "update", "stage", s.Digest("next"), "--wait"))
+		if err := s.Publish(ctx, "next"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "update", "stage", s.Digest("next"), "--wait")
 	})
 	s.Step("the controller follows a canary after its soak", s.updateWithCanary)
 }
 
 func (s *site) updateWithCanary(ctx context.Context) error {
 	var u api.Update
-	if err := errors.Join(s.Roost(ctx, "update", "start", s.Digest("next"), "--canary", "1", "--soak", "1m", "--wait"),
-		s.Query(ctx, &u, "update", "status")); err != nil {
+	if err := s.Roost(ctx, "update", "start", s.Digest("next"), "--canary", "1", "--soak", "1m", "--wait"); err != nil {
+		return err
+	}
+	if err := s.Query(ctx, &u, "update", "status"); err != nil {
 		return err
 	}
 	if len(u.Hosts) != 2 || !u.Hosts[0].Canary || u.Hosts[1].Started.Sub(u.Hosts[0].Finished) < time.Minute {

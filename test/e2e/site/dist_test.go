@@ -77,7 +77,10 @@ func (s *site) searchDist(ctx context.Context, dir string) error {
 	if private.searchTree(ctx, s.Fixture.Keys) == nil {
 		return errors.New("the search finds no private key in the key set")
 	}
-	return errors.Join(private.searchTree(ctx, dir), private.searchTree(ctx, s.Path("package")))
+	if err := private.searchTree(ctx, dir); err != nil {
+		return err
+	}
+	return private.searchTree(ctx, s.Path("package"))
 }
 
 // secrets are fragments of private keys. Its methods fail if they find one.

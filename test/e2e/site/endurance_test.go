@@ -63,10 +63,15 @@ func (s *site) loadSteps(duration time.Duration) {
 	})
 	s.Step("no host freezes them", func(ctx context.Context) error {
 		s.AllowIdle(duration)
-		err := errors.Join(s.AwaitFencing(ctx, "controller-0", "armed"), s.AwaitFencing(ctx, "controller-1", "armed"))
+		err := s.AwaitFencing(ctx, "controller-0", "armed")
+		if err == nil {
+			err = s.AwaitFencing(ctx, "controller-1", "armed")
+		}
 		for range busy * runtime.NumCPU() {
-			err = errors.Join(err, s.Script(ctx, s.Controller,
-				"systemd-run --collect -p RuntimeMaxSec="+duration.String()+" sh -c 'while :; do :; done'"))
+			if err == nil {
+				err = s.Script(ctx, s.Controller,
+					"systemd-run --collect -p RuntimeMaxSec="+duration.String()+" sh -c 'while :; do :; done'")
+			}
 		}
 		var sum, load, samples, armed float64
 		for end := time.Now().Add(duration); err == nil && time.Now().Before(end) && sleep.For(ctx, time.Minute); {

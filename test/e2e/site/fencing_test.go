@@ -36,8 +36,13 @@ func TestFencing(t *testing.T) {
 		return s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true})
 	})
 	s.withOwner("its host is armed, and cannot be declared off", func(ctx context.Context, host string) error {
-		return errors.Join(s.Roost(ctx, "site", "status"), s.Script(ctx, s.MachineOf(host), systemdWatchdog+"0"),
-			s.Refused(ctx, []string{"still sends heartbeats"}, "host", "fence", host, "--is-off"))
+		if err := s.Roost(ctx, "site", "status"); err != nil {
+			return err
+		}
+		if err := s.Script(ctx, s.MachineOf(host), systemdWatchdog+"0"); err != nil {
+			return err
+		}
+		return s.Refused(ctx, []string{"still sends heartbeats"}, "host", "fence", host, "--is-off")
 	})
 	s.withOwner("the active controller loses its cable: fenced by lease", func(ctx context.Context, host string) error {
 		return s.cutAndFence(ctx, host, api.ProofLease)
@@ -45,7 +50,10 @@ func TestFencing(t *testing.T) {
 	s.withOwner("the guard hangs: the watchdog resets its host before the proof", s.hangGuard)
 	s.partialSteps()
 	s.withOwner("with a BMC, the host is powered off, and on again", func(ctx context.Context, host string) error {
-		return errors.Join(s.AddBMC(ctx, host), s.cutAndFence(ctx, host, api.ProofPower))
+		if err := s.AddBMC(ctx, host); err != nil {
+			return err
+		}
+		return s.cutAndFence(ctx, host, api.ProofPower)
 	})
 	s.withOwner("all daemons and control planes stop: nothing freezes", func(ctx context.Context, host string) error {
 		return s.outage(ctx, host, 20*time.Second, "0", func(on bool) error {
@@ -61,7 +69,9 @@ func TestFencing(t *testing.T) {
 		return s.outage(ctx, host, 15*time.Second, "1", func(on bool) (err error) {
 			for _, other := range threeControllers {
 				if other != host {
-					err = errors.Join(err, s.MachineOf(other).SetCable(on))
+					if err == nil {
+						err = s.MachineOf(other).SetCable(on)
+					}
 				}
 			}
 			return err
@@ -86,9 +96,17 @@ func (s *site) withOwner(name string, run func(ctx context.Context, host string)
 	s.Step(name, func(ctx context.Context) error {
 		host, err := s.AwaitInstance(ctx, "writer")
 		for _, other := range threeControllers {
-			err = cmp.Or(err, s.AwaitFencing(ctx, other, "armed", "unarmed"))
+			if err == nil {
+				err = s.AwaitFencing(ctx, other, "armed", "unarmed")
+			}
 		}
-		if err := cmp.Or(err, s.AwaitVoters(ctx, 3), s.AwaitFencing(ctx, host, "armed")); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.AwaitVoters(ctx, 3); err != nil {
+			return err
+		}
+		if err := s.AwaitFencing(ctx, host, "armed"); err != nil {
 			return err
 		}
 		return run(ctx, host)
@@ -130,24 +148,41 @@ func (s *site) writerLog(ctx context.Context) (began time.Time, err error) {
 // awaitTakeover waits until the service has left a host, whose fence must have the given proof.
 func (s *site) awaitTakeover(ctx context.Context, host string, proof api.Proof) error {
 	var f api.HostFencing
-	_, err := s.AwaitInstance(ctx, "writer", host)
-	if err = cmp.Or(err, s.Query(ctx, &f, "host", "fence", host)); err == nil &&
-		(!f.Fence.IsCleared() || f.Fence.Proof != proof) {
-		err = fmt.Errorf("the service moved with the fence %+v, want the proof %s", f.Fence, proof)
+	if _, err := s.AwaitInstance(ctx, "writer", host); err != nil {
+		return err
 	}
-	return err
+	if err := s.Query(ctx, &f, "host", "fence", host); err != nil {
+		return err
+	}
+	if !f.Fence.IsCleared() || f.Fence.Proof != proof {
+		return fmt.Errorf("the service moved with the fence %+v, want the proof %s", f.Fence, proof)
+	}
+	return nil
 }
 
 // cutAndFence pulls the cable of a host until it is fenced, and waits until it has returned by itself.
 func (s *site) cutAndFence(ctx context.Context, host string, proof api.Proof) error {
 	var f api.HostFencing
 	m, cut := s.MachineOf(host), time.Now()
-	err := errors.Join(m.SetCable(false), s.AwaitFencing(ctx, host, "suspect", "proving", "cleared"),
-		s.Query(ctx, &f, "host", "fence", host), s.awaitTakeover(ctx, host, proof))
-	if proof != api.ProofPower { // a container has no port while it is off, and boots with its cable in
-		err = errors.Join(err, m.SetCable(true))
+	err := m.SetCable(false)
+	if err == nil {
+		err = s.AwaitFencing(ctx, host, "suspect", "proving", "cleared")
 	}
-	if err := errors.Join(err, s.AwaitReturn(ctx, host)); err != nil {
+	if err == nil {
+		err = s.Query(ctx, &f, "host", "fence", host)
+	}
+	if err == nil {
+		err = s.awaitTakeover(ctx, host, proof)
+	}
+	if proof != api.ProofPower { // a container has no port while it is off, and boots with its cable in
+		if err == nil {
+			err = m.SetCable(true)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.AwaitReturn(ctx, host); err != nil {
 		return err
 	}
 	since := func(t time.Time) string { return t.Sub(cut).Round(100 * time.Millisecond).String() }
@@ -161,8 +196,10 @@ func (s *site) cutAndFence(ctx context.Context, host string, proof api.Proof) er
 func (s *site) hangGuard(ctx context.Context, host string) error {
 	var before api.ServiceGroup
 	m := s.MachineOf(host)
-	if err := errors.Join(s.Query(ctx, &before, "service", "show", "writer"),
-		s.Script(ctx, m, "touch /run/before; systemctl kill -s STOP roost-guard")); err != nil {
+	if err := s.Query(ctx, &before, "service", "show", "writer"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, m, "touch /run/before; systemctl kill -s STOP roost-guard"); err != nil {
 		return err
 	}
 	untilProof, cancel := context.WithTimeout(ctx, 25*time.Second)
@@ -171,7 +208,10 @@ func (s *site) hangGuard(ctx context.Context, host string) error {
 		return err
 	}
 	_, err := s.AwaitGroup(ctx, "writer", func(g *api.ServiceGroup) bool { return g.Epoch > before.Epoch })
-	return errors.Join(err, s.AwaitReport(ctx, host, time.Now()))
+	if err != nil {
+		return err
+	}
+	return s.AwaitReport(ctx, host, time.Now())
 }
 
 // outage switches something off for a time. No host and no process of the service may restart.
@@ -182,17 +222,32 @@ func (s *site) outage(ctx context.Context, host string, d time.Duration, frozen 
 	)
 	s.AllowIdle(d)
 	before, err := s.onControllers(ctx, identity)
-	if err := errors.Join(err, set(false)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := set(false); err != nil {
 		return err
 	}
 	sleep.For(ctx, d)
 	m := s.MachineOf(host)
-	err = errors.Join(s.Script(ctx, m, "grep -x "+frozen+freezer), set(true), s.awaitControllers(ctx))
+	err = s.Script(ctx, m, "grep -x "+frozen+freezer)
+	if err == nil {
+		err = set(true)
+	}
+	if err == nil {
+		err = s.awaitControllers(ctx)
+	}
 	after, failed := s.onControllers(ctx, identity)
 	if before != after {
 		err = errors.Join(err, fmt.Errorf("boots and processes were %q, and are %q", before, after))
 	}
-	return errors.Join(err, failed, s.Eventually(ctx, func() error { return s.Script(ctx, m, "grep -x 0"+freezer) }))
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	return s.Eventually(ctx, func() error { return s.Script(ctx, m, "grep -x 0"+freezer) })
 }
 
 func (s *site) testFence(ctx context.Context) error {
@@ -202,17 +257,54 @@ func (s *site) testFence(ctx context.Context) error {
 	hasQuorum := func(list []api.Alarm) bool {
 		return !e2e.HasAlarm(list, "quorum-lost") && !e2e.HasAlarm(list, "quorum-at-risk")
 	}
-	return errors.Join(err, s.AwaitVoters(ctx, 3), s.AddBMC(ctx, host), s.AwaitAlarms(ctx, hasQuorum),
-		s.Roost(ctx, "host", "fence", host, "--test"))
+	if err != nil {
+		return err
+	}
+	if err := s.AwaitVoters(ctx, 3); err != nil {
+		return err
+	}
+	if err := s.AddBMC(ctx, host); err != nil {
+		return err
+	}
+	if err := s.AwaitAlarms(ctx, hasQuorum); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "fence", host, "--test")
 }
 
 func (s *site) fenceByOperator(ctx context.Context, host string) error {
 	m := s.MachineOf(host)
 	set := func(f *spec.Fencing) error { return s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.Fencing = f }) }
-	return errors.Join(set(&spec.Fencing{Lease: new(false), Power: new(false)}), s.AwaitFencing(ctx, host, "unarmed"),
-		s.Eventually(ctx, func() error { return s.Script(ctx, m, systemdWatchdog+"1min") }),
-		m.PowerOff(), s.AwaitFencing(ctx, host, "held"),
-		s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "fencing-held") }),
-		s.Roost(ctx, "service", "show", "writer"), s.Roost(ctx, "host", "fence", host, "--is-off"),
-		s.awaitTakeover(ctx, host, api.ProofPerson), m.PowerOn(ctx), set(&spec.Fencing{}))
+	if err := set(&spec.Fencing{Lease: new(false), Power: new(false)}); err != nil {
+		return err
+	}
+	if err := s.AwaitFencing(ctx, host, "unarmed"); err != nil {
+		return err
+	}
+	if err := s.Eventually(ctx, func() error { return s.Script(ctx, m, systemdWatchdog+"1min") }); err != nil {
+		return err
+	}
+	if err := m.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.AwaitFencing(ctx, host, "held"); err != nil {
+		return err
+	}
+	if err := s.AwaitAlarms(ctx,
+		func(list []api.Alarm) bool { return e2e.HasAlarm(list, "fencing-held") }); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "service", "show", "writer"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "fence", host, "--is-off"); err != nil {
+		return err
+	}
+	if err := s.awaitTakeover(ctx, host, api.ProofPerson); err != nil {
+		return err
+	}
+	if err := m.PowerOn(ctx); err != nil {
+		return err
+	}
+	return set(&spec.Fencing{})
 }

@@ -1,7 +1,6 @@
 package site
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,9 +14,22 @@ import (
 // checkFirewall connects from the lab's own namespace, which is in the hosts' subnet but is no host.
 func (s *site) checkFirewall(ctx context.Context) error {
 	status := &api.FirewallStatus{}
-	err := cmp.Or(s.ExpectPort(ctx, "22", true), s.ExpectPort(ctx, "7444", false), s.ExpectPort(ctx, "9100", false),
-		s.Script(ctx, s.Worker, "timeout 60 bash -c '</dev/tcp/"+lab.Controller+"/9100' 2>&1 | grep refused"),
-		s.Query(ctx, status, "host", "firewall", "controller-0"), s.Roost(ctx, "host", "firewall", "worker-0"))
+	err := s.ExpectPort(ctx, "22", true)
+	if err == nil {
+		err = s.ExpectPort(ctx, "7444", false)
+	}
+	if err == nil {
+		err = s.ExpectPort(ctx, "9100", false)
+	}
+	if err == nil {
+		err = s.Script(ctx, s.Worker, "timeout 60 bash -c '</dev/tcp/"+lab.Controller+"/9100' 2>&1 | grep refused")
+	}
+	if err == nil {
+		err = s.Query(ctx, status, "host", "firewall", "controller-0")
+	}
+	if err == nil {
+		err = s.Roost(ctx, "host", "firewall", "worker-0")
+	}
 	if err != nil || !slices.ContainsFunc(status.Denials,
 		func(d api.FirewallDenial) bool { return d.Source == lab.Gateway && d.Port == 7444 }) {
 		return errors.Join(err, fmt.Errorf("the controller reports the denials %v", status.Denials))
@@ -37,13 +49,25 @@ func (s *site) failFirewallChange(ctx context.Context) error {
 		})
 		return err
 	}
-	if err := cmp.Or(s.Script(ctx, s.Controller, inDaemon+"mount --bind /usr/bin/false /usr/sbin/nft"),
-		s.Roost(ctx, "host", "config", "set", "controller-0", "firewall.management=[192.0.2.0/24]")); err != nil {
+	if err := s.Script(ctx, s.Controller, inDaemon+"mount --bind /usr/bin/false /usr/sbin/nft"); err != nil {
 		return err
 	}
-	if err := cmp.Or(await(true), s.Script(ctx, s.Controller, inDaemon+"umount -l /usr/sbin/nft"),
-		s.ExpectPort(ctx, "22", true), s.ExpectPort(ctx, "7444", false),
-		s.Roost(ctx, "host", "config", "unset", "controller-0", "firewall.management")); err != nil {
+	if err := s.Roost(ctx, "host", "config", "set", "controller-0", "firewall.management=[192.0.2.0/24]"); err != nil {
+		return err
+	}
+	if err := await(true); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, inDaemon+"umount -l /usr/sbin/nft"); err != nil {
+		return err
+	}
+	if err := s.ExpectPort(ctx, "22", true); err != nil {
+		return err
+	}
+	if err := s.ExpectPort(ctx, "7444", false); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "config", "unset", "controller-0", "firewall.management"); err != nil {
 		return err
 	}
 	return await(false)

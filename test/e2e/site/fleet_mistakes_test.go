@@ -117,7 +117,10 @@ func (f *fleet) restoreDrill(ctx context.Context) error {
 		return err
 	}
 	file := strings.ReplaceAll(string(text), live.MAC(), spare.MAC())
-	if err := errors.Join(os.WriteFile(office.Path("site.yaml"), []byte(file), 0o600), spare.PowerOn(ctx)); err != nil {
+	if err := os.WriteFile(office.Path("site.yaml"), []byte(file), 0o600); err != nil {
+		return err
+	}
+	if err := spare.PowerOn(ctx); err != nil {
 		return err
 	}
 	restore := []string{
@@ -141,7 +144,10 @@ func (f *fleet) restoreDrill(ctx context.Context) error {
 	if err := f.Query(ctx, &listed, "fleet", "show", "direct"); err != nil || len(listed.Retired) > 0 {
 		return errors.Join(fmt.Errorf("the hub refuses the controllers %v", listed.Retired), err)
 	}
-	return errors.Join(office.Down(), f.awaitReach(ctx, "direct"))
+	if err := office.Down(); err != nil {
+		return err
+	}
+	return f.awaitReach(ctx, "direct")
 }
 
 // roostIn runs roost in the network of a site. Its error has the output.
@@ -163,8 +169,11 @@ func (f *fleet) roostIn(ctx context.Context, l *lab.Lab, args ...string) error {
 func (f *fleet) revert(ctx context.Context) error {
 	apply := func(text, soak string) error {
 		dir := f.Path("fleet")
-		err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/fleet.yaml", []byte(text), 0o600))
+		err := os.MkdirAll(dir, 0o700)
 		if err != nil {
+			return err
+		}
+		if err := os.WriteFile(dir+"/fleet.yaml", []byte(text), 0o600); err != nil {
 			return err
 		}
 		return f.Roost(ctx, "fleet", "apply", dir, "--yes", "--select", "name!=proxied", "--soak", soak)
@@ -183,13 +192,24 @@ func (f *fleet) revert(ctx context.Context) error {
 	}
 	f.AllowIdle(5 * time.Minute) // two trials
 	before, err := await("inspected", false)
-	if err := errors.Join(err, f.Roost(ctx, "fleet", "label", "inspected", "canary-"),
-		apply("updates: {rate: 1Mbit}\n", "1h")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := f.Roost(ctx, "fleet", "label", "inspected", "canary-"); err != nil {
+		return err
+	}
+	if err := apply("updates: {rate: 1Mbit}\n", "1h"); err != nil {
 		return err
 	}
 	var bad, correction api.Campaign
 	_, err = await("direct", true)
-	if err := errors.Join(err, f.Query(ctx, &bad, "campaign", "status"), apply("updates: null\n", "1s")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := f.Query(ctx, &bad, "campaign", "status"); err != nil {
+		return err
+	}
+	if err := apply("updates: null\n", "1s"); err != nil {
 		return err
 	}
 	err = f.Poll(ctx, 2*time.Second, func() error {
@@ -198,7 +218,10 @@ func (f *fleet) revert(ctx context.Context) error {
 		}
 		return errors.New("the correction is running")
 	})
-	if err := errors.Join(err, f.Query(ctx, &bad, "campaign", "status", bad.ID)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := f.Query(ctx, &bad, "campaign", "status", bad.ID); err != nil {
 		return err
 	}
 	if bad.State != api.Aborted || correction.State != api.Done {
@@ -209,7 +232,10 @@ func (f *fleet) revert(ctx context.Context) error {
 		return errors.Join(fmt.Errorf("site inspected has gone from revision %d to %d", before, after), err)
 	}
 	_, err = await("direct", false)
-	return errors.Join(err, f.Roost(ctx, "fleet", "label", "inspected", "canary=true"))
+	if err != nil {
+		return err
+	}
+	return f.Roost(ctx, "fleet", "label", "inspected", "canary=true")
 }
 
 func (f *fleet) removeAndReadmit(ctx context.Context) error {

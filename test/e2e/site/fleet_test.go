@@ -93,10 +93,10 @@ func (f *fleet) openConsole(ctx context.Context, name string) error {
 	cmd := f.Command(ctx, "console", "--site", "hub:"+name, "-o", "json")
 	cmd.Stderr = f.Out
 	out, err := cmd.StdoutPipe()
-	if err == nil {
-		err = f.Lab.Start(cmd)
-	}
 	if err != nil {
+		return err
+	}
+	if err := f.Lab.Start(cmd); err != nil {
 		return err
 	}
 	defer func() { cmd.Process.Signal(syscall.SIGTERM); cmd.Wait() }()
@@ -160,10 +160,11 @@ func (f *fleet) simulate(ctx context.Context) error {
 	first := api.ReleaseRef{Digest: images.Digest(f.Digest("1")), Name: "edge", Version: "1.0.0"}
 	for i := range simulatedSites {
 		s, err := maker.NewSite(ctx, fmt.Sprint("shop-", i), "shops", first)
-		if err == nil {
-			err = f.admin.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: s.Admission}, nil)
-		}
 		if err != nil {
+			return err
+		}
+		if err := f.admin.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: s.Admission},
+			nil); err != nil {
 			return err
 		}
 		s.Route, f.simulated = route, append(f.simulated, s)
@@ -204,7 +205,10 @@ func (f *fleet) campaign(ctx context.Context, args ...string) (c api.Campaign, e
 		}
 		return nil
 	})
-	return c, errors.Join(err, f.Roost(ctx, "campaign", "status"))
+	if err != nil {
+		return c, err
+	}
+	return c, f.Roost(ctx, "campaign", "status")
 }
 
 // complete runs a campaign that must succeed at n sites.
@@ -266,7 +270,10 @@ func (f *fleet) checkRelease2(ctx context.Context) error {
 			return fmt.Errorf("site %s has had %d updates, want 1", s.Name, len(updates))
 		}
 	}
-	return errors.Join(f.awaitAll(ctx, "state=connected,version=2.0.0"), eachSite(func(name string) error {
+	if err := f.awaitAll(ctx, "state=connected,version=2.0.0"); err != nil {
+		return err
+	}
+	return eachSite(func(name string) error {
 		return f.Eventually(ctx, func() error {
 			var hosts []api.Host
 			if err := f.Query(ctx, &hosts, "host", "list", "--site", "hub:"+name); err != nil || len(hosts) != 1 {
@@ -274,5 +281,5 @@ func (f *fleet) checkRelease2(ctx context.Context) error {
 			}
 			return f.Runs("2")(&hosts[0])
 		})
-	}))
+	})
 }

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -34,7 +33,10 @@ func (s *site) keepGraphs() (before, after func(context.Context) error) {
 		return s.awaitPoints(ctx, first, first.Add(2*time.Minute))
 	}
 	after = func(ctx context.Context) error {
-		return errors.Join(s.awaitPoints(ctx, first, time.Now()), s.Roost(ctx, "host", "top"))
+		if err := s.awaitPoints(ctx, first, time.Now()); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "top")
 	}
 	return before, after
 }

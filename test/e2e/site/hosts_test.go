@@ -117,7 +117,10 @@ func (s *site) pullPlug(ctx context.Context) error {
 
 // awaitBoth waits until both hosts have reported since a moment, and serve.
 func (s *site) awaitBoth(ctx context.Context, since time.Time) error {
-	return errors.Join(s.AwaitReport(ctx, "controller-0", since), s.AwaitReport(ctx, "worker-0", since))
+	if err := s.AwaitReport(ctx, "controller-0", since); err != nil {
+		return err
+	}
+	return s.AwaitReport(ctx, "worker-0", since)
 }
 
 // loseStore moves the store and its backups away. The control plane must report that without creating a new store, and

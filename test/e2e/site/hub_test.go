@@ -63,7 +63,10 @@ func (s *site) pushToHub(ctx context.Context, n string) error {
 }
 
 func (s *site) goodCampaign(ctx context.Context) error {
-	if err := errors.Join(s.pushToHub(ctx, "1"), s.pushToHub(ctx, "2")); err != nil {
+	if err := s.pushToHub(ctx, "1"); err != nil {
+		return err
+	}
+	if err := s.pushToHub(ctx, "2"); err != nil {
 		return err
 	}
 	// An alarm from a restart remains for a minute after its cause, and must have cleared when the soak ends.

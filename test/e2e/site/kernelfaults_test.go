@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -73,14 +72,20 @@ func (s *site) injectKernelFaults(ctx context.Context) error {
 	if err := root.run(ctx, "mkdir -p /run/systemd/network; mac="+s.Worker.ExtraMAC(1)+useDevices); err != nil {
 		return err
 	}
-	return errors.Join(s.injectFaults(ctx, s.kernelFaults(root)), s.injectFaults(ctx, s.systemFaults(root)))
+	if err := s.injectFaults(ctx, s.kernelFaults(root)); err != nil {
+		return err
+	}
+	return s.injectFaults(ctx, s.systemFaults(root))
 }
 
 func (s *site) kernelFaults(root shell) []siteFault {
 	in := root.step
 	warn := func(bits uint8) func(context.Context) error { // roostd polls disks at its start, then rarely
 		return func(ctx context.Context) error {
-			return errors.Join(s.Worker.SetDiskWarning(ctx, bits), root.run(ctx, "systemctl restart roostd.service"))
+			if err := s.Worker.SetDiskWarning(ctx, bits); err != nil {
+				return err
+			}
+			return root.run(ctx, "systemctl restart roostd.service")
 		}
 	}
 	carrier := func(up bool) func(context.Context) error {
@@ -170,7 +175,10 @@ func (s *site) injectPanic(ctx context.Context) error {
 	defer root.Close()
 	crash := func(ctx context.Context) error {
 		const script = "systemd-run --on-active=5 --timer-property=AccuracySec=1 sh -c 'echo c >/proc/sysrq-trigger'"
-		return errors.Join(root.run(ctx, script), s.Worker.SetCable(false))
+		if err := root.run(ctx, script); err != nil {
+			return err
+		}
+		return s.Worker.SetCable(false)
 	}
 	back := func(ctx context.Context) error {
 		if err := s.Worker.SetCable(true); err != nil {
@@ -179,12 +187,12 @@ func (s *site) injectPanic(ctx context.Context) error {
 		_, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
 		return err
 	}
-	return errors.Join(
-		s.injectFaults(ctx, []siteFault{
-			{kind: "host-offline", on: "worker-0", inject: crash, period: 30 * time.Second, lasts: time.Hour},
-		}),
-		s.injectFaults(ctx, []siteFault{
-			{kind: "host-crashed", on: "worker-0", text: "sysrq triggered crash", inject: back, lasts: time.Hour},
-		}),
-	)
+	if err := s.injectFaults(ctx, []siteFault{
+		{kind: "host-offline", on: "worker-0", inject: crash, period: 30 * time.Second, lasts: time.Hour},
+	}); err != nil {
+		return err
+	}
+	return s.injectFaults(ctx, []siteFault{
+		{kind: "host-crashed", on: "worker-0", text: "sysrq triggered crash", inject: back, lasts: time.Hour},
+	})
 }

@@ -32,50 +32,80 @@ func TestKeyRotation(t *testing.T) {
 		})
 	}
 	s.Step("the site refuses the old key, and the worker the new one", func(ctx context.Context) error {
-		return errors.Join(
-			s.Refused(ctx, untrusted, "update", "start", "edge:11.0.0", "--force"),
-			s.Refused(ctx, untrusted, "release", "use", s.Digest("1")),
-			s.Refused(ctx, []string{"roost release key trust"}, "update", "start", s.Digest("switch"),
-				"--only", "worker-0", "--wait"),
-			s.Roost(ctx, "update", "abort"))
+		if err := s.Refused(ctx, untrusted, "update", "start", "edge:11.0.0", "--force"); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, untrusted, "release", "use", s.Digest("1")); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{"roost release key trust"}, "update", "start", s.Digest("switch"),
+			"--only", "worker-0", "--wait"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "update", "abort")
 	})
 	set := s.RotationKeys("retire")
 	s.Step("the worker catches up once the root key endorses the new key", func(ctx context.Context) error {
-		if err := errors.Join(
-			s.Roost(ctx, "release", "key", "trust", filepath.Join(set, "release.pub"),
-				"--root-key", s.Path("site", "root.key")),
-			s.Roost(ctx, "update", "start", s.Digest("switch"), "--only", "worker-0", "--wait"),
-			s.Roost(ctx, "update", "start", s.Digest("retire"), "--wait")); err != nil {
+		if err := s.Roost(ctx, "release", "key", "trust", filepath.Join(set, "release.pub"),
+			"--root-key", s.Path("site", "root.key")); err != nil {
 			return err
 		}
-		return errors.Join(s.AwaitRotation(ctx, "retire"), s.Roost(ctx, "keys", "rotate", "next", "--keys", set))
+		if err := s.Roost(ctx, "update", "start", s.Digest("switch"), "--only", "worker-0", "--wait"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "update", "start", s.Digest("retire"), "--wait"); err != nil {
+			return err
+		}
+		if err := s.AwaitRotation(ctx, "retire"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "keys", "rotate", "next", "--keys", set)
 	})
 	s.Step("a revocation outlasts a rollback to an image with the old key", func(ctx context.Context) error {
 		old, err := keys.Open(s.Fixture.Keys)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(s.Roost(ctx, "release", "key", "revoke", string(old.Signers().Release), "--yes"),
-			s.Roost(ctx, "host", "rollback", "controller-0")); err != nil {
+		if err := s.Roost(ctx, "release", "key", "revoke", string(old.Signers().Release), "--yes"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "host", "rollback", "controller-0"); err != nil {
 			return err
 		}
 		h, err := s.AwaitHost(ctx, "controller-0", s.Runs("switch"))
 		if err == nil && len(h.Software.Keys.Release) != 1 {
 			err = errors.New("the host trusts the old key again")
 		}
-		return errors.Join(err, s.Roost(ctx, "release", "key", "list"), s.Roost(ctx, "release", "list", "-o", "wide"),
-			s.Refused(ctx, untrusted, "update", "start", s.Depot("introduce"), "--force"))
+		if err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "release", "key", "list"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "release", "list", "-o", "wide"); err != nil {
+			return err
+		}
+		return s.Refused(ctx, untrusted, "update", "start", s.Depot("introduce"), "--force")
 	})
 }
 
 func (s *site) buildWithFaultySigner(ctx context.Context) (err error) {
 	for _, use := range []string{keys.Policy, keys.DB, keys.Release} {
 		set := s.Path("faulty-" + use)
-		err = errors.Join(err, e2e.Tool(ctx, "cp", "--archive", s.Fixture.Keys, set), os.Remove(set+"/"+use+".key"),
-			os.WriteFile(set+"/"+use+".command", []byte("echo"), 0o600))
+		if err == nil {
+			err = e2e.Tool(ctx, "cp", "--archive", s.Fixture.Keys, set)
+		}
+		if err == nil {
+			err = os.Remove(set + "/" + use + ".key")
+		}
+		if err == nil {
+			err = os.WriteFile(set+"/"+use+".command", []byte("echo"), 0o600)
+		}
 		for range 2 {
-			err = errors.Join(err, s.Refused(ctx, []string{use + " key", "wrong signature"},
-				"build", "roost:edge.yaml", "--version", "9", "--keys", set, "--depot", s.Path("faulty")))
+			if err == nil {
+				err = s.Refused(ctx, []string{use + " key", "wrong signature"},
+					"build", "roost:edge.yaml", "--version", "9", "--keys", set, "--depot", s.Path("faulty"))
+			}
 		}
 	}
 	if blobs, _ := filepath.Glob(s.Path("faulty", "blobs", "*", "*")); blobs != nil {

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"net"
 
 	"golang.org/x/net/dns/dnsmessage"
@@ -32,8 +31,11 @@ func (s *site) resolveLocal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(resolves(), s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.DNS = before }))
+	err = resolves()
 	if err != nil {
+		return err
+	}
+	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.DNS = before }); err != nil {
 		return err
 	}
 	if err := s.Eventually(ctx, func() error {
@@ -41,8 +43,13 @@ func (s *site) resolveLocal(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.Script(ctx, s.Worker, "resolvectl dns eth0 "+lab.Gateway), resolves(),
-		s.Script(ctx, s.Worker, "resolvectl revert eth0"))
+	if err := s.Script(ctx, s.Worker, "resolvectl dns eth0 "+lab.Gateway); err != nil {
+		return err
+	}
+	if err := resolves(); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Worker, "resolvectl revert eth0")
 }
 
 // answerQueries gives every name the address 192.0.2.7, until conn is closed.

@@ -19,7 +19,10 @@ func (s *site) nemesisSteps() {
 	s.T.Helper()
 	random := rand.New(rand.NewPCG(scenario.Seed(s.T), 0))
 	s.Step("an exclusive service starts", func(ctx context.Context) error {
-		return errors.Join(s.AwaitMoved(ctx), s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true}))
+		if err := s.AwaitMoved(ctx); err != nil {
+			return err
+		}
+		return s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true})
 	})
 	for round := range 4 {
 		s.withOwner(fmt.Sprintf("round %d: one network works, so nothing is fenced or frozen", round),
@@ -46,25 +49,41 @@ func (s *site) failOneNetwork(ctx context.Context, owner string, network int, ra
 		var g api.ServiceGroup
 		var f api.HostFencing
 		boots, err := s.onControllers(ctx, "cat /proc/sys/kernel/random/boot_id; systemctl show -P MainPID writer")
-		if err := errors.Join(err, s.Query(ctx, &g, "service", "show", "writer"),
-			s.Query(ctx, &f, "host", "fence", owner)); err != nil {
+		if err != nil {
+			return "", err
+		}
+		if err := s.Query(ctx, &g, "service", "show", "writer"); err != nil {
+			return "", err
+		}
+		if err := s.Query(ctx, &f, "host", "fence", owner); err != nil {
 			return "", err
 		}
 		return fmt.Sprintf("epoch %d, %d freezes, boots and processes %q", g.Epoch, f.Guard.Freezes, boots), nil
 	}
 	before, err := state()
-	err = errors.Join(err, s.MachineOf(owner).SetNICCable(network, false))
+	if err == nil {
+		err = s.MachineOf(owner).SetNICCable(network, false)
+	}
 	for range 8 {
 		m := s.MachineOf(threeControllers[random.IntN(3)])
 		if random.IntN(4) == 0 {
-			err = errors.Join(err, s.Script(ctx, m, "systemctl kill -s KILL roost-control || true"))
+			if err == nil {
+				err = s.Script(ctx, m, "systemctl kill -s KILL roost-control || true")
+			}
 		} else if m != s.MachineOf(owner) {
-			err = errors.Join(err, m.SetNICCable(network, random.IntN(3) == 0))
+			if err == nil {
+				err = m.SetNICCable(network, random.IntN(3) == 0)
+			}
 		}
 		sleep.For(ctx, 5*time.Second)
 	}
-	if err := errors.Join(err, s.Lab.SetSwitch([]string{lab.Bridge, lab.SecondBridge}[network], true),
-		s.awaitControllers(ctx)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Lab.SetSwitch([]string{lab.Bridge, lab.SecondBridge}[network], true); err != nil {
+		return err
+	}
+	if err := s.awaitControllers(ctx); err != nil {
 		return err
 	}
 	after, err := state()
@@ -77,16 +96,30 @@ func (s *site) failOneNetwork(ctx context.Context, owner string, network int, ra
 // isolate pulls both cables of a host for a time.
 func (s *site) isolate(ctx context.Context, host string, d time.Duration) error {
 	m := s.MachineOf(host)
-	err := errors.Join(m.SetNICCable(0, false), m.SetNICCable(1, false))
+	err := m.SetNICCable(0, false)
+	if err == nil {
+		err = m.SetNICCable(1, false)
+	}
 	sleep.For(ctx, d)
-	return errors.Join(err, m.SetNICCable(0, true), m.SetNICCable(1, true), s.awaitControllers(ctx))
+	if err != nil {
+		return err
+	}
+	if err := m.SetNICCable(0, true); err != nil {
+		return err
+	}
+	if err := m.SetNICCable(1, true); err != nil {
+		return err
+	}
+	return s.awaitControllers(ctx)
 }
 
 // awaitControllers waits for a new report of each controller.
 func (s *site) awaitControllers(ctx context.Context) (err error) {
 	since := time.Now()
 	for _, host := range threeControllers {
-		err = errors.Join(err, s.AwaitReport(ctx, host, since))
+		if err == nil {
+			err = s.AwaitReport(ctx, host, since)
+		}
 	}
 	return err
 }

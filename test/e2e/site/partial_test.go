@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,22 +20,57 @@ func (s *site) partialSteps() {
 		s.withOwner(name, func(ctx context.Context, host string) error {
 			m := s.MachineOf(host)
 			// Right after a switchover, the store has written its WAL, and has yet to commit to its database.
-			if err := errors.Join(s.awaitControllers(ctx), s.Roost(ctx, "site", "handover"),
-				s.Roost(ctx, "site", "handover", host), m.SetDiskFault(ctx, 0, fault)); err != nil {
+			if err := s.awaitControllers(ctx); err != nil {
 				return err
 			}
-			return errors.Join(s.timeTakeover(ctx, host, name), m.PowerOff(), m.SetDiskFault(ctx, 0, lab.DiskWorks),
-				m.PowerOn(ctx), s.AwaitReturn(ctx, host))
+			if err := s.Roost(ctx, "site", "handover"); err != nil {
+				return err
+			}
+			if err := s.Roost(ctx, "site", "handover", host); err != nil {
+				return err
+			}
+			if err := m.SetDiskFault(ctx, 0, fault); err != nil {
+				return err
+			}
+			if err := s.timeTakeover(ctx, host, name); err != nil {
+				return err
+			}
+			if err := m.PowerOff(); err != nil {
+				return err
+			}
+			if err := m.SetDiskFault(ctx, 0, lab.DiskWorks); err != nil {
+				return err
+			}
+			if err := m.PowerOn(ctx); err != nil {
+				return err
+			}
+			return s.AwaitReturn(ctx, host)
 		})
 	}
 	s.withOwner("an operator revokes the lease of a running host", func(ctx context.Context, host string) error {
 		force := []string{"host", "fence", host, "--force"}
-		if err := errors.Join(s.Roost(ctx, "site", "handover", host),
-			s.Refused(ctx, []string{"active controller"}, force...), s.Roost(ctx, "site", "handover"),
-			s.awaitControllers(ctx), s.AwaitFencing(ctx, host, "armed"), s.Roost(ctx, force...)); err != nil {
+		if err := s.Roost(ctx, "site", "handover", host); err != nil {
 			return err
 		}
-		return errors.Join(s.timeTakeover(ctx, host, "a forced fence"), s.AwaitReturn(ctx, host))
+		if err := s.Refused(ctx, []string{"active controller"}, force...); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "site", "handover"); err != nil {
+			return err
+		}
+		if err := s.awaitControllers(ctx); err != nil {
+			return err
+		}
+		if err := s.AwaitFencing(ctx, host, "armed"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, force...); err != nil {
+			return err
+		}
+		if err := s.timeTakeover(ctx, host, "a forced fence"); err != nil {
+			return err
+		}
+		return s.AwaitReturn(ctx, host)
 	})
 }
 
@@ -47,16 +81,29 @@ func (s *site) timeTakeover(ctx context.Context, host, fault string) error {
 	defer cancel()
 	_, err := s.AwaitInstance(within, "writer", host)
 	s.Figure(fault+": the service runs elsewhere (target 5 min)", e2e.Since(began))
-	return errors.Join(err, s.Roost(ctx, "host", "fence", host))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "fence", host)
 }
 
 // stopDaemon stops the daemon of the active controller, which has to hand over before it can be fenced.
 func (s *site) stopDaemon(ctx context.Context, host string) (err error) {
 	for _, name := range threeControllers {
-		err = errors.Join(err, s.AwaitReturn(ctx, name), s.AddBMC(ctx, name))
+		if err == nil {
+			err = s.AwaitReturn(ctx, name)
+		}
+		if err == nil {
+			err = s.AddBMC(ctx, name)
+		}
 	}
-	if err := errors.Join(err, s.Roost(ctx, "site", "handover", host),
-		s.Script(ctx, s.MachineOf(host), "systemctl stop roostd.socket roostd")); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "site", "handover", host); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.MachineOf(host), "systemctl stop roostd.socket roostd"); err != nil {
 		return err
 	}
 	if err := s.timeTakeover(ctx, host, "the daemon stops"); err != nil {
@@ -73,11 +120,18 @@ func (s *site) bootSlowly(ctx context.Context, owner string) error {
 	others := slices.DeleteFunc(slices.Clone(threeControllers), func(host string) bool { return host == owner })
 	hosts, delays := append([]string{owner}, others...), []time.Duration{15 * time.Minute, 5 * time.Minute, 0}
 	for _, host := range hosts {
-		err = errors.Join(err, s.MachineOf(host).PowerOff())
+		if err == nil {
+			err = s.MachineOf(host).PowerOff()
+		}
 	}
 	began := time.Now()
 	for i, host := range hosts {
-		err = errors.Join(err, s.MachineOf(host).SetBootDelay(delays[i]), s.MachineOf(host).PowerOn(ctx))
+		if err == nil {
+			err = s.MachineOf(host).SetBootDelay(delays[i])
+		}
+		if err == nil {
+			err = s.MachineOf(host).PowerOn(ctx)
+		}
 	}
 	if err != nil {
 		return err

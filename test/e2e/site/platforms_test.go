@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"testing"
 
@@ -55,8 +54,14 @@ func TestArm64(t *testing.T) {
 	s.Step("push the release for arm64", func(ctx context.Context) error { return s.Publish(ctx, "arm") })
 	s.AddWorker()
 	s.Step("a release for amd64 is refused for the worker", func(ctx context.Context) error {
-		return errors.Join(s.checkWorker(ctx, "arm"), s.Publish(ctx, "2"), s.Refused(ctx, []string{"is for amd64"},
-			"update", "start", s.Digest("2"), "--only", "worker-0", "--change-recipe"))
+		if err := s.checkWorker(ctx, "arm"); err != nil {
+			return err
+		}
+		if err := s.Publish(ctx, "2"); err != nil {
+			return err
+		}
+		return s.Refused(ctx, []string{"is for amd64"},
+			"update", "start", s.Digest("2"), "--only", "worker-0", "--change-recipe")
 	})
 	s.Step("update the worker", s.UpdateAll("arm-2", "worker-0"))
 	s.Step("update the controller", s.UpdateAll("2", "controller-0"))

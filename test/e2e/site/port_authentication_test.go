@@ -3,7 +3,6 @@ package site
 import (
 	"bufio"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -56,8 +55,13 @@ func (a *authenticator) start() error {
 	cmd.Env = []string{"LD_LIBRARY_PATH=" + root + "/usr/lib/x86_64-linux-gnu:" + root + "/lib/x86_64-linux-gnu"}
 	cmd.Dir, cmd.Stderr = a.Path(), a.Out
 	out, err := cmd.StdoutPipe()
-	if err = errors.Join(err, os.WriteFile(a.Path("eap-users"), []byte(users), 0o600),
-		os.WriteFile(a.Path("hostapd.conf"), []byte(config), 0o600)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(a.Path("eap-users"), []byte(users), 0o600); err != nil {
+		return err
+	}
+	if err := os.WriteFile(a.Path("hostapd.conf"), []byte(config), 0o600); err != nil {
 		return err
 	}
 	if err := a.Lab.Start(cmd); err != nil {

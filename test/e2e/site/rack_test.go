@@ -26,10 +26,13 @@ func TestRack(t *testing.T) {
 	s.Step("make the switch, the lab and the site file", s.makeRack)
 	s.Step("install the first controller from the site file", s.InstallController)
 	s.Step("allow logins, and choose a module, sysctls and a kernel add-on", func(ctx context.Context) error {
-		return errors.Join(s.AllowLogin(ctx), s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		if err := s.AllowLogin(ctx); err != nil {
+			return err
+		}
+		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 			c.KernelAddons, c.Modules = []string{"nosmt"}, []spec.Module{{Name: "nbd", Options: []string{"nbds_max=1"}}}
 			c.Sysctl = map[string]string{"vm.max_map_count": "262145"}
-		}))
+		})
 	})
 	s.Step("the controller applies the module and the sysctl without a restart", func(ctx context.Context) error {
 		return s.Eventually(ctx, func() error { // one login, because each takes an emulated CPU many seconds
@@ -64,8 +67,11 @@ func (s *site) makeRack(ctx context.Context) error {
 	}
 	s.Controller, s.Worker, s.Fleet = s.Fleet[0], s.Fleet[1], s.Fleet[2:]
 	file, err := filepath.Abs("../../../appliance/manager/config/testdata/networks/10-rack.yaml")
-	return errors.Join(err, s.Roost(ctx, "site", "init", s.Path("site"), "--name", e2e.SiteName,
-		"--address", "10.77.10.2/24", "--mac", s.Controller.MAC(), "--network", file))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "site", "init", s.Path("site"), "--name", e2e.SiteName,
+		"--address", "10.77.10.2/24", "--mac", s.Controller.MAC(), "--network", file)
 }
 
 // awaitLinks waits until a host has confirmed its configuration, and has exactly the links of that.
@@ -73,8 +79,11 @@ func (s *site) awaitLinks(ctx context.Context, host string) error {
 	_, err := s.AwaitHost(ctx, host, func(h *api.Host) error {
 		var c spec.Config
 		var links []api.LinkStatus
-		err := errors.Join(s.Query(ctx, &c, "host", "config", host), s.Query(ctx, &links, "host", "links", host))
+		err := s.Query(ctx, &c, "host", "config", host)
 		if err != nil {
+			return err
+		}
+		if err := s.Query(ctx, &links, "host", "links", host); err != nil {
 			return err
 		}
 		if h.Config != c.Revision || h.NetworkTrial || len(links) == 0 {
@@ -87,7 +96,10 @@ func (s *site) awaitLinks(ctx context.Context, host string) error {
 		}
 		return nil
 	})
-	return errors.Join(err, s.Roost(ctx, "host", "links", host, "-o", "wide"))
+	if err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "links", host, "-o", "wide")
 }
 
 // onWorker runs a script on the worker as the user admin.
@@ -105,7 +117,10 @@ func (s *site) onHost(ctx context.Context, address, script string) error {
 }
 
 func (s *site) checkRack(ctx context.Context) error {
-	if err := errors.Join(s.awaitLinks(ctx, "controller-0"), s.awaitLinks(ctx, "worker-0")); err != nil {
+	if err := s.awaitLinks(ctx, "controller-0"); err != nil {
+		return err
+	}
+	if err := s.awaitLinks(ctx, "worker-0"); err != nil {
 		return err
 	}
 	var links []api.LinkStatus
@@ -115,22 +130,30 @@ func (s *site) checkRack(ctx context.Context) error {
 	}) {
 		err = errors.New("enp0s6 has no speed or no LLDP neighbor")
 	}
-	return errors.Join(err,
-		s.onSwitch(ctx, `ovs-appctl lacp/show | tee lacp; test $(grep -c 'current attached' lacp) = 4`),
-		s.onWorker(ctx, `links=$(networkctl); echo "$links"
+	if err != nil {
+		return err
+	}
+	if err := s.onSwitch(ctx,
+		`ovs-appctl lacp/show | tee lacp; test $(grep -c 'current attached' lacp) = 4`); err != nil {
+		return err
+	}
+	return s.onWorker(ctx, `links=$(networkctl); echo "$links"
 test $(echo "$links" | grep -c 'ether *enslaved *configured') = 4
 test $(echo "$links" | grep -c 'vlan *routable *configured') = 4
 networkctl status -n 0 bond0 | grep 'Mode: 802.3ad'
 grep layer3+4 /sys/class/net/bond0/bonding/xmit_hash_policy
 ip route get 192.0.2.1 | grep 'via 10.77.10.1 dev bond0.10'
 ip route get 198.51.100.1 | grep 'via 10.77.20.1 dev bond0.20'
-for peer in 10.77.20.2 10.77.30.2 fd00:40::2; do timeout 20 head -1 </dev/tcp/$peer/22 | grep SSH; done`))
+for peer in 10.77.20.2 10.77.30.2 fd00:40::2; do timeout 20 head -1 </dev/tcp/$peer/22 | grep SSH; done`)
 }
 
 // approveWith approves a discovered machine with a network of its own.
 func (s *site) approveWith(ctx context.Context, name, network string, flags ...string) error {
 	m, file := s.MachineOf(name), s.Path("network.yaml")
-	if err := errors.Join(m.PowerOn(ctx), os.WriteFile(file, []byte(network), 0o600)); err != nil {
+	if err := m.PowerOn(ctx); err != nil {
+		return err
+	}
+	if err := os.WriteFile(file, []byte(network), 0o600); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, m.MAC(), e2e.Discovered); err != nil {
@@ -150,7 +173,10 @@ func (s *site) joinOnAccessPorts(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := errors.Join(s.AwaitVoters(ctx, 3), s.awaitLinks(ctx, "controller-2")); err != nil {
+	if err := s.AwaitVoters(ctx, 3); err != nil {
+		return err
+	}
+	if err := s.awaitLinks(ctx, "controller-2"); err != nil {
 		return err
 	}
 	status, err := s.SiteStatus(ctx)
@@ -168,7 +194,9 @@ func (s *site) countLogs(ctx context.Context) (lost, failovers int, err error) {
 		var log strings.Builder
 		cmd := s.Command(ctx, "host", "logs", host, "--component", "roost", "--lines", "10000")
 		cmd.Stdout = &log
-		err = errors.Join(err, s.Run(cmd))
+		if err == nil {
+			err = s.Run(cmd)
+		}
 		lost += strings.Count(log.String(), "cannot report to the controller")
 		failovers += strings.Count(log.String(), "this controller is the active one")
 	}
@@ -186,17 +214,35 @@ func (s *site) failMembers(ctx context.Context) error {
 	lost, failovers, err := s.countLogs(ctx)
 	for n := 0; n < 2 && err == nil; n++ {
 		set := func(up bool) error {
-			return errors.Join(s.setPort(ctx, s.Controller, n, up), s.setPort(ctx, s.Worker, n, up),
-				s.setPort(ctx, s.Worker, n+2, up))
+			if err := s.setPort(ctx, s.Controller, n, up); err != nil {
+				return err
+			}
+			if err := s.setPort(ctx, s.Worker, n, up); err != nil {
+				return err
+			}
+			return s.setPort(ctx, s.Worker, n+2, up)
 		}
 		degraded := func(list []api.Alarm) bool {
 			return slices.ContainsFunc(list, func(a api.Alarm) bool {
 				return a.Kind == "bond-degraded" && strings.Contains(a.Text, fmt.Sprintf("enp0s%d: no carrier", 3+2*n))
 			})
 		}
-		err = errors.Join(set(false), s.AwaitAlarms(ctx, degraded),
-			s.onWorker(ctx, "timeout 20 head -1 </dev/tcp/10.77.30.2/22 | grep SSH"),
-			set(true), s.awaitLinks(ctx, "controller-0"), s.awaitLinks(ctx, "worker-0"))
+		err = set(false)
+		if err == nil {
+			err = s.AwaitAlarms(ctx, degraded)
+		}
+		if err == nil {
+			err = s.onWorker(ctx, "timeout 20 head -1 </dev/tcp/10.77.30.2/22 | grep SSH")
+		}
+		if err == nil {
+			err = set(true)
+		}
+		if err == nil {
+			err = s.awaitLinks(ctx, "controller-0")
+		}
+		if err == nil {
+			err = s.awaitLinks(ctx, "worker-0")
+		}
 	}
 	if err != nil {
 		return err
@@ -242,6 +288,11 @@ func (s *site) cutOffByVLAN(ctx context.Context) error {
 		}
 	}
 	s.Figure("from a change that cuts a host off to its next heartbeat", e2e.Since(start))
-	return errors.Join(s.awaitRollback(ctx, "worker-0"),
-		s.Roost(ctx, "host", "config", "worker-0", "--follow", "network"), s.checkRack(ctx))
+	if err := s.awaitRollback(ctx, "worker-0"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "config", "worker-0", "--follow", "network"); err != nil {
+		return err
+	}
+	return s.checkRack(ctx)
 }

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -41,7 +40,10 @@ func (s *site) replaceWitness(ctx context.Context) error {
 	if err := s.Roost(ctx, "host", "forget", "witness-0"); err != nil {
 		return err
 	}
-	if err := errors.Join(s.AwaitVoters(ctx, 3), s.MachineOf("witness-0").PowerOff()); err != nil {
+	if err := s.AwaitVoters(ctx, 3); err != nil {
+		return err
+	}
+	if err := s.MachineOf("witness-0").PowerOff(); err != nil {
 		return err
 	}
 	return s.Roost(ctx, "site", "backup", s.Path("site.backup"))
@@ -54,7 +56,10 @@ func (s *site) goOnAlone(ctx context.Context) error {
 		return err
 	}
 	defer admin.Close()
-	if err := errors.Join(s.Controller.PowerOff(), s.MachineOf("controller-3").PowerOff()); err != nil {
+	if err := s.Controller.PowerOff(); err != nil {
+		return err
+	}
+	if err := s.MachineOf("controller-3").PowerOff(); err != nil {
 		return err
 	}
 	const stranger = "echo " + e2e.SiteName +
@@ -76,11 +81,17 @@ func (s *site) goOnAlone(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(s.Roost(ctx, "host", "forget", "controller-3"), s.Roost(ctx, "host", "forget", "controller-0"))
+	if err := s.Roost(ctx, "host", "forget", "controller-3"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "forget", "controller-0")
 }
 
 func (s *site) restoreToBlanks(ctx context.Context) error {
-	if err := errors.Join(s.MachineOf("controller-1").PowerOff(), s.replaceMachines()); err != nil {
+	if err := s.MachineOf("controller-1").PowerOff(); err != nil {
+		return err
+	}
+	if err := s.replaceMachines(); err != nil {
 		return err
 	}
 	start := time.Now()
@@ -244,14 +255,23 @@ func (s *site) recoverWithRootKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = errors.Join(
-		s.Refusal(send(), "the request was used before"), // although all checks would pass now
-		s.Refused(ctx, []string{"roost site recover-quorum"}, "host", "forget", "controller-0"),
-		s.Refused(ctx, []string{"name each with --lost"}, s.recoverQuorum("--yes")...),
-		s.Refused(ctx, []string{"must name each other member"}, s.recoverQuorum("--yes", "--lost", "controller-0")...),
-		s.Refused(ctx, []string{"add --yes"}, s.recoverQuorum("--lost", strings.Join(lostControllers(), ","))...),
-	)
+	// although all checks would pass now
+	err = s.Refusal(send(), "the request was used before")
 	if err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"roost site recover-quorum"}, "host", "forget", "controller-0"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"name each with --lost"}, s.recoverQuorum("--yes")...); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"must name each other member"},
+		s.recoverQuorum("--yes", "--lost", "controller-0")...); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"add --yes"},
+		s.recoverQuorum("--lost", strings.Join(lostControllers(), ","))...); err != nil {
 		return err
 	}
 	if send, err = s.signRecovery(ctx, cutOff.URL); err != nil {
@@ -283,5 +303,8 @@ func (s *site) checkRecovered(ctx context.Context, start time.Time) error {
 	if !slices.ContainsFunc(records, isRecovery) {
 		return fmt.Errorf("the recovery is not in the audit log: %+v", records)
 	}
-	return errors.Join(s.Roost(ctx, "host", "forget", "controller-2"), s.Roost(ctx, "host", "forget", "controller-0"))
+	if err := s.Roost(ctx, "host", "forget", "controller-2"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "forget", "controller-0")
 }

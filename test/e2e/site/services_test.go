@@ -34,16 +34,20 @@ func TestServices(t *testing.T) {
 		return s.Roost(ctx, "service", "move", "web", "--host", host, "--wait")
 	}, nil)
 	s.movesWeb("stop that hangs for 3 s", func(ctx context.Context, host string) error {
-		return errors.Join(s.Script(ctx, s.MachineOf(host), "touch /run/web-hangs"),
-			s.Roost(ctx, "service", "move", "web", "--host", host))
+		if err := s.Script(ctx, s.MachineOf(host), "touch /run/web-hangs"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "service", "move", "web", "--host", host)
 	}, func(ctx context.Context, host string) error {
 		return s.Script(ctx, s.MachineOf(host), "rm /run/web-hangs; ! ss -ltn | grep :8080")
 	})
 	s.movesWeb("failing check", func(ctx context.Context, host string) error {
 		return s.Script(ctx, s.MachineOf(host), "touch /run/web-unhealthy")
 	}, func(ctx context.Context, host string) error {
-		return errors.Join(s.Script(ctx, s.MachineOf(host), "rm /run/web-unhealthy"),
-			s.Roost(ctx, "service", "clear", "web"))
+		if err := s.Script(ctx, s.MachineOf(host), "rm /run/web-unhealthy"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "service", "clear", "web")
 	})
 	s.movesWeb("lock", func(ctx context.Context, host string) error {
 		_, err := s.AwaitHost(ctx, host, func(h *api.Host) error { // the precheck reads its last report
@@ -52,7 +56,10 @@ func TestServices(t *testing.T) {
 			}
 			return nil
 		})
-		return errors.Join(err, s.Roost(ctx, "host", "lock", host, "--wait"))
+		if err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "lock", host, "--wait")
 	}, func(ctx context.Context, host string) error { return s.Roost(ctx, "host", "unlock", host, "--wait") })
 	s.Step("a group that fails on every host fails no host, and starts after its repair", s.failEverywhere)
 	s.movesWeb("restart of the host", func(ctx context.Context, host string) error {
@@ -74,23 +81,35 @@ func (s *site) startWeb(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(s.Roost(ctx, "service", "list"), s.Eventually(ctx, func() error {
+	if err := s.Roost(ctx, "service", "list"); err != nil {
+		return err
+	}
+	return s.Eventually(ctx, func() error {
 		return s.Script(ctx, s.MachineOf(g.Standby[0]),
 			"systemctl is-active web-standby; systemctl start web; ! systemctl is-active web")
-	}))
+	})
 }
 
 func (s *site) refuseServices(ctx context.Context) error {
 	at := func(address string) error {
 		return s.ConfigureService(ctx, "writer", spec.Service{Addresses: []string{address + "/24"}})
 	}
-	return errors.Join(
-		s.Refusal(at(webAddress), "group web already has"),
-		s.Refusal(at("10.77.0.200"), "DHCP range"),
-		s.Refusal(s.ConfigureService(ctx, "writer", spec.Service{Volume: "1GiB"}), "needs Ceph"),
-		s.Refused(ctx, []string{"--host"}, "service", "move", "web"),
-		s.Refused(ctx, []string{"roost service list"}, "service", "stop", "none"),
-		s.Refused(ctx, []string{"roost site handover"}, "service", "move", "site"))
+	if err := s.Refusal(at(webAddress), "group web already has"); err != nil {
+		return err
+	}
+	if err := s.Refusal(at("10.77.0.200"), "DHCP range"); err != nil {
+		return err
+	}
+	if err := s.Refusal(s.ConfigureService(ctx, "writer", spec.Service{Volume: "1GiB"}), "needs Ceph"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"--host"}, "service", "move", "web"); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"roost service list"}, "service", "stop", "none"); err != nil {
+		return err
+	}
+	return s.Refused(ctx, []string{"roost site handover"}, "service", "move", "site")
 }
 
 // askWeb returns the epoch of the instance that responds, or 0.
@@ -128,7 +147,10 @@ func (s *site) movesWeb(name string, cause, repair func(ctx context.Context, hos
 		_, err = s.AwaitGroup(ctx, "web", func(g *api.ServiceGroup) bool {
 			return g.State == api.Up && g.Instances[0].HostName == before.Standby[0] && g.Epoch == before.Epoch+1
 		})
-		if err = errors.Join(err, s.Roost(ctx, "service", "show", "web")); err != nil || repair == nil {
+		if err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "service", "show", "web"); err != nil || repair == nil {
 			return err
 		}
 		return repair(ctx, old.HostName)
@@ -164,14 +186,24 @@ func (s *site) failEverywhere(ctx context.Context) error {
 	}
 	err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "service-group-down") })
 	for _, host := range []string{"controller-0", "controller-1", "controller-2"} {
-		err = errors.Join(err, s.Script(ctx, s.MachineOf(host), "roostd gate >&2; touch /run/repaired"))
+		if err == nil {
+			err = s.Script(ctx, s.MachineOf(host), "roostd gate >&2; touch /run/repaired")
+		}
 	}
-	return errors.Join(err, s.Roost(ctx, "service", "clear", "broken", "--wait"),
-		s.Roost(ctx, "service", "stop", "broken", "--wait"))
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "service", "clear", "broken", "--wait"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "service", "stop", "broken", "--wait")
 }
 
 func (s *site) holdBrokenRelease(ctx context.Context) error {
-	if err := errors.Join(s.Publish(ctx, "2"), s.Roost(ctx, "update", "start", s.Digest("2"))); err != nil {
+	if err := s.Publish(ctx, "2"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "update", "start", s.Digest("2")); err != nil {
 		return err
 	}
 	if err := s.Eventually(ctx, func() error {
@@ -185,7 +217,13 @@ func (s *site) holdBrokenRelease(ctx context.Context) error {
 		return err
 	}
 	_, err := s.AwaitGroup(ctx, "web", func(g *api.ServiceGroup) bool { return len(g.ActiveHosts()) > 0 })
-	return errors.Join(err, s.Roost(ctx, "update", "status"), s.Roost(ctx, "service", "show", "web"))
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "update", "status"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "service", "show", "web")
 }
 
 func (s *site) leaveBrokenRelease(ctx context.Context) error {
@@ -198,10 +236,19 @@ func (s *site) leaveBrokenRelease(ctx context.Context) error {
 			return s.Runs("2")(h)
 		})
 		if err = errors.Join(err, failed); err == nil && s.Runs("2")(h) == nil {
-			err = errors.Join(s.AwaitVoters(ctx, 3), s.Roost(ctx, "host", "rollback", host, "--wait"))
+			err = s.AwaitVoters(ctx, 3)
+			if err == nil {
+				err = s.Roost(ctx, "host", "rollback", host, "--wait")
+			}
 		}
 	}
-	if err := errors.Join(err, s.Roost(ctx, "service", "clear", "web", "--wait"), s.AwaitVoters(ctx, 3)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "service", "clear", "web", "--wait"); err != nil {
+		return err
+	}
+	if err := s.AwaitVoters(ctx, 3); err != nil {
 		return err
 	}
 	g, err := s.AwaitStandby(ctx, "web")
@@ -209,8 +256,9 @@ func (s *site) leaveBrokenRelease(ctx context.Context) error {
 		return err
 	}
 	for i, in := range g.Instances {
-		err = errors.Join(err,
-			s.Script(ctx, s.MachineOf(in.HostName), fmt.Sprintf("ip address | grep -F 10.77.0.%d/32", 50+i)))
+		if err == nil {
+			err = s.Script(ctx, s.MachineOf(in.HostName), fmt.Sprintf("ip address | grep -F 10.77.0.%d/32", 50+i))
+		}
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -19,7 +18,10 @@ func (s *servers) settingsSteps() {
 	var original string
 	s.Step("start a proxy, a log server and a web server", func(ctx context.Context) (err error) {
 		original, err = s.Exec(ctx, s.Controller, showSettings)
-		return errors.Join(err, s.start(ctx))
+		if err != nil {
+			return err
+		}
+		return s.start(ctx)
 	})
 	s.Step("unknown names are refused", s.refuseSettings)
 	s.Step("the settings apply without a restart", s.applySettings)
@@ -40,8 +42,10 @@ func (s *servers) refuseSettings(ctx context.Context) error {
 		"modules: [{name: vfio_pcie}]": "did you mean vfio_pci?",
 	} {
 		file := s.Path("refused.yaml")
-		if err := errors.Join(os.WriteFile(file, []byte(text), 0o600),
-			s.Refused(ctx, []string{want}, "site", "config", "--file", file)); err != nil {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{want}, "site", "config", "--file", file); err != nil {
 			return err
 		}
 	}
@@ -56,8 +60,16 @@ func (s *servers) applySettings(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.hasSettings(ctx, s.Controller), s.hasSettings(ctx, s.Worker),
-		s.awaitOnly(ctx, "restart-required"), s.Script(ctx, s.Controller, "logger -t marker before the outage"))
+	if err := s.hasSettings(ctx, s.Controller); err != nil {
+		return err
+	}
+	if err := s.hasSettings(ctx, s.Worker); err != nil {
+		return err
+	}
+	if err := s.awaitOnly(ctx, "restart-required"); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, "logger -t marker before the outage")
 }
 
 func (s *servers) hasSettings(ctx context.Context, m *lab.Machine) error {
@@ -81,13 +93,20 @@ func (s *servers) awaitOnly(ctx context.Context, kinds ...string) error {
 
 func (s *servers) useProxy(ctx context.Context) error {
 	for name, host := range map[string]string{"outside": outsideAddress, "inside": lab.Gateway} {
-		if err := errors.Join(
-			s.Roost(ctx, "receiver", "add", name, "webhook", "https://"+host+"/hook"),
-			s.Roost(ctx, "receiver", "test", name), s.requested(host, "hook", name == "outside"),
-			s.Script(ctx, s.Worker, "ctr image pull --local=false "+host+"/a:1 2>&1 | tee /dev/stderr | "+
-				"grep 'not found'"),
-			s.requested(host, "v2", name == "outside"),
-		); err != nil {
+		if err := s.Roost(ctx, "receiver", "add", name, "webhook", "https://"+host+"/hook"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "receiver", "test", name); err != nil {
+			return err
+		}
+		if err := s.requested(host, "hook", name == "outside"); err != nil {
+			return err
+		}
+		if err := s.Script(ctx, s.Worker, "ctr image pull --local=false "+host+"/a:1 2>&1 | tee /dev/stderr | "+
+			"grep 'not found'"); err != nil {
+			return err
+		}
+		if err := s.requested(host, "v2", name == "outside"); err != nil {
 			return err
 		}
 	}
@@ -98,9 +117,11 @@ func (s *servers) useProxy(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.Eventually(ctx, func() error { return s.requested(outsideAddress, "bucket", true) }),
-		s.Script(ctx, s.Controller, "! { journalctl; systemctl show containerd; "+
-			"runuser -u admin -- grep -rs . /etc /run/roost /var/lib/roost; } | grep -a "+proxyPassword))
+	if err := s.Eventually(ctx, func() error { return s.requested(outsideAddress, "bucket", true) }); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Controller, "! { journalctl; systemctl show containerd; "+
+		"runuser -u admin -- grep -rs . /etc /run/roost /var/lib/roost; } | grep -a "+proxyPassword)
 }
 
 // followGrandmaster runs the grandmaster on the controller. Both hosts have the same clock, so a false latency of the
@@ -112,31 +133,58 @@ func (s *servers) followGrandmaster(ctx context.Context) error {
 		return err
 	}
 	const run = "systemd-run --collect -u grandmaster ptp4l -S -i eth0 --free_running=1 --domainNumber=24"
-	return errors.Join(
-		s.awaitOnly(ctx, "restart-required", "clock-source-lost"),
-		s.Script(ctx, s.Controller, run+" --egressLatency=5000000 --ingressLatency=-5000000"),
-		s.awaitOnly(ctx, "restart-required", "clock-offset-high"),
-		s.Script(ctx, s.Controller, "systemctl stop grandmaster"),
-		s.awaitOnly(ctx, "restart-required", "clock-source-lost"),
-		s.Script(ctx, s.Controller, run),
-		s.awaitOnly(ctx, "restart-required"),
-		s.CheckPorts(ctx, s.Worker, "1"),
-		s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.PTP = nil }),
-	)
+	if err := s.awaitOnly(ctx, "restart-required", "clock-source-lost"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, run+" --egressLatency=5000000 --ingressLatency=-5000000"); err != nil {
+		return err
+	}
+	if err := s.awaitOnly(ctx, "restart-required", "clock-offset-high"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "systemctl stop grandmaster"); err != nil {
+		return err
+	}
+	if err := s.awaitOnly(ctx, "restart-required", "clock-source-lost"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, run); err != nil {
+		return err
+	}
+	if err := s.awaitOnly(ctx, "restart-required"); err != nil {
+		return err
+	}
+	if err := s.CheckPorts(ctx, s.Worker, "1"); err != nil {
+		return err
+	}
+	return s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.PTP = nil })
 }
 
 func (s *servers) restartDuringOutage(ctx context.Context) error {
 	s.stopSyslog()
-	if err := errors.Join(
-		s.Script(ctx, s.Controller, "seq 500 | logger -t numbers -p local3.err"),
-		s.awaitOnly(ctx, "restart-required", "log-receiver-lost"),
-		s.Roost(ctx, "alarm", "list", "--all"),
-		s.Roost(ctx, "host", "restart", "controller-0", "--wait"),
-		s.hasSettings(ctx, s.Controller),
-		s.Script(ctx, s.Controller, "journalctl -b -o cat _PID=1 | "+
-			"grep -Em1 'Finished roost-kernel|Starting systemd-sysctl' | grep roost-kernel"),
-		s.startSyslog(), s.awaitOnly(ctx),
-	); err != nil {
+	if err := s.Script(ctx, s.Controller, "seq 500 | logger -t numbers -p local3.err"); err != nil {
+		return err
+	}
+	if err := s.awaitOnly(ctx, "restart-required", "log-receiver-lost"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "alarm", "list", "--all"); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "restart", "controller-0", "--wait"); err != nil {
+		return err
+	}
+	if err := s.hasSettings(ctx, s.Controller); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "journalctl -b -o cat _PID=1 | "+
+		"grep -Em1 'Finished roost-kernel|Starting systemd-sysctl' | grep roost-kernel"); err != nil {
+		return err
+	}
+	if err := s.startSyslog(); err != nil {
+		return err
+	}
+	if err := s.awaitOnly(ctx); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error {

@@ -106,11 +106,13 @@ func (s *storm) tell(ctx context.Context, n api.Notice) error {
 
 // announce starts the storm, then raises one critical alarm and logs one message. Neither may be lost in it.
 func (s *storm) announce(ctx context.Context, name string) error {
-	return errors.Join(
-		s.gust(ctx),
-		s.tell(ctx, api.Notice{Verb: api.Log, Program: "till", Text: "logged before " + name}),
-		s.tell(ctx, api.Notice{Verb: api.Raise, Program: "till", Name: name, Severity: api.Critical, Text: name}),
-	)
+	if err := s.gust(ctx); err != nil {
+		return err
+	}
+	if err := s.tell(ctx, api.Notice{Verb: api.Log, Program: "till", Text: "logged before " + name}); err != nil {
+		return err
+	}
+	return s.tell(ctx, api.Notice{Verb: api.Raise, Program: "till", Name: name, Severity: api.Critical, Text: name})
 }
 
 func (s *storm) judge(ctx context.Context, name string) error {
@@ -192,7 +194,10 @@ func (s *storm) blackout(ctx context.Context) error {
 			return errors.Join(errors.New("the alarm does not reach the worker's disk"), err)
 		}
 	}
-	if err := errors.Join(s.gust(ctx), s.powerCycle(ctx, names...)); err != nil {
+	if err := s.gust(ctx); err != nil {
+		return err
+	}
+	if err := s.powerCycle(ctx, names...); err != nil {
 		return err
 	}
 	kept, err := s.socket().Notify(ctx, api.Notice{Verb: api.ListAlarms, Name: api.AllAlarms})

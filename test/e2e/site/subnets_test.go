@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -29,8 +28,13 @@ func TestSubnets(t *testing.T) {
 	})
 	s.Step("a mistake in the site's network cuts only one host off", s.breakSubnets)
 	s.Step("the new machine has fallen back to DHCP, and is corrected", func(ctx context.Context) error {
-		return errors.Join(s.awaitRollback(ctx, "witness-0"),
-			s.Roost(ctx, "host", "config", "witness-0", "--follow", "network"), s.awaitLinks(ctx, "witness-0"))
+		if err := s.awaitRollback(ctx, "witness-0"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "host", "config", "witness-0", "--follow", "network"); err != nil {
+			return err
+		}
+		return s.awaitLinks(ctx, "witness-0")
 	})
 	s.Step("a host does not keep the address of a quiet machine", s.takeUsedAddress)
 	s.Step("a host applies a bridge's MAC address, an offload and netplan's default for STP", s.tuneLinks)
@@ -61,8 +65,10 @@ func (s *site) takeUsedAddress(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.SubnetAddresses["main"] = own }),
-		s.awaitLinks(ctx, "worker-0"))
+	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.SubnetAddresses["main"] = own }); err != nil {
+		return err
+	}
+	return s.awaitLinks(ctx, "worker-0")
 }
 
 func (s *site) tuneLinks(ctx context.Context) error {
@@ -75,9 +81,13 @@ func (s *site) tuneLinks(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitLinks(ctx, "worker-0"),
-		s.Script(ctx, s.Worker, "ip -d link show br0 | grep -A1 "+mac+" | grep 'stp_state 1'"),
-		s.Script(ctx, s.Worker, "ethtool -k eth0 | grep 'generic-segmentation-offload: off'"))
+	if err := s.awaitLinks(ctx, "worker-0"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Worker, "ip -d link show br0 | grep -A1 "+mac+" | grep 'stp_state 1'"); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Worker, "ethtool -k eth0 | grep 'generic-segmentation-offload: off'")
 }
 
 func (s *site) adoptSubnets(ctx context.Context) error {
@@ -99,9 +109,16 @@ func (s *site) adoptSubnets(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	return errors.Join(s.awaitLinks(ctx, "worker-0"), s.awaitLinks(ctx, "controller-0"),
-		s.Script(ctx, s.Controller, "ip address show br0 | grep 10.77.0.100"),
-		s.Script(ctx, s.Worker, "ping -c 1 fd00:78::10"))
+	if err := s.awaitLinks(ctx, "worker-0"); err != nil {
+		return err
+	}
+	if err := s.awaitLinks(ctx, "controller-0"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Controller, "ip address show br0 | grep 10.77.0.100"); err != nil {
+		return err
+	}
+	return s.Script(ctx, s.Worker, "ping -c 1 fd00:78::10")
 }
 
 // breakSubnets moves the NIC and the second subnet out of the bridge. That is valid, but disconnects the first subnet.
@@ -113,7 +130,10 @@ func (s *site) breakSubnets(ctx context.Context) error {
 			c.Network.Subnets["second"], c.Network.Bridges["br0"] = second, spec.Bridge{Interfaces: ports}
 		})
 	}
-	if err := errors.Join(connect("eth0"), s.awaitRollback(ctx, "worker-0")); err != nil {
+	if err := connect("eth0"); err != nil {
+		return err
+	}
+	if err := s.awaitRollback(ctx, "worker-0"); err != nil {
 		return err
 	}
 	_, err := s.AwaitHost(ctx, "controller-0", func(h *api.Host) error {
@@ -122,5 +142,14 @@ func (s *site) breakSubnets(ctx context.Context) error {
 		}
 		return nil
 	})
-	return errors.Join(err, connect("br0", "eth0"), s.awaitLinks(ctx, "worker-0"), s.awaitLinks(ctx, "controller-0"))
+	if err != nil {
+		return err
+	}
+	if err := connect("br0", "eth0"); err != nil {
+		return err
+	}
+	if err := s.awaitLinks(ctx, "worker-0"); err != nil {
+		return err
+	}
+	return s.awaitLinks(ctx, "controller-0")
 }

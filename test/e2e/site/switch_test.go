@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -79,7 +78,10 @@ func (s *site) addToSwitch(ctx context.Context, m e2e.Machine) (*lab.Machine, er
 // onSwitch runs a script in the lab's network, with the programs of Open vSwitch.
 func (s *site) onSwitch(ctx context.Context, script string) error {
 	tree, err := scenario.FindPrograms("openvswitch")
-	if err = errors.Join(err, os.MkdirAll(s.Path("ovs"), 0o700)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(s.Path("ovs"), 0o700); err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, "sh", "-ec", `export OVS_RUNDIR="$PWD" OVS_LOGDIR="$PWD" OVS_DBDIR="$PWD"
@@ -99,7 +101,10 @@ export LD_LIBRARY_PATH="$(echo "$TREE"/usr/lib/*-linux-gnu)"
 func (s *site) setPort(ctx context.Context, m *lab.Machine, n int, up bool) error {
 	return s.Lab.Do(func() error {
 		port, err := netlink.LinkByName(strings.TrimSuffix(fmt.Sprintf("tap-%s-%d", m.Name, n), "-0"))
-		if err = errors.Join(err, m.SetCarrier(ctx, n, up)); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := m.SetCarrier(ctx, n, up); err != nil {
 			return err
 		}
 		if up {

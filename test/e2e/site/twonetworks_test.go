@@ -25,15 +25,35 @@ func TestTwoNetworks(t *testing.T) {
 	s.Step("two more controllers join", s.GrowToThree)
 	s.Step("all hosts confirm their networks, and the site gets an address", func(ctx context.Context) error {
 		set := func(c *spec.SiteConfig) { c.Addresses = []string{twoNetworksAddress + "/24"} }
-		return errors.Join(s.AwaitMoved(ctx), s.ChangeSite(ctx, set), s.AwaitMoved(ctx), s.awaitFirstNetwork(ctx))
+		if err := s.AwaitMoved(ctx); err != nil {
+			return err
+		}
+		if err := s.ChangeSite(ctx, set); err != nil {
+			return err
+		}
+		if err := s.AwaitMoved(ctx); err != nil {
+			return err
+		}
+		return s.awaitFirstNetwork(ctx)
 	})
 	s.Step("subnets on each other's NICs fail their trial", s.swapSubnets)
 	s.Step("the worker's first NIC fails", func(ctx context.Context) error {
-		return errors.Join(s.Worker.SetCable(false), s.staysOnline(ctx), s.AwaitFencing(ctx, "worker-0", "unarmed"),
-			s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "path-down") }))
+		if err := s.Worker.SetCable(false); err != nil {
+			return err
+		}
+		if err := s.staysOnline(ctx); err != nil {
+			return err
+		}
+		if err := s.AwaitFencing(ctx, "worker-0", "unarmed"); err != nil {
+			return err
+		}
+		return s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return e2e.HasAlarm(list, "path-down") })
 	})
 	s.Step("the worker returns to the first network", func(ctx context.Context) error {
-		return errors.Join(s.Worker.SetCable(true), s.awaitFirstNetwork(ctx))
+		if err := s.Worker.SetCable(true); err != nil {
+			return err
+		}
+		return s.awaitFirstNetwork(ctx)
 	})
 	s.Step("the active controller's first NIC fails, and the site's address moves", func(ctx context.Context) error {
 		active, err := s.Active(ctx)
@@ -41,20 +61,44 @@ func TestTwoNetworks(t *testing.T) {
 			return err
 		}
 		m, since := s.MachineOf(active), time.Now()
-		if err := errors.Join(m.SetCable(false), s.awaitTwoNetworksAddress(ctx)); err != nil {
+		if err := m.SetCable(false); err != nil {
+			return err
+		}
+		if err := s.awaitTwoNetworksAddress(ctx); err != nil {
 			return err
 		}
 		s.Figure("from the loss of the first NIC to a response at the site's address", e2e.Since(since))
-		return errors.Join(s.staysOnline(ctx), m.SetCable(true), s.awaitFirstNetwork(ctx))
+		if err := s.staysOnline(ctx); err != nil {
+			return err
+		}
+		if err := m.SetCable(true); err != nil {
+			return err
+		}
+		return s.awaitFirstNetwork(ctx)
 	})
 	s.Step("the first switch fails", func(ctx context.Context) error {
-		return errors.Join(s.routeOperator(ctx, "add"), s.Lab.SetSwitch(lab.Bridge, false), s.staysOnline(ctx))
+		if err := s.routeOperator(ctx, "add"); err != nil {
+			return err
+		}
+		if err := s.Lab.SetSwitch(lab.Bridge, false); err != nil {
+			return err
+		}
+		return s.staysOnline(ctx)
 	})
 	s.Step("all return to the first network", func(ctx context.Context) error {
-		return errors.Join(s.Lab.SetSwitch(lab.Bridge, true), s.awaitFirstNetwork(ctx), s.routeOperator(ctx, "del"))
+		if err := s.Lab.SetSwitch(lab.Bridge, true); err != nil {
+			return err
+		}
+		if err := s.awaitFirstNetwork(ctx); err != nil {
+			return err
+		}
+		return s.routeOperator(ctx, "del")
 	})
 	s.Step("the worker leaves, so that only controllers run services", func(ctx context.Context) error {
-		return errors.Join(s.Worker.PowerOff(), s.Roost(ctx, "host", "forget", "worker-0"))
+		if err := s.Worker.PowerOff(); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "forget", "worker-0")
 	})
 	s.nemesisSteps()
 }
@@ -81,7 +125,10 @@ func (s *site) staysOnline(ctx context.Context) error {
 	if err := errors.Join(offline, err); err != nil {
 		return err
 	}
-	return errors.Join(s.Roost(ctx, "release", "use", s.Digest("1")), s.AwaitVoters(ctx, 3))
+	if err := s.Roost(ctx, "release", "use", s.Digest("1")); err != nil {
+		return err
+	}
+	return s.AwaitVoters(ctx, 3)
 }
 
 // awaitFirstNetwork waits until all hosts have their peers and reroute none, and the site's address responds.
@@ -92,7 +139,10 @@ func (s *site) awaitFirstNetwork(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.Join(s.awaitTwoNetworksAddress(ctx), s.AwaitVoters(ctx, 3))
+	if err := s.awaitTwoNetworksAddress(ctx); err != nil {
+		return err
+	}
+	return s.AwaitVoters(ctx, 3)
 }
 
 func (s *site) awaitTwoNetworksAddress(ctx context.Context) error {
@@ -128,6 +178,17 @@ func (s *site) swapSubnets(ctx context.Context) error {
 		first.Link, second.Link = second.Link, first.Link
 		c.Network.Subnets["first"], c.Network.Subnets["second"] = first, second
 	}
-	return errors.Join(s.ChangeHost(ctx, "worker-0", swap), s.awaitRollback(ctx, "worker-0"),
-		s.ChangeHost(ctx, "worker-0", swap), s.awaitLinks(ctx, "worker-0"), s.awaitFirstNetwork(ctx))
+	if err := s.ChangeHost(ctx, "worker-0", swap); err != nil {
+		return err
+	}
+	if err := s.awaitRollback(ctx, "worker-0"); err != nil {
+		return err
+	}
+	if err := s.ChangeHost(ctx, "worker-0", swap); err != nil {
+		return err
+	}
+	if err := s.awaitLinks(ctx, "worker-0"); err != nil {
+		return err
+	}
+	return s.awaitFirstNetwork(ctx)
 }

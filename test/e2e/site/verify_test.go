@@ -17,8 +17,10 @@ type statuses = map[string]api.CheckStatus
 func (s *site) verifySteps() {
 	s.T.Helper()
 	s.Step("a drill resets the worker, and fences it by lease", func(ctx context.Context) error {
-		return errors.Join(s.Refused(ctx, []string{"add --yes"}, "site", "verify", "--drill", "worker-0"),
-			s.drill(ctx, "worker-0"))
+		if err := s.Refused(ctx, []string{"add --yes"}, "site", "verify", "--drill", "worker-0"); err != nil {
+			return err
+		}
+		return s.drill(ctx, "worker-0")
 	})
 	s.Step("roost site verify measures all hosts", func(ctx context.Context) error {
 		err, began := s.AddBMC(ctx, "worker-0"), time.Now()
@@ -37,12 +39,26 @@ func (s *site) verifySteps() {
 			"worker-0 drill-watchdog": api.CheckFailed, "worker-0 drill-fence": api.CheckPassed,
 			"worker-0 drill-return": api.CheckPassed,
 		}, "--drill", "worker-0", "--yes")
-		return errors.Join(err, failed, s.checkLock(ctx, "worker-0", true), s.Roost(ctx, "host", "unlock", "worker-0"))
+		if err != nil {
+			return err
+		}
+		if failed != nil {
+			return failed
+		}
+		if err := s.checkLock(ctx, "worker-0", true); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "host", "unlock", "worker-0")
 	})
 	s.Step("a drill of the active controller needs --force, and fails over", func(ctx context.Context) error {
 		active, err := s.Active(ctx)
-		return errors.Join(err, s.Refused(ctx, []string{"--force"}, "site", "verify", "--drill", active, "--yes"),
-			s.drill(ctx, active, "--force"))
+		if err != nil {
+			return err
+		}
+		if err := s.Refused(ctx, []string{"--force"}, "site", "verify", "--drill", active, "--yes"); err != nil {
+			return err
+		}
+		return s.drill(ctx, active, "--force")
 	})
 }
 
@@ -58,7 +74,10 @@ func (s *site) drill(ctx context.Context, host string, flags ...string) error {
 	if len(flags) == 0 && len(v.Results) != 4 { // an active controller may be elected again, and is then not fenced
 		err = errors.Join(err, errors.New("the drill has no fence"))
 	}
-	return errors.Join(err, s.checkLock(ctx, host, false))
+	if err != nil {
+		return err
+	}
+	return s.checkLock(ctx, host, false)
 }
 
 func (s *site) checkLock(ctx context.Context, host string, want bool) error {
@@ -74,16 +93,21 @@ func (s *site) confineDaemon(ctx context.Context, script, settings string) error
 	const dir = "/run/systemd/system/roostd.service.d"
 	err := s.Script(ctx, s.Worker, fmt.Sprintf("set -e; %s; mkdir -p %s; printf '[Service]\n%s\n' >%[2]s/verify.conf; "+
 		"systemctl daemon-reload; systemctl restart roostd", script, dir, settings))
-	return errors.Join(err, s.AwaitReport(ctx, "worker-0", time.Now()))
+	if err != nil {
+		return err
+	}
+	return s.AwaitReport(ctx, "worker-0", time.Now())
 }
 
 // verifyBrokenWorker also lets the worker believe that its kernel is a real-time one.
 func (s *site) verifyBrokenWorker(ctx context.Context) error {
 	const link = `link=$(ip -o -4 address show scope global | head -1 | cut -d' ' -f2); `
 	_, err := s.Worker.StartBMC(redfish.OtherMachine)
-	err = errors.Join(err, s.confineDaemon(ctx, link+"ip link set $link mtu 1400; "+
-		"tc qdisc add dev $link root tbf rate 50mbit burst 32k latency 50ms; echo PREEMPT_RT >/run/version",
-		"TemporaryFileSystem=/run/host\nBindReadOnlyPaths=/run/version:/proc/version"))
+	if err == nil {
+		err = s.confineDaemon(ctx, link+"ip link set $link mtu 1400; "+
+			"tc qdisc add dev $link root tbf rate 50mbit burst 32k latency 50ms; echo PREEMPT_RT >/run/version",
+			"TemporaryFileSystem=/run/host\nBindReadOnlyPaths=/run/version:/proc/version")
+	}
 	v, failed := s.Verify(ctx, statuses{
 		"worker-0 watchdog": api.CheckFailed, "worker-0 bmc": api.CheckFailed, "worker-0 throughput": api.CheckFailed,
 	})
@@ -98,7 +122,20 @@ func (s *site) verifyBrokenWorker(ctx context.Context) error {
 		err = errors.Join(err, errors.New("want one path with a small MTU, and one check of the latency"))
 	}
 	_, restored := s.Worker.StartBMC()
-	return errors.Join(err, failed, restored, s.Refused(ctx, []string{"checks failed"}, "site", "verify", "--last"),
-		s.Script(ctx, s.Worker, link+"ip link set $link mtu 1500; tc qdisc del dev $link root"),
-		s.Roost(ctx, "host", "bmc", "worker-0", "--check"))
+	if err != nil {
+		return err
+	}
+	if failed != nil {
+		return failed
+	}
+	if restored != nil {
+		return restored
+	}
+	if err := s.Refused(ctx, []string{"checks failed"}, "site", "verify", "--last"); err != nil {
+		return err
+	}
+	if err := s.Script(ctx, s.Worker, link+"ip link set $link mtu 1500; tc qdisc del dev $link root"); err != nil {
+		return err
+	}
+	return s.Roost(ctx, "host", "bmc", "worker-0", "--check")
 }

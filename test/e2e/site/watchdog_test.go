@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -23,9 +22,22 @@ func (s *site) watchdogSteps() {
 	})
 	s.Step("the guard takes the watchdog from systemd, and returns it", func(ctx context.Context) error {
 		service := spec.Service{Exclusive: true, Hosts: []string{"worker-0", "controller-0"}}
-		return errors.Join(s.ConfigureService(ctx, "writer", service), s.awaitWatchdog(ctx, "armed", "10"),
-			s.Roost(ctx, "service", "stop", "writer"), s.awaitWatchdog(ctx, "unarmed", "60"),
-			s.Roost(ctx, "service", "start", "writer"), s.awaitWatchdog(ctx, "armed", "10"))
+		if err := s.ConfigureService(ctx, "writer", service); err != nil {
+			return err
+		}
+		if err := s.awaitWatchdog(ctx, "armed", "10"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "service", "stop", "writer"); err != nil {
+			return err
+		}
+		if err := s.awaitWatchdog(ctx, "unarmed", "60"); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "service", "start", "writer"); err != nil {
+			return err
+		}
+		return s.awaitWatchdog(ctx, "armed", "10")
 	})
 	s.Step("the lease allows for the second expiry of the timer", func(ctx context.Context) error {
 		var f api.HostFencing
@@ -39,24 +51,40 @@ func (s *site) watchdogSteps() {
 		start := time.Now()
 		err := s.ConfigureService(ctx, "hang", spec.Service{Hosts: []string{"worker-0"}})
 		// The daemon keeps polling while the guard hangs, so only the reset makes the host silent.
-		if err := errors.Join(err, s.AwaitFencing(ctx, "worker-0", "suspect")); err != nil {
+		if err != nil {
+			return err
+		}
+		if err := s.AwaitFencing(ctx, "worker-0", "suspect"); err != nil {
 			return err
 		}
 		s.Figure("from the order to hang the guard until the site notices the reset", e2e.Since(start))
-		return errors.Join(s.Worker.SetCable(false), // its next boot would be an earlier proof
-			s.Roost(ctx, "service", "stop", "hang"), s.awaitTakeover(ctx, "worker-0", api.ProofLease),
-			s.Worker.SetCable(true))
+		// its next boot would be an earlier proof
+		if err := s.Worker.SetCable(false); err != nil {
+			return err
+		}
+		if err := s.Roost(ctx, "service", "stop", "hang"); err != nil {
+			return err
+		}
+		if err := s.awaitTakeover(ctx, "worker-0", api.ProofLease); err != nil {
+			return err
+		}
+		return s.Worker.SetCable(true)
 	})
 	s.Step("it returns, and the service is stopped", func(ctx context.Context) error {
-		return errors.Join(s.AwaitFencing(ctx, "worker-0", "unarmed"),
-			s.Roost(ctx, "service", "stop", "writer", "--wait"))
+		if err := s.AwaitFencing(ctx, "worker-0", "unarmed"); err != nil {
+			return err
+		}
+		return s.Roost(ctx, "service", "stop", "writer", "--wait")
 	})
 }
 
 // awaitWatchdog waits until the worker is in a state, and its watchdog runs with a timeout.
 func (s *site) awaitWatchdog(ctx context.Context, state, seconds string) error {
 	h, err := s.AwaitHost(ctx, "worker-0", e2e.Serving)
-	if err := errors.Join(err, s.AwaitFencing(ctx, "worker-0", state)); err != nil {
+	if err != nil {
+		return err
+	}
+	if err := s.AwaitFencing(ctx, "worker-0", state); err != nil {
 		return err
 	}
 	return s.Eventually(ctx, func() error {

@@ -2,7 +2,6 @@ package site
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -103,17 +102,32 @@ func (s *site) startWithout(witness string) func(context.Context) error {
 			return err
 		}
 		second, third := s.MachineOf("controller-1"), s.MachineOf(witness)
-		if err := errors.Join(s.Controller.PowerOff(), second.PowerOff(), third.PowerOff()); err != nil {
+		if err := s.Controller.PowerOff(); err != nil {
+			return err
+		}
+		if err := second.PowerOff(); err != nil {
+			return err
+		}
+		if err := third.PowerOff(); err != nil {
 			return err
 		}
 		start := time.Now()
-		if err := errors.Join(second.PowerOn(ctx), third.PowerOn(ctx)); err != nil {
+		if err := second.PowerOn(ctx); err != nil {
 			return err
 		}
-		if err := errors.Join(s.AwaitReport(ctx, witness, start), s.Controller.PowerOn(ctx)); err != nil {
+		if err := third.PowerOn(ctx); err != nil {
 			return err
 		}
-		return errors.Join(s.AwaitVoters(ctx, 3), s.AwaitReport(ctx, "controller-0", start))
+		if err := s.AwaitReport(ctx, witness, start); err != nil {
+			return err
+		}
+		if err := s.Controller.PowerOn(ctx); err != nil {
+			return err
+		}
+		if err := s.AwaitVoters(ctx, 3); err != nil {
+			return err
+		}
+		return s.AwaitReport(ctx, "controller-0", start)
 	}
 }
 
@@ -133,8 +147,11 @@ func (s *site) moveVote(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
-	if err := errors.Join(s.MachineOf("witness-0").
-		PowerOff(), s.Roost(ctx, "host", "forget", "witness-0")); err != nil {
+	if err := s.MachineOf("witness-0").
+		PowerOff(); err != nil {
+		return err
+	}
+	if err := s.Roost(ctx, "host", "forget", "witness-0"); err != nil {
 		return err
 	}
 	if err := s.awaitStore(ctx, "active"); err != nil {
