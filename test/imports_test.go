@@ -15,6 +15,7 @@ var layers = [][]string{
 	{"pxe", "updater", "recipes", "appliance/spec", "appliance/cli"},
 	{"appliance/api", "appliance/initrd"},
 	{"appliance/store", "appliance/linux", "appliance/client", "appliance/console"},
+	{"appliance/operation"},
 	{"appliance/trust", "appliance/component"},
 	{
 		"appliance/manager/config", "appliance/manager/fault", "appliance/manager/host", "appliance/manager/service",

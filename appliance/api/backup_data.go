@@ -128,6 +128,11 @@ type BackupJob struct {
 	Checked string `json:"checked,omitempty"`
 	// The restore has ended the site's wait for its data. After an interruption it only waits for the workloads.
 	Released bool `json:"released,omitempty"`
+
+	Code          Code `json:"code,omitempty"`          // cause of the error, if it has a code
+	NotCancelable bool `json:"notCancelable,omitempty"` // the current step cannot be canceled
+	// The job was canceled and has therefore failed, but its operation is still cleaning up.
+	CleaningUp bool `json:"cleaningUp,omitempty"`
 }
 
 // MissingItem is something that a restore has not brought back.

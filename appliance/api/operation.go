@@ -33,7 +33,17 @@ type Operation struct {
 	Started time.Time `json:"started,omitzero"` // time of the request
 	Ended   time.Time `json:"ended,omitzero"`   // absent while it runs
 	Error   string    `json:"error,omitempty"`  // why it has failed; present already while it cleans up
+	Code    Code      `json:"code,omitempty"`   // cause of the error, if it has a code
+
+	// ID of the operation for which this one holds a resource. Lists have only that operation.
+	PartOf string `json:"partOf,omitempty"`
 }
+
+// The codes of operations, beside [CodeCanceled].
+const (
+	CodeInterrupted   Code = "interrupted"    // the controller restarted or failed over during the operation
+	CodeNotCancelable Code = "not-cancelable" // the operation has ended, or its current step cannot be canceled
+)
 
 // RemoveHost is the kind of a departure's operation.
 const RemoveHost = "remove-host"

@@ -254,6 +254,10 @@ type VMOperation struct {
 	Error   string    `json:"error,omitempty"` // why it has failed, or is being undone
 	Started time.Time `json:"started"`         // time of the request
 	Ended   time.Time `json:"ended,omitzero"`  // time at which it ended
+
+	Code       Code   `json:"code,omitempty"`       // cause of the error, if it has a code
+	Cancelable bool   `json:"cancelable,omitempty"` // the current step can be canceled
+	PartOf     string `json:"partOf,omitempty"`     // ID of the restore from a backup that makes this change
 }
 
 const (
