@@ -14,7 +14,7 @@ var layers = [][]string{
 	{"images"},
 	{"pxe", "updater", "recipes", "appliance/spec", "appliance/cli"},
 	{"appliance/api", "appliance/initrd"},
-	{"appliance/store", "appliance/linux", "appliance/client", "appliance/console"},
+	{"appliance/store", "appliance/linux", "appliance/client", "appliance/console", "appliance/rest"},
 	{"appliance/operation"},
 	{"appliance/trust", "appliance/component"},
 	{
@@ -51,6 +51,11 @@ var forbidden = []struct {
 		"appliance/roostd",
 		[]string{"github.com/kopia/..."},
 		"kopia is large, and only the images that back up data need it",
+	},
+	{
+		"appliance/hub/...",
+		[]string{"appliance/server"},
+		"a site's server imports all managers; package rest has what the two APIs share",
 	},
 	{
 		"appliance/backup/repository",

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/hub/database"
+	"roost/appliance/rest"
 	"roost/images/durable"
 	"roost/images/sleep"
 )
@@ -38,7 +39,7 @@ func (a *archives) newest() api.FleetBackup {
 func (h *Hub) archiveRoutes() []*route {
 	return []*route{
 		on(http.MethodGet, "/v1/backups", reader, "listHubBackups", h.listArchives).reads("after", "limit").allGroups(),
-		stream(http.MethodGet, "/v1/backups/{backup}", admin, "downloadHubBackup", mediaBytes, h.sendArchive).
+		stream(http.MethodGet, "/v1/backups/{backup}", admin, "downloadHubBackup", rest.Bytes, h.sendArchive).
 			audited("download backup").allGroups().withKey(),
 	}
 }
@@ -148,7 +149,7 @@ func (h *Hub) sendArchive(c *call, w http.ResponseWriter) error {
 	if err := h.db.Write(c.ctx, record); err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", mediaBytes)
+	w.Header().Set("Content-Type", rest.Bytes)
 	http.ServeContent(w, c.request, "", stored[i].Time, file)
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
+	"roost/appliance/rest"
 	"roost/images"
 	"roost/images/durable"
 )
@@ -32,8 +33,8 @@ const (
 func (h *Hub) backupRoutes() []*route {
 	return []*route{
 		stream(http.MethodPut, "/v1/link/backups/{digest}", member, "uploadBackup", "", h.receiveBackup).
-			reads("size", "offset").takes(mediaBytes).returns(reflect.TypeFor[api.BackupUpload]()),
-		stream(http.MethodGet, "/v1/sites/{site}/backups/{backup}", admin, "downloadBackup", "application/zip",
+			reads("size", "offset").takes(rest.Bytes).returns(reflect.TypeFor[api.BackupUpload]()),
+		stream(http.MethodGet, "/v1/sites/{site}/backups/{backup}", admin, "downloadBackup", rest.Zip,
 			h.sendBackup).reads("removed").audited("download backup").withKey(),
 	}
 }
@@ -233,7 +234,7 @@ func (h *Hub) sendBackup(c *call, w http.ResponseWriter) error {
 	if err := h.db.Write(c.ctx, record); err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", "application/zip")
+	w.Header().Set("Content-Type", rest.Zip)
 	http.ServeContent(w, c.request, "", backups[i].Time, file)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/link"
+	"roost/appliance/rest"
 )
 
 // Shares of a site's [api.MaxCalls], so that no one locks the others out. A browser uses up to 6 connections.
@@ -33,10 +34,10 @@ type callAnswer struct {
 
 func (h *Hub) callRoutes() []*route {
 	return []*route{
-		stream(http.MethodPost, "/v1/sites/{site}/calls", reader, "callSite", mediaBytes, h.placeCall).
-			reads("target").takes(mediaBytes).audited("call site").withKey(),
-		stream(http.MethodPost, "/v1/link/calls/{call}", member, "answerCall", mediaBytes, h.answerCall).
-			reads("refused").takes(mediaBytes),
+		stream(http.MethodPost, "/v1/sites/{site}/calls", reader, "callSite", rest.Bytes, h.placeCall).
+			reads("target").takes(rest.Bytes).audited("call site").withKey(),
+		stream(http.MethodPost, "/v1/link/calls/{call}", member, "answerCall", rest.Bytes, h.answerCall).
+			reads("refused").takes(rest.Bytes),
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/link"
+	"roost/appliance/rest"
 )
 
 // missedHeartbeats is the number of intervals without a heartbeat after which the hub closes a link.
@@ -28,7 +29,7 @@ func (h *Hub) linkRoutes() []*route {
 		on(http.MethodPut, "/v1/link/report", member, "report", h.putReport).maxBody(api.MaxReportBytes),
 		on(http.MethodPost, "/v1/link/heartbeat", member, "sendHeartbeat", h.heartbeat),
 		on(http.MethodGet, "/v1/link/state", member, "showLinkState", h.linkState),
-		stream(http.MethodGet, "/v1/link/desired", member, "followDesiredState", "application/x-ndjson", h.sendDesired).
+		stream(http.MethodGet, "/v1/link/desired", member, "followDesiredState", rest.JSONLines, h.sendDesired).
 			reads("instance").returns(reflect.TypeFor[api.Desired]()),
 		on(http.MethodPost, "/v1/sites/{site}/report", operator, "importReport", h.importReport).
 			audited("import report").withKey().maxBody(documentsLimit),
@@ -120,7 +121,7 @@ func (h *Hub) sendDesired(c *call, w http.ResponseWriter) error {
 			c.site.link, h.unsaved[c.site] = nil, true
 		}
 	}()
-	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Content-Type", rest.JSONLines)
 	control := http.NewResponseController(w)
 	for sent := []byte(nil); ; {
 		select {

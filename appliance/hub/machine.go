@@ -13,6 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/link"
+	"roost/appliance/rest"
 	"roost/appliance/setup"
 )
 
@@ -48,12 +49,12 @@ func (m *machine) closeIdle() {
 func (h *Hub) machineRoutes() []*route {
 	return []*route{
 		on(http.MethodGet, "/v1/machines", reader, "listMachines", h.listMachines).reads("after", "limit"),
-		stream(http.MethodPost, "/v1/machines/{machine}/calls", admin, "callMachine", mediaBytes, h.callMachine).
-			takes(mediaBytes).audited("call machine").allGroups().withKey(),
+		stream(http.MethodPost, "/v1/machines/{machine}/calls", admin, "callMachine", rest.Bytes, h.callMachine).
+			takes(rest.Bytes).audited("call machine").allGroups().withKey(),
 		on(http.MethodPut, "/v1/link/machine", anyone, "announceMachine", h.announceMachine).
 			reads("root", "proof", "model", "serial", "sealed"),
-		stream(http.MethodPost, "/v1/link/machine/calls", anyone, "awaitCall", mediaBytes, h.awaitCall).
-			takes(mediaBytes),
+		stream(http.MethodPost, "/v1/link/machine/calls", anyone, "awaitCall", rest.Bytes, h.awaitCall).
+			takes(rest.Bytes),
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/console"
 	"roost/appliance/hub/pages"
-	"roost/appliance/server"
+	"roost/appliance/rest"
 )
 
 const (
@@ -136,11 +136,7 @@ func (h *Hub) portHandler(apiHandler http.Handler) http.Handler {
 		(&oidcFlow{hub: h, fail: shown.Fail}).register(mux)
 	}
 	mux.Handle("/", shown)
-	protection := http.NewCrossOriginProtection() // a browser also presents its certificate for other pages
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		server.Fail(w, api.Denied.Errorf("cannot serve request: cross-origin requests are not allowed"))
-	}))
-	return protection.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	return rest.SameOrigin(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/link" {
 			console.SetHeaders(w.Header())
 		}

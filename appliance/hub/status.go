@@ -10,6 +10,7 @@ import (
 	"unique"
 
 	"roost/appliance/api"
+	"roost/appliance/rest"
 )
 
 func (h *Hub) statusRoutes() []*route {
@@ -17,7 +18,7 @@ func (h *Hub) statusRoutes() []*route {
 	return []*route{
 		on(get, "/v1/status", reader, "showStatus", h.status).reads("select"),
 		on(get, "/v1/audit", reader, "listAuditLog", h.listAudit).reads("after", "limit").withoutLock(),
-		stream(get, "/metrics", reader, "showMetrics", "text/plain; version=0.0.4", h.metrics),
+		stream(get, "/metrics", reader, "showMetrics", rest.Metrics, h.metrics),
 		on(http.MethodPost, "/v1/tickets", reader, "issueTicket", h.issueTicket).audited("issue sign-in link").
 			withKey(),
 	}
@@ -111,7 +112,7 @@ func (h *Hub) metrics(c *call, w http.ResponseWriter) error {
 		}
 	}
 	h.mu.Unlock()
-	w.Header().Set("Content-Type", "text/plain; version=0.0.4")
+	w.Header().Set("Content-Type", rest.Metrics)
 	gauge := func(name, help string, values map[string]int) {
 		fmt.Fprintf(w, "# HELP %s %s\n# TYPE %[1]s gauge\n", name, help)
 		for _, labels := range slices.Sorted(maps.Keys(values)) {

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/manager/software"
+	"roost/appliance/rest"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"
@@ -224,7 +225,7 @@ func (s *Server) registry() http.Handler {
 		if reads {
 			need = reader
 		} else if err := s.requireActive(c); err != nil {
-			fail(w, err)
+			rest.Fail(w, err)
 			return
 		}
 		defer s.streams.remove(c)
@@ -233,7 +234,7 @@ func (s *Server) registry() http.Handler {
 		}
 		if err := s.authorizeStream(c, w, route{access: need}.forAllHosts()); err != nil {
 			s.recordDenial(c, err)
-			fail(w, err)
+			rest.Fail(w, err)
 			return
 		}
 		if !reads && strings.Contains(r.URL.Path, "/manifests/") {

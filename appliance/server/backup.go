@@ -1,7 +1,6 @@
 package server
 
 import (
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/rest"
 	"roost/appliance/store"
 )
 
@@ -20,7 +20,7 @@ const transferTimeout = time.Hour
 func startDownload(w http.ResponseWriter) {
 	// If deadlines are unsupported, the TCP timeout applies.
 	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(transferTimeout))
-	w.Header().Set("Content-Type", mediaZip)
+	w.Header().Set("Content-Type", rest.Zip)
 }
 
 var errNoBackups error = api.Conflict.Errorf("cannot do this: the site has no controller yet, only a seed")
@@ -29,17 +29,17 @@ func (s *Server) backupRoutes() []route {
 	get := http.MethodGet
 	return slices.Concat(s.recoveryRoutes(), s.backupSetupRoutes(), []route{
 		onStream(get, "/v1/site/backup", admin, "backUpSite", s.backUp).
-			auditedByHandler("back up site").producing(mediaZip).activeOnly(),
+			auditedByHandler("back up site").producing(rest.Zip).activeOnly(),
 		onBackup[api.Restoration]("/v1/site/restore", "restoreSite", s.restore).audited("restore site"),
-		onStream(get, "/v1/node/backup", node, "fetchBackupToBeginWith", s.sendSeedBackup).producing(mediaZip),
+		onStream(get, "/v1/node/backup", node, "fetchBackupToBeginWith", s.sendSeedBackup).producing(rest.Zip),
 	})
 }
 
 // onBackup returns a route to which an admin uploads a backup of the site. Out is the type of its response.
 func onBackup[Out any](path, id string, f func(*call, http.ResponseWriter) error) route {
-	r := onStream(http.MethodPost, path, admin, id, f).consuming(mediaZip)
-	r.header = api.BackupKeyHeader
-	r.out = reflect.TypeFor[Out]()
+	r := onStream(http.MethodPost, path, admin, id, f).consuming(rest.Zip)
+	r.Header = api.BackupKeyHeader
+	r.Out = reflect.TypeFor[Out]()
 	return r
 }
 
@@ -88,9 +88,7 @@ func (s *Server) restore(c *call, w http.ResponseWriter) error {
 		}
 		return err
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	json.NewEncoder(w).Encode(out) // the client is gone if this fails
+	rest.WriteJSON(w, out)
 	s.config.Restored()
 	return nil
 }

@@ -269,7 +269,7 @@ func TestEveryFormIsProtected(t *testing.T) {
 			t.Errorf("%s from another origin: %d", path, w.Code)
 		}
 		i := slices.IndexFunc(o.server.routes, func(r route) bool {
-			return r.method == method && matchesPattern(r.path, call)
+			return r.Method == method && matchesPattern(r.Path, call)
 		})
 		if i < 0 {
 			t.Fatalf("%s calls %s, which does not exist", path, e.Call)

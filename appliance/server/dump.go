@@ -1,32 +1,30 @@
 package server
 
 import (
-	"encoding/json"
 	"io"
 	"net/http"
 	"strconv"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/dump"
+	"roost/appliance/rest"
 )
-
-const mediaGzip = "application/gzip"
 
 // dumpRoutes restore OpenStack's databases, and move their dumps between hosts and the active controller.
 func (s *Server) dumpRoutes() []route {
 	const dumps = "/v1/node/openstack/dump"
 	restore := onBackup[api.CloudRestoration]("/v1/openstack/restore", "restoreOpenStack", nil).
 		audited("restore openstack")
-	restore.stream = s.restoreCloud(restore)
-	plan := onBackup[api.CloudRestoration](restore.path+"/plan", "planOpenStackRestore", nil).
+	restore.Stream = s.restoreCloud(restore)
+	plan := onBackup[api.CloudRestoration](restore.Path+"/plan", "planOpenStackRestore", nil).
 		audited("plan restore of openstack").plan()
-	plan.stream = s.restoreCloud(plan)
+	plan.Stream = s.restoreCloud(plan)
 	return []route{
 		restore, plan,
 		onStream(http.MethodPut, dumps, node, "uploadOpenStackDump", s.receiveDump).
-			audited("upload dump").reads("id").consuming(mediaGzip),
+			audited("upload dump").reads("id").consuming(rest.Gzip),
 		onStream(http.MethodGet, dumps, node, "downloadOpenStackDump", s.sendDump).
-			reads("id").producing(mediaGzip).activeOnly(),
+			reads("id").producing(rest.Gzip).activeOnly(),
 	}
 }
 
@@ -38,9 +36,7 @@ func (s *Server) restoreCloud(r route) func(*call, http.ResponseWriter) error {
 			s.refuse(c, r, w, err)
 			return nil
 		}
-		w.Header().Set("Content-Type", "application/json")
-		w.Header().Set("Cache-Control", "no-store")
-		json.NewEncoder(w).Encode(out) // the client is gone if this fails
+		rest.WriteJSON(w, out)
 		return nil
 	}
 }
@@ -92,7 +88,7 @@ func (s *Server) sendDump(c *call, w http.ResponseWriter) error {
 		return err
 	}
 	startDownload(w)
-	w.Header().Set("Content-Type", mediaGzip)
+	w.Header().Set("Content-Type", rest.Gzip)
 	w.Header().Set("Content-Length", strconv.FormatInt(info.Size(), 10))
 	io.Copy(w, file) // the host detects a failure by Content-Length
 	return nil

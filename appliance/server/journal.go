@@ -1,13 +1,13 @@
 package server
 
 import (
-	"io"
 	"net/http"
 	"reflect"
 	"sync"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/rest"
 )
 
 // journalWriteTimeout is long because a user's pager stops reading while it shows a page.
@@ -16,33 +16,35 @@ const journalWriteTimeout = 10 * time.Minute
 func (s *Server) journalRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	read := onStream(post, "/v1/hosts/{host}/journal", operator, "readJournalOfHost", s.journal).
-		audited("read journal of host").anySession().optionalBody().producing(mediaJSONLines).allowStale()
-	read.in = reflect.TypeFor[api.JournalQuery]()
-	read.out = reflect.TypeFor[api.JournalLine]()
+		audited("read journal of host").anySession().optionalBody().producing(rest.JSONLines).allowStale()
+	read.In = reflect.TypeFor[api.JournalQuery]()
+	read.Out = reflect.TypeFor[api.JournalLine]()
 	return []route{
 		read,
 		on(get, "/v1/node/journal", node, "waitForAReaderOfTheJournal", s.awaitJournal).activeOnly().
 			reads("wait").orPending("There is no request yet.").allowStale().forAllHosts(),
 		onStream(post, "/v1/node/journal/{reading}", node, "sendJournal", s.receiveJournal).
-			audited("send journal").consuming(mediaJSONLines).allowStale().forAllHosts(),
+			audited("send journal").consuming(rest.JSONLines).allowStale().forAllHosts(),
 	}
 }
 
 // journal streams the lines of a host's journal to an operator.
 func (s *Server) journal(c *call, w http.ResponseWriter) error {
-	body, err := io.ReadAll(http.MaxBytesReader(w, c.request.Body, bodyLimit))
+	request := rest.Operation{In: reflect.TypeFor[api.JournalQuery](), BodyOptional: true}
+	body, err := request.ReadBody(w, c.request)
 	if err != nil {
-		return api.Invalid.Errorf("cannot read request: its body is truncated or larger than %d bytes", bodyLimit)
-	}
-	query := &api.JournalQuery{}
-	if err := (route{bodyOptional: true}).decode(body, query); err != nil {
 		return err
 	}
+	in, err := request.Decode(body)
+	if err != nil {
+		return err
+	}
+	query := in.(*api.JournalQuery)
 	if s.config.Store.Stale(c.ctx) {
 		s.config.Log.Warn("cannot audit a journal request without quorum",
 			"operator", c.by.Name, "source", c.by.Source, "host", c.path("host"))
 	}
-	w.Header().Set("Content-Type", mediaJSONLines)
+	w.Header().Set("Content-Type", rest.JSONLines)
 	w.Header().Set("Cache-Control", "no-store")
 	control := http.NewResponseController(w)
 	return s.config.Journal.Read(c.ctx, c.by, c.path("host"), query, func(line []byte, more bool) error {

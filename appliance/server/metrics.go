@@ -14,14 +14,14 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/manager/fault"
+	"roost/appliance/rest"
 	"roost/appliance/store"
 )
 
 func (s *Server) metricRoutes() []route {
-	return []route{{
-		method: http.MethodGet, path: "/metrics", access: reader, id: "readMetrics", stream: s.metrics,
-		produces: mediaMetrics, stale: true,
-	}}
+	return []route{
+		onStream(http.MethodGet, "/metrics", reader, "readMetrics", s.metrics).producing(rest.Metrics).allowStale(),
+	}
 }
 
 // metric declares a gauge. Its name and labels are part of the API.

@@ -24,7 +24,7 @@ func (r route) allowStale() route {
 // servesStale reports whether a call is served without quorum. Access is then checked against the same stale copy, so
 // admin-only reads are excluded.
 func (r route) servesStale(c *call) bool {
-	reads := r.method == http.MethodGet && r.stream == nil && r.access != admin
+	reads := r.Method == http.MethodGet && r.Stream == nil && r.access != admin
 	return r.stale || reads && c.caller.Kind == "operator"
 }
 
@@ -39,7 +39,7 @@ func (s *Server) checkController(c *call, r route) error {
 			return nil
 		}
 	}
-	if r.active || r.method != http.MethodGet {
+	if r.active || r.Method != http.MethodGet {
 		return s.requireActive(c)
 	}
 	return nil

@@ -5,13 +5,10 @@ import (
 	"encoding/json"
 	"net/http"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/getkin/kin-openapi/openapi3"
-
-	"roost/images/schema"
 )
 
 // loadOpenAPI returns the document that the server serves, as parsed by an independent implementation.
@@ -33,9 +30,9 @@ func TestOpenAPIIsValid(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range o.server.routes {
-		operation := document.Paths.Value(r.path).GetOperation(r.method)
-		if operation.OperationID != r.id || operation.Extensions["x-access"] != string(r.access) {
-			t.Errorf("%s %s is described as %+v", r.method, r.path, operation)
+		operation := document.Paths.Value(r.Path).GetOperation(r.Method)
+		if operation.OperationID != r.ID || operation.Extensions["x-access"] != string(r.access) {
+			t.Errorf("%s %s is described as %+v", r.Method, r.Path, operation)
 		}
 	}
 	update := document.Paths.Value("/v1/updates").Post.RequestBody.Value.Content.Get("application/json").Schema.Value
@@ -50,48 +47,19 @@ func TestOpenAPIIsValid(t *testing.T) {
 
 // TestOpenAPI checks that every operation, parameter, schema and property is described.
 func TestOpenAPI(t *testing.T) {
-	m, err := newAPIModel()
+	d, err := describe()
 	if err != nil {
 		t.Fatal(err)
 	}
-	checkSchema := func(name string, s *schema.Schema) {
-		if paths := schema.Undescribed(s); s.Description == "" || len(paths) > 0 {
-			t.Errorf("%s or its properties %v have no description; comment the Go type", name, paths)
-		}
-	}
-	for name, s := range m.schemas.Definitions() {
-		checkSchema(name, s)
-	}
-	for _, o := range m.operations {
-		tagged := slices.ContainsFunc(m.docs.Tags, func(t tag) bool { return t.Name == o.Tags[0] })
-		if !tagged || o.Summary == "" || o.Description == "" {
-			t.Errorf("%s needs a tag, a summary and a description in operations.yaml", o.ID)
-		}
-		for _, p := range o.Parameters {
-			if p.Description == "" {
-				t.Errorf("parameter %s of %s has no description in operations.yaml", p.Name, o.ID)
-			}
-		}
-		if body := o.RequestBody; body != nil && body.Content["application/json"].Schema != nil {
-			s := body.Content["application/json"].Schema
-			checkSchema("the body of "+o.ID, s)
-			for _, name := range s.Required {
-				if !body.Required || s.Properties[name] == nil || s.Properties[name].ReadOnly {
-					t.Errorf("%s cannot require the field %s", o.ID, name)
-				}
-			}
-		}
-		delete(m.docs.Operations, o.ID)
-	}
-	for id := range m.docs.Operations {
-		t.Errorf("operations.yaml describes %s, which no route has", id)
+	for _, gap := range d.Gaps() {
+		t.Error(gap)
 	}
 }
 
 func TestEveryChangeHasAnAuditAction(t *testing.T) {
 	for _, r := range New(Config{}).routes {
-		if r.action == r.id || (r.action == "") != (r.method == http.MethodGet && !r.readsSecrets()) {
-			t.Errorf("%s %s has the audit action %q", r.method, r.path, r.action)
+		if r.action == r.ID || (r.action == "") != (r.Method == http.MethodGet && !r.readsSecrets()) {
+			t.Errorf("%s %s has the audit action %q", r.Method, r.Path, r.action)
 		}
 	}
 }
@@ -120,15 +88,15 @@ func TestResponsesMatchTheirSchemas(t *testing.T) {
 func TestMissingBody(t *testing.T) {
 	o := newOffice(t)
 	for _, r := range o.server.routes {
-		if r.in == nil || rank(r.access) < 0 {
+		if r.In == nil || rank(r.access) < 0 {
 			continue
 		}
-		w := o.call("admin", r.method, pathParameter.ReplaceAllString(r.path, "nothing"), "")
-		if refused := strings.Contains(w.Body.String(), "needs a JSON body"); refused == r.bodyOptional {
-			t.Errorf("%s %s without a body: %d %s", r.method, r.path, w.Code, w.Body)
+		w := o.call("admin", r.Method, pathParameter.ReplaceAllString(r.Path, "nothing"), "")
+		if refused := strings.Contains(w.Body.String(), "needs a JSON body"); refused == r.BodyOptional {
+			t.Errorf("%s %s without a body: %d %s", r.Method, r.Path, w.Code, w.Body)
 		}
-		if r.method == http.MethodPut && r.bodyOptional {
-			t.Errorf("an empty request would reset %s", r.path)
+		if r.Method == http.MethodPut && r.BodyOptional {
+			t.Errorf("an empty request would reset %s", r.Path)
 		}
 	}
 	if w := o.call("operator", "POST", "/v1/hosts/host/unlock", ""); w.Code != http.StatusOK {
@@ -185,8 +153,8 @@ func TestReference(t *testing.T) {
 	}
 	anchors := map[string]int{}
 	for _, heading := range regexp.MustCompile(`(?m)^#+ (.*)$`).FindAllSubmatch(page, -1) {
-		_, anchor, _ := strings.Cut(link(string(heading[1])), "]")
-		anchors[anchor]++
+		anchor := strings.NewReplacer(" ", "-", "'", "").Replace(strings.ToLower(string(heading[1])))
+		anchors["(#"+anchor+")"]++
 	}
 	for _, target := range regexp.MustCompile(`\(#[^)]*\)`).FindAll(page, -1) {
 		if n := anchors[string(target)]; n != 1 {

@@ -39,8 +39,8 @@ func ifBody[In any](test func(*In) bool) condition {
 // withDefaults completes the declaration of a route.
 func (r route) withDefaults() route {
 	r.access = cmp.Or(r.access, admin)
-	if r.method != http.MethodGet || r.readsSecrets() {
-		r.action = cmp.Or(r.action, r.id)
+	if r.Method != http.MethodGet || r.readsSecrets() {
+		r.action = cmp.Or(r.action, r.ID)
 	}
 	return r
 }
@@ -89,7 +89,7 @@ func (r route) withoutSecrets() route {
 
 // readsSecrets reports whether a route is a read that is withheld from readers.
 func (r route) readsSecrets() bool {
-	return r.method == http.MethodGet && rank(r.access) > rank(reader) && !r.noSecrets
+	return r.Method == http.MethodGet && rank(r.access) > rank(reader) && !r.noSecrets
 }
 
 // anySession exempts a route from the recent sign-in. It is for changes that are easily undone, and leave access as it
@@ -123,7 +123,7 @@ func (r route) withDryRun() route {
 // needsRecentSignIn reports whether a call is refused to an old session.
 func (r route) needsRecentSignIn(c *call, in any) bool {
 	switch {
-	case r.method == http.MethodGet:
+	case r.Method == http.MethodGet:
 		return r.readsSecrets()
 	case r.previews.holds(c, in):
 		return false

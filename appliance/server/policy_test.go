@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,8 @@ import (
 	"roost/appliance/trust"
 	"roost/images"
 )
+
+var pathParameter = regexp.MustCompile(`\{\w+\}`)
 
 var update = flag.Bool("update", false, "rewrite the golden files")
 
@@ -105,18 +108,18 @@ func (o *office) cell(who caller, r route) string {
 		ctx = context.WithValue(ctx, sessionKey{}, who.session)
 	}
 	body := "{}"
-	if r.in == reflect.TypeFor[api.PowerRequest]() {
+	if r.In == reflect.TypeFor[api.PowerRequest]() {
 		body = `{"action":"on"}`
 	}
-	path := pathParameter.ReplaceAllString(r.path, "nothing")
-	request := httptest.NewRequestWithContext(ctx, r.method, path, strings.NewReader(body))
+	path := pathParameter.ReplaceAllString(r.Path, "nothing")
+	request := httptest.NewRequestWithContext(ctx, r.Method, path, strings.NewReader(body))
 	request.TLS = o.callers[who.name]
 	if who.source != "" {
 		request.RemoteAddr = net.JoinHostPort(who.source, "0")
 	}
 	w := briefRecorder{httptest.NewRecorder(), cancel}
 	o.handler.ServeHTTP(w, request)
-	isForHosts := r.access == node || strings.HasPrefix(r.path, "/v2/")
+	isForHosts := r.access == node || strings.HasPrefix(r.Path, "/v2/")
 	switch {
 	case w.Code == http.StatusForbidden, w.Code == http.StatusGone && isForHosts && who.name == "removed":
 		return "."
@@ -139,9 +142,9 @@ func TestAccessMatrix(t *testing.T) {
 	callers := o.everyCaller()
 	routes := slices.Clone(o.server.routes)
 	for _, method := range []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodDelete} {
-		routes = append(routes, route{method: method, path: "/v2/{release}/blobs/{digest}"})
+		routes = append(routes, onStream(method, "/v2/{release}/blobs/{digest}", "", "", nil))
 	}
-	slices.SortStableFunc(routes, func(a, b route) int { return strings.Compare(a.path, b.path) })
+	slices.SortStableFunc(routes, func(a, b route) int { return strings.Compare(a.Path, b.Path) })
 	var table bytes.Buffer
 	w := tabwriter.NewWriter(&table, 0, 0, 1, ' ', 0)
 	for i, r := range routes {
@@ -152,9 +155,9 @@ func TestAccessMatrix(t *testing.T) {
 			}
 			fmt.Fprint(w, "\tDRY RUN\tAUDIT\n")
 		}
-		fmt.Fprint(w, r.method, "\t", r.path)
+		fmt.Fprint(w, r.Method, "\t", r.Path)
 		for _, who := range callers {
-			if who.session != nil && r.id == "" { // the console does not call the registry
+			if who.session != nil && r.ID == "" { // the console does not call the registry
 				fmt.Fprint(w, "\t")
 				continue
 			}
@@ -174,7 +177,7 @@ func describeDryRun(r route) string {
 	switch {
 	case r.previews == nil:
 		return ""
-	case r.in == nil || r.previews(&call{}, reflect.New(r.in).Interface()):
+	case r.In == nil || r.previews(&call{}, reflect.New(r.In).Interface()):
 		return "always"
 	}
 	return "optional"
@@ -233,7 +236,7 @@ func TestDefaultsAreStrictest(t *testing.T) {
 			}
 		}
 		if got := strings.Join(admitted, " "); got != test.want {
-			t.Errorf("%s admits %q, want %q", test.route.id, got, test.want)
+			t.Errorf("%s admits %q, want %q", test.route.ID, got, test.want)
 		}
 	}
 	if o.audited("change", "denied") == 0 || o.audited("read", "denied") == 0 || o.audited("read", "ok") == 0 {
@@ -263,8 +266,8 @@ func TestReadsOfSecretsAreAudited(t *testing.T) {
 	o := newOffice(t)
 	now := time.Now()
 	o.server.config.Now = func() time.Time { return now }
-	i := slices.IndexFunc(o.server.routes, func(r route) bool { return r.id == "showLogOfVM" })
-	o.server.routes[i].handle = func(*call, any) (any, error) { return &api.VMLog{}, nil }
+	i := slices.IndexFunc(o.server.routes, func(r route) bool { return r.ID == "showLogOfVM" })
+	o.server.routes[i].Handle = func(*call, any) (any, error) { return &api.VMLog{}, nil }
 	o.handler = o.server.Handler()
 	for _, step := range []struct {
 		after      time.Duration
@@ -286,11 +289,11 @@ func TestReadsOfSecretsAreAudited(t *testing.T) {
 func TestDryRunsAreDeclared(t *testing.T) {
 	for _, r := range New(Config{}).routes {
 		hasField := false
-		if r.in != nil && r.in.Kind() == reflect.Struct {
-			_, hasField = r.in.FieldByName("DryRun")
+		if r.In != nil && r.In.Kind() == reflect.Struct {
+			_, hasField = r.In.FieldByName("DryRun")
 		}
-		if (hasField || strings.HasSuffix(r.path, "/plan")) && r.previews == nil {
-			t.Errorf("%s %s does not declare its dry run", r.method, r.path)
+		if (hasField || strings.HasSuffix(r.Path, "/plan")) && r.previews == nil {
+			t.Errorf("%s %s does not declare its dry run", r.Method, r.Path)
 		}
 	}
 }

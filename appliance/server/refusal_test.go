@@ -64,7 +64,7 @@ func TestInterruptedRequests(t *testing.T) {
 		http.MethodGet: http.StatusMisdirectedRequest, http.MethodPost: http.StatusTooManyRequests,
 	} {
 		answer := httptest.NewRecorder()
-		(&Server{}).refuse(&call{ctx: ctx}, route{method: method}, answer, errors.New("context canceled"))
+		(&Server{}).refuse(&call{ctx: ctx}, onStream(method, "/", "", "", nil), answer, errors.New("context canceled"))
 		if answer.Code != status {
 			t.Errorf("%s: %d %s", method, answer.Code, answer.Body)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component/registry"
+	"roost/appliance/rest"
 )
 
 func (s *Server) registryRoutes() []route {
@@ -46,7 +47,7 @@ func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 	}
 	if !isReplica {
 		if err := s.requireActive(c); err != nil {
-			fail(w, err)
+			rest.Fail(w, err)
 			return
 		}
 	}
@@ -60,7 +61,7 @@ func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 	switch {
 	case err != nil:
 		s.recordDenial(c, err)
-		fail(recorder, err)
+		rest.Fail(recorder, err)
 	case isReplica:
 		s.config.Images.ServeReplica(w, c.request)
 	case need == node:

@@ -1,10 +1,10 @@
 package server
 
 import (
-	"encoding/json"
 	"net/http"
 
 	"roost/appliance/api"
+	"roost/appliance/rest"
 )
 
 // recoveryRoutes plan a restore and renew controller CAs. The plan has its own path so that a misspelled query
@@ -34,8 +34,6 @@ func (s *Server) planRestore(c *call, w http.ResponseWriter) error {
 	if err != nil {
 		return api.Conflict.Wrap(err)
 	}
-	w.Header().Set("Content-Type", "application/json")
-	w.Header().Set("Cache-Control", "no-store")
-	json.NewEncoder(w).Encode(out) // the client is gone if this fails
+	rest.WriteJSON(w, out)
 	return nil
 }

@@ -1,31 +1,13 @@
 package server
 
 import (
-	"embed"
-	"io/fs"
 	"reflect"
 	"strings"
 
 	"roost/appliance/api"
-	"roost/appliance/api/catalogue"
 	"roost/appliance/spec"
 	"roost/images"
-	"roost/images/schema"
 )
-
-const schemaPrefix = "#/components/schemas/"
-
-//go:embed bodies.go
-var sources embed.FS
-
-// newSchemaGenerator returns a generator of an API's schemas. A struct for which name returns "" is inlined.
-func newSchemaGenerator(name func(reflect.Type) string) *schema.Generator {
-	return schema.New(schema.Options{
-		Sources:   []fs.FS{sources, api.Sources(), spec.Sources(), catalogue.Sources(), images.Sources()},
-		RefPrefix: schemaPrefix,
-		Name:      name,
-	})
-}
 
 // siteSchemaName returns the name of a type's schema in a site's API. By default, it is the capitalized name of the
 // type, and api.List[*api.Host] becomes HostList.
@@ -45,15 +27,6 @@ func siteSchemaName(t reflect.Type) string {
 		return ""
 	}
 	return strings.ToUpper(name[:1]) + name[1:]
-}
-
-// hubSchemaName returns the name of a type's schema in the hub's API. The hub was released with inlined lists and
-// without the site's exceptions.
-func hubSchemaName(t reflect.Type) string {
-	if strings.Contains(t.Name(), "[") {
-		return ""
-	}
-	return t.Name()
 }
 
 // siteSchemaExceptions returns the schema names that differ from the default. Add one if two types have the same name,

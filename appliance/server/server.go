@@ -3,7 +3,7 @@
 //
 // The mux, authorization, body limits, the kinds that can be watched and the OpenAPI 3.1 document at /v1/openapi.json
 // are derived from that table; operations.yaml adds the prose. Each file has the routes of one resource. A handler
-// neither decodes bodies nor sets status codes: it calls one manager or reads the store.
+// calls one manager or reads the store; package rest decodes its body and sets the status code.
 //
 // The table also declares the role, personalities, recent sign-in, dry run and audit action of each route. Their
 // defaults are the strictest; see policy.go.
@@ -19,8 +19,7 @@
 // beyond its route's limit; a watch can resume after any revision that is not compacted; shutdown lets running
 // requests finish.
 //
-// Rejected: a web framework (the table is shorter than its configuration); handlers generated from a hand-written
-// OpenAPI file (two sources of truth); user passwords.
+// Rejected: user passwords.
 package server
 
 import (
@@ -69,6 +68,7 @@ import (
 	"roost/appliance/manager/service/recovery"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
+	"roost/appliance/rest"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"
@@ -257,17 +257,12 @@ func (s *Server) serverCertificate() (*tls.Certificate, error) {
 // Handler returns the handler of the API and the console. It needs the TLS connection state to authenticate callers.
 func (s *Server) Handler() http.Handler {
 	mux := http.NewServeMux()
-	unknown := unrouted(mux)
-	// A browser presents its certificate regardless of which page triggered the request.
-	protection := http.NewCrossOriginProtection()
-	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fail(w, api.Denied.Errorf("cannot serve request: cross-origin requests are not allowed"))
-	}))
+	unknown := rest.Unrouted(mux)
 	for _, r := range s.routes {
-		mux.Handle(r.method+" "+r.path, protection.Handler(s.routeHandler(r)))
+		mux.Handle(r.Pattern(), rest.SameOrigin(s.routeHandler(r)))
 	}
 	if s.config.Registry != nil {
-		mux.Handle("/v2/", protection.Handler(s.registry()))
+		mux.Handle("/v2/", rest.SameOrigin(s.registry()))
 	}
 	mux.HandleFunc("/v1/", unknown)
 	mux.Handle("/", console.New(console.Config{

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -34,6 +33,7 @@ import (
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
+	"roost/appliance/rest"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -184,9 +184,9 @@ func TestFormerHostsHaveNoAccess(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, r := range o.server.routes {
-		if w := o.call("removed", r.method, pathParameter.ReplaceAllString(r.path, "x"), "{}"); r.access == node &&
+		if w := o.call("removed", r.Method, pathParameter.ReplaceAllString(r.Path, "x"), "{}"); r.access == node &&
 			w.Code != http.StatusGone {
-			t.Errorf("%s %s: %d %s", r.method, r.path, w.Code, w.Body)
+			t.Errorf("%s %s: %d %s", r.Method, r.Path, w.Code, w.Body)
 		}
 	}
 	if w := o.call("removed", http.MethodGet, "/v2/edge/tags/list", ""); w.Code != http.StatusGone {
@@ -243,7 +243,7 @@ func TestProblems(t *testing.T) {
 		{"POST", "/v1/hosts/host/approve", `{"personality":"king"}`, 400, api.Invalid},
 		{"POST", "/v1/hosts/host/approve", `{"personality":"worker"}{}`, 400, api.Invalid},
 		{"POST", "/v1/hosts/host/approve", `{`, 400, api.Invalid},
-		{"POST", "/v1/hosts/host/approve", strings.Repeat(" ", bodyLimit+1) + "{}", 400, api.Invalid},
+		{"POST", "/v1/hosts/host/approve", strings.Repeat(" ", rest.BodyLimit+1) + "{}", 400, api.Invalid},
 		{"POST", "/v1/hosts/host/rollback", "{}", 409, api.Conflict},
 		{"POST", "/v1/hosts/none/journal", "{}", 404, api.NotFound},
 		{"POST", "/v1/hosts/host/journal", `{"lines":-1}`, 400, api.Invalid},
@@ -427,19 +427,19 @@ func FuzzBody(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte) {
 		for _, r := range routes {
-			if r.in == nil {
+			if r.In == nil {
 				continue
 			}
-			value := reflect.New(r.in).Interface()
-			if r.decode(body, value) != nil {
+			value, err := r.Decode(body)
+			if err != nil {
 				continue
 			}
 			again, err := json.Marshal(value)
 			if err != nil {
-				t.Fatalf("%s %s: %v", r.method, r.path, err)
+				t.Fatalf("%s %s: %v", r.Method, r.Path, err)
 			}
-			if err := r.decode(again, reflect.New(r.in).Interface()); err != nil {
-				t.Errorf("%s %s does not take its own %s: %v", r.method, r.path, again, err)
+			if _, err := r.Decode(again); err != nil {
+				t.Errorf("%s %s does not take its own %s: %v", r.Method, r.Path, again, err)
 			}
 		}
 	})

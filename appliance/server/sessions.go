@@ -55,7 +55,7 @@ func (s *Server) Permits(session *api.Session, method, path string, in any) erro
 		return err
 	}
 	i := slices.IndexFunc(s.routes, func(r route) bool {
-		return r.method == request.Method && matchesPattern(r.path, request.URL.EscapedPath())
+		return r.Method == request.Method && matchesPattern(r.Path, request.URL.EscapedPath())
 	})
 	if i < 0 {
 		return nil // the call itself reports an unknown route
@@ -70,14 +70,14 @@ func (s *Server) Permits(session *api.Session, method, path string, in any) erro
 
 // bodyOf returns a value as the route's handler would receive it.
 func (r route) bodyOf(in any) (any, error) {
-	if r.in == nil {
+	if r.In == nil {
 		return nil, nil
 	}
 	text, err := json.Marshal(in)
 	if err != nil {
 		return nil, err
 	}
-	body := reflect.New(r.in).Interface()
+	body := reflect.New(r.In).Interface()
 	return body, json.Unmarshal(text, body)
 }
 

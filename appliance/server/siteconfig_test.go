@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"strings"
 	"testing"
 
 	"roost/appliance/api"
@@ -15,14 +16,17 @@ func TestSettingsHeader(t *testing.T) {
 	const body = `{"schema": 1}`
 	type partial interface{ PartialRequest() string }
 	for _, in := range []reflect.Type{reflect.TypeFor[spec.SiteConfig](), reflect.TypeFor[spec.Config]()} {
-		r := route{method: http.MethodPut, in: in}
-		r.handle = func(_ *call, in any) (any, error) { return in.(partial).PartialRequest(), nil }
+		var r route
+		r.In = in
 		for header, want := range map[string]string{"": body, "some": body, "all": ""} {
-			request := httptest.NewRequest(http.MethodPut, "/v1/site/config", nil)
+			request := httptest.NewRequest(http.MethodPut, "/v1/site/config", strings.NewReader(body))
 			request.Header.Set(api.SettingsHeader, header)
-			got, err := new(Server).invoke(&call{ctx: t.Context(), request: request}, r, []byte(body))
-			if err != nil || got != want {
-				t.Errorf("%v with the header %q: got %q and %v, want %q", in, header, got, err, want)
+			config, err := r.readInput(httptest.NewRecorder(), request)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := config.(partial).PartialRequest(); got != want {
+				t.Errorf("%v with the header %q: got %q, want %q", in, header, got, want)
 			}
 		}
 	}

@@ -6,9 +6,8 @@ import (
 	"time"
 
 	"roost/appliance/backup/data"
+	"roost/appliance/rest"
 )
-
-const mediaDisks = "application/octet-stream"
 
 // transferRoutes move disks between hosts and the active controller, for backups of data. Each transfer is bound to an
 // order for the calling host.
@@ -16,9 +15,9 @@ func (s *Server) transferRoutes() []route {
 	const path = "/v1/node/disks"
 	return []route{
 		onStream(http.MethodPut, path, node, "uploadDisks", s.receiveDisks).
-			audited("upload disks").reads("id").consuming(mediaDisks).forAllHosts(),
+			audited("upload disks").reads("id").consuming(rest.Bytes).forAllHosts(),
 		onStream(http.MethodGet, path, node, "downloadDisks", s.sendDisks).
-			reads("id").producing(mediaDisks).activeOnly().forAllHosts(),
+			reads("id").producing(rest.Bytes).activeOnly().forAllHosts(),
 	}
 }
 
@@ -31,7 +30,7 @@ func (s *Server) receiveDisks(c *call, w http.ResponseWriter) error {
 }
 
 func (s *Server) sendDisks(c *call, w http.ResponseWriter) error {
-	w.Header().Set("Content-Type", mediaDisks)
+	w.Header().Set("Content-Type", rest.Bytes)
 	host := &peer{w: w}
 	if err := s.config.Data.Send(c.caller.ID, c.request.URL.Query().Get("id"), host); !host.written {
 		return err

@@ -5,6 +5,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/manager/fault/usage"
+	"roost/appliance/rest"
 )
 
 func (s *Server) usageRoutes() []route {
@@ -13,7 +14,7 @@ func (s *Server) usageRoutes() []route {
 		on(get, "/v1/usage", reader, "showUsage", list(s.config.Usage.Current)).activeOnly(),
 		on(get, "/v1/hosts/{host}/graphs", reader, "showGraphsOfHost", s.hostGraphs).reads("period"),
 		on(get, "/v1/ceph/graphs", reader, "showGraphsOfCeph", s.cephGraphs).reads("period"),
-		onStream(get, usage.Route, node, "replicateGraphs", s.exportGraphs).reads("after").producing(mediaTSV),
+		onStream(get, usage.Route, node, "replicateGraphs", s.exportGraphs).reads("after").producing(rest.TSV),
 	}
 }
 
@@ -27,7 +28,7 @@ func (s *Server) cephGraphs(c *call, _ *nothing) (*api.Graphs, error) {
 
 // exportGraphs sends the history to another controller.
 func (s *Server) exportGraphs(c *call, w http.ResponseWriter) error {
-	w.Header().Set("Content-Type", mediaTSV)
+	w.Header().Set("Content-Type", rest.TSV)
 	s.config.Usage.Export(w, c.request.URL.Query().Get("after")) // fails only if the caller has disconnected
 	return nil
 }

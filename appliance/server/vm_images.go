@@ -2,28 +2,27 @@ package server
 
 import (
 	"context"
-	"encoding/json"
 	"net/http"
 	"reflect"
 	"strconv"
 
 	"roost/appliance/api"
+	"roost/appliance/rest"
 )
 
 func (s *Server) vmImageRoutes() []route {
 	const all, one = "/v1/vm-images", "/v1/vm-images/{image}"
 	m := s.config.VMImages
 	write := onStream(http.MethodPut, one+"/file", operator, "writeVMImage", nil).
-		audited("write vm image").reads("offset").consuming(mediaBytes)
-	write.out = reflect.TypeFor[api.VMImage]()
-	write.stream = func(c *call, w http.ResponseWriter) error {
+		audited("write vm image").reads("offset").consuming(rest.Bytes)
+	write.Out = reflect.TypeFor[api.VMImage]()
+	write.Stream = func(c *call, w http.ResponseWriter) error {
 		image, err := s.writeVMImage(c)
 		if err != nil {
 			s.refuse(c, write, w, err)
 			return nil
 		}
-		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(image) // the client is gone if this fails
+		rest.WriteJSON(w, image)
 		return nil
 	}
 	return []route{

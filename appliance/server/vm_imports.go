@@ -1,22 +1,22 @@
 package server
 
 import (
-	"encoding/json"
 	"net/http"
 	"reflect"
 	"strconv"
 
 	"roost/appliance/api"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/rest"
 )
 
 func (s *Server) vmImportRoutes() []route {
 	const all, one = "/v1/vm-imports", "/v1/vm-imports/{operation}"
 	m := s.config.VMs
 	write := onStream(http.MethodPut, one+"/disks/{disk}", operator, "writeChunkOfImportedDisk", nil).
-		audited(vm.ActionWriteDisk).reads("chunk").consuming(mediaBytes)
-	write.out = reflect.TypeFor[api.VMChunks]()
-	write.stream = func(c *call, w http.ResponseWriter) error {
+		audited(vm.ActionWriteDisk).reads("chunk").consuming(rest.Bytes)
+	write.Out = reflect.TypeFor[api.VMChunks]()
+	write.Stream = func(c *call, w http.ResponseWriter) error {
 		var out *api.VMChunks
 		at, err := chunkOf(c)
 		if err == nil {
@@ -26,8 +26,7 @@ func (s *Server) vmImportRoutes() []route {
 			s.refuse(c, write, w, err)
 			return nil
 		}
-		w.Header().Set("Content-Type", "application/json")
-		json.NewEncoder(w).Encode(out) // the client is gone if this fails
+		rest.WriteJSON(w, out)
 		return nil
 	}
 	digests := func(c *call, _ *nothing) (*api.VMChunks, error) {
@@ -40,7 +39,7 @@ func (s *Server) vmImportRoutes() []route {
 	return []route{
 		on(http.MethodPost, all, operator, "importVM", submit(m.Import)).audited(vm.ActionCreate).withDryRun(),
 		// Digests reveal a disk's content to those who can guess it.
-		on(http.MethodGet, write.path, operator, "listChunksOfImportedDisk", digests).reads("chunk").activeOnly().
+		on(http.MethodGet, write.Path, operator, "listChunksOfImportedDisk", digests).reads("chunk").activeOnly().
 			audited("read digests of imported disk"),
 		write,
 		on(http.MethodPost, one+"/commit", operator, "commitVMImport", change("operation", m.Commit)).

@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/rest"
 	"roost/appliance/store"
 )
 
@@ -26,9 +27,9 @@ func (s *Server) vmRoutes() []route {
 		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).audited("read serial log of VM").activeOnly(),
 		on(get, one+"/graphs", reader, "showGraphsOfVM", s.vmGraphs).reads("period").activeOnly(),
 		onStream(get, one+"/screen", operator, "openScreenOfVM", s.vmScreen).
-			auditedByHandler(vm.ActionConsole).producing(webSocket).activeOnly(),
+			auditedByHandler(vm.ActionConsole).producing(rest.WebSocket).activeOnly(),
 
-		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * bodyLimit),
+		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * rest.BodyLimit),
 		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
 		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart).anySession(),
 		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop).anySession(),

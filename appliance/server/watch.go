@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/rest"
 	"roost/appliance/store"
 )
 
@@ -20,14 +21,14 @@ const keepAlive = 15 * time.Second // interval of keepalive comments on an idle 
 
 // recordRoutes serve the audit log and the watch.
 func (s *Server) recordRoutes() []route {
+	watch := onStream(http.MethodGet, "/v1/watch", reader, "watchChanges", s.watch).
+		reads("kinds", "after").producing(rest.EventStream)
+	watch.Header = "Last-Event-ID"
+	watch.Out = reflect.TypeFor[api.Event]()
 	return []route{
 		on(http.MethodGet, "/v1/audit", reader, "listAuditRecord", page[api.Record](s, store.Records())).
 			reads("after", "limit").watched("audit"),
-		{
-			method: http.MethodGet, path: "/v1/watch", access: reader, id: "watchChanges",
-			query: []string{"kinds", "after"}, header: "Last-Event-ID",
-			out: reflect.TypeFor[api.Event](), stream: s.watch, produces: mediaEventStream,
-		},
+		watch,
 	}
 }
 
@@ -58,7 +59,7 @@ func (s *Server) watch(c *call, w http.ResponseWriter) error {
 	if err != nil {
 		return err
 	}
-	w.Header().Set("Content-Type", mediaEventStream)
+	w.Header().Set("Content-Type", rest.EventStream)
 	w.Header().Set("Cache-Control", "no-store")
 	out := &eventWriter{w: w, control: http.NewResponseController(w)}
 	if out.comment("watching") != nil {

@@ -1,4 +1,4 @@
-package server
+package rest
 
 import (
 	"bytes"
@@ -10,16 +10,12 @@ import (
 	"roost/images/schema"
 )
 
-// Reference returns the reference of the REST API as a Markdown page: the operations by tag, then the schemas.
-func Reference() ([]byte, error) {
-	m, err := newAPIModel()
-	if err != nil {
-		return nil, err
-	}
+// Reference returns the reference of the API as a Markdown page: the operations by tag, then the schemas.
+func (d *Description) Reference() []byte {
 	out := &bytes.Buffer{}
-	fmt.Fprintf(out, "# REST API reference\n\n%s", m.docs.Description)
-	for _, t := range m.docs.Tags {
-		operations := slices.DeleteFunc(slices.Clone(m.operations), func(o *operation) bool {
+	fmt.Fprintf(out, "# REST API reference\n\n%s", d.docs.Description)
+	for _, t := range d.docs.Tags {
+		operations := slices.DeleteFunc(slices.Clone(d.operations), func(o *operation) bool {
 			return o.Tags[0] != t.Name
 		})
 		fmt.Fprintf(out, "\n## %s operations\n\n%s\n\n", t.Name, t.Description)
@@ -32,12 +28,12 @@ func Reference() ([]byte, error) {
 		}
 	}
 	fmt.Fprint(out, "\n## Schemas\n\nA field that is not marked as required can be absent from a response.\n")
-	schemas := m.schemas.Definitions()
+	schemas := d.schemas.Definitions()
 	for _, name := range slices.Sorted(maps.Keys(schemas)) {
 		fmt.Fprintf(out, "\n### %s\n\n%s\n\n", name, schemas[name].Description)
 		writeFields(out, schema.Fields(schemas[name]))
 	}
-	return out.Bytes(), nil
+	return out.Bytes()
 }
 
 func writeOperation(out *bytes.Buffer, o *operation) {

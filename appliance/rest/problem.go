@@ -1,4 +1,4 @@
-package server
+package rest
 
 import (
 	"encoding/json"
@@ -33,8 +33,8 @@ func status(kind api.Kind) (code int, title string) {
 	return http.StatusInternalServerError, "Internal server error"
 }
 
-// fail responds with an RFC 9457 problem.
-func fail(w http.ResponseWriter, err error) {
+// Fail responds with an RFC 9457 problem. The text of an error that is not an [api.Problem] is not revealed.
+func Fail(w http.ResponseWriter, err error) {
 	out := api.Problem{Detail: "cannot serve request: internal error"}
 	var p *api.Problem
 	if errors.As(err, &p) {
@@ -54,8 +54,8 @@ func fail(w http.ResponseWriter, err error) {
 	json.NewEncoder(w).Encode(out) // the client is gone if this fails
 }
 
-// unrouted handles requests that match no route of mux: with 405 if a route has the path, otherwise with 404.
-func unrouted(mux *http.ServeMux) http.HandlerFunc {
+// Unrouted handles requests that match no route of mux: with 405 if a route has the path, otherwise with 404.
+func Unrouted(mux *http.ServeMux) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var allowed []string
 		for _, method := range []string{"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE"} {
@@ -67,12 +67,12 @@ func unrouted(mux *http.ServeMux) http.HandlerFunc {
 		}
 		if len(allowed) == 0 {
 			// frozen: clients match "no such route".
-			fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them",
+			Fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them",
 				r.Method, r.URL.Path))
 			return
 		}
 		methods := strings.Join(allowed, ", ")
 		w.Header().Set("Allow", methods)
-		fail(w, api.NotAllowed.Errorf("cannot %s %s: the path takes only %s", r.Method, r.URL.Path, methods))
+		Fail(w, api.NotAllowed.Errorf("cannot %s %s: the path takes only %s", r.Method, r.URL.Path, methods))
 	}
 }

@@ -1,6 +1,7 @@
-package server
+package rest
 
 import (
+	"reflect"
 	"testing"
 
 	"roost/appliance/spec"
@@ -15,7 +16,7 @@ func TestTypeErrorsUseJSONTerms(t *testing.T) {
 		`[]`:                  `the body has an array; want an object`,
 		`{"dsn":[]}`:          `unknown field "dsn"`,
 	} {
-		err := route{}.decode([]byte(body), &spec.SiteConfig{})
+		_, err := Operation{In: reflect.TypeFor[spec.SiteConfig]()}.Decode([]byte(body))
 		if err == nil || err.Error() != "cannot read request: "+want {
 			t.Errorf("%s: got %v, want %s", body, err, want)
 		}
