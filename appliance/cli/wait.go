@@ -13,7 +13,7 @@ import (
 )
 
 // Wait is the --wait flag. It is absent, set without a timeout (--wait), or set with one (--wait=20m or --wait 20m).
-// The second form with a timeout requires [Conform].
+// The second form with a timeout requires [Conform]. The function that waits is Until of appliance/command/follow.
 type Wait struct {
 	On      bool          // the flag is set
 	Timeout time.Duration // 0 means no timeout
