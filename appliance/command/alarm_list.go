@@ -44,25 +44,21 @@ func alarmListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		show := func() (int64, error) {
-			alarms, revision, err := site.AlarmsOn(c.Context(), *entity, *all)
-			if err != nil {
-				return 0, err
-			}
-			if len(alarms) == 0 && (*format == "table" || *format == "wide") {
-				_, err := fmt.Fprintln(c.OutOrStdout(), "No active alarms.")
-				return revision, err
-			}
-			return revision, table(alarms).Print(c.OutOrStdout(), *format)
-		}
-		revision, err := show()
-		if err != nil || !*watch {
-			return err
-		}
-		return site.Watch(c.Context(), revision, []string{"alarm"}, func(api.Event) error {
-			_, err := show()
-			return err
-		})
+		return listing[[]api.Alarm]{
+			kind: "alarm",
+			read: func(ctx context.Context) ([]api.Alarm, int64, error) { return site.AlarmsOn(ctx, *entity, *all) },
+			print: func(alarms []api.Alarm) error {
+				if len(alarms) == 0 && isTable(*format) {
+					_, err := fmt.Fprintln(c.OutOrStdout(), "No active alarms.")
+					return err
+				}
+				return table(alarms).Print(c.OutOrStdout(), *format)
+			},
+			equal: func(a, b []api.Alarm) bool {
+				now := time.Now() // gives an alarm the same age in both tables
+				return printAlike(alarmTable(a, now), alarmTable(b, now), *format)
+			},
+		}.run(c, site, *watch)
 	}
 	return c
 }

@@ -8,15 +8,14 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/spec"
-	"roost/images/sleep"
 )
 
 // Backup returns the roost backup command.
@@ -162,23 +161,21 @@ func runBackupJob(
 	c *cobra.Command, site *client.Client, isRun bool, start func(context.Context) (*api.BackupJob, error),
 ) error {
 	isRunning := func(job api.BackupJob) bool { return job.State == api.Running }
-	for announced := false; ; announced = true {
-		jobs, err := listBackupJobs(c.Context(), site, true)
+	poll := func(ctx context.Context) (follow.Progress, error) {
+		jobs, err := listBackupJobs(ctx, site, true)
 		if err != nil {
-			return err
+			return follow.Progress{}, err
 		}
 		if isRun {
 			jobs = jobs[:len(jobs)-1]
 		}
-		if !slices.ContainsFunc(jobs, isRunning) {
-			break
+		if slices.ContainsFunc(jobs, isRunning) {
+			return follow.Step("waiting for the job in progress; roost backup status shows it"), nil
 		}
-		if !announced {
-			fmt.Fprintln(c.ErrOrStderr(), "waiting for the job in progress; roost backup status shows it")
-		}
-		if !sleep.For(c.Context(), time.Second) {
-			return c.Context().Err()
-		}
+		return follow.Progress{Done: true}, nil
+	}
+	if err := follow.Until(c.Context(), c.ErrOrStderr(), follow.Options{FailFirst: true}, poll); err != nil {
+		return err
 	}
 	job, err := start(c.Context())
 	if err != nil {
@@ -190,20 +187,29 @@ func runBackupJob(
 // awaitBackupJob prints the steps of a job until it has ended, and returns an error if it has failed. That is a
 // [cli.FindingsError] if a restore has done all that it can, so that a repetition would not help.
 func awaitBackupJob(c *cobra.Command, site *client.Client, job *api.BackupJob) error {
-	ctx := c.Context()
-	for shown := ""; job.State == api.Running; {
-		if job.Step != shown {
-			shown = job.Step
-			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(shown))
+	options := follow.Options{
+		Subject: "the job",
+		Hint:    fmt.Sprintf("roost backup status%s   shows it\nroost backup cancel%[1]s   ends it", siteFlag(c)),
+	}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		if job.State == api.Running {
+			now, err := findBackupJob(ctx, site, job)
+			if err != nil {
+				return follow.Progress{}, err
+			}
+			if now == nil {
+				const text = "cannot follow the job: another has replaced it; see roost backup status"
+				return follow.Failed(errors.New(text)), nil
+			}
+			job = now
 		}
-		if !sleep.For(ctx, time.Second) {
-			fmt.Fprintln(c.ErrOrStderr(), "The job continues; roost backup cancel ends it.")
-			return ctx.Err()
+		if job.State != api.Running {
+			return follow.Progress{Done: true}, nil
 		}
-		next, err := retryUntilResponse(ctx, c, func() (*api.BackupJob, error) { return findBackupJob(ctx, site, job) })
-		if job = next; job == nil {
-			return cmp.Or(err, errors.New("cannot follow the job: another has replaced it; see roost backup status"))
-		}
+		return follow.Step(job.Step), nil
+	})
+	if err != nil {
+		return err
 	}
 	printBackupJob(c.ErrOrStderr(), "Result", job)
 	switch {

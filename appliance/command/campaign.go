@@ -14,9 +14,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/follow"
 	"roost/appliance/hub/hubclient"
 	"roost/images"
-	"roost/images/sleep"
 )
 
 // Campaign returns the roost campaign command.
@@ -67,32 +67,33 @@ func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request a
 	return awaitCampaign(c, hub, &started, o.wait, *o.format)
 }
 
-// awaitCampaign prints a campaign, after it has stopped running if wait is set. It outlasts a restart of the hub.
+// awaitCampaign prints a campaign, after it has stopped running if wait is set.
 func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campaign, wait cli.Wait,
 	format string) error {
-	shown := ""
-	for began := time.Now(); wait.On && campaign.State == api.Running; {
-		if shown == "" {
-			fmt.Fprintf(c.ErrOrStderr(), "Waiting for campaign %s; it continues after Ctrl-C.\n", campaign.ID)
+	if wait.On && campaign.State == api.Running {
+		fmt.Fprintf(c.ErrOrStderr(), "Waiting for campaign %s; it continues after Ctrl-C.\n", campaign.ID)
+		options := follow.Options{
+			Subject:     "campaign " + campaign.ID,
+			Hint:        "roost campaign status " + campaign.ID + " --wait waits for it again",
+			Timeout:     wait.Timeout,
+			MaxPause:    10 * time.Second,
+			ShowElapsed: true,
 		}
-		// The reason is optional, so the wait continues without it after an error.
-		sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](c.Context(), hub, campaignPath(campaign.ID)+"/sites")
-		if now := describeWave(campaign) + describeBlocker(campaign, sites.Items); now != shown {
-			shown = now
-			fmt.Fprintf(c.ErrOrStderr(), "%6s  %s\n", cli.ShortDuration(time.Since(began)), now)
-		}
-		if wait.Timeout > 0 && time.Since(began) > wait.Timeout {
-			return fmt.Errorf("campaign %s is still running after %s; see roost campaign status", campaign.ID,
-				wait.Timeout)
-		}
-		if !sleep.For(c.Context(), min(time.Since(began)/10+100*time.Millisecond, 10*time.Second)) {
-			return c.Context().Err()
-		}
-		next, err := hubclient.Get[api.Campaign](c.Context(), hub, campaignPath(campaign.ID))
-		if api.Denied.In(err) || api.NotFound.In(err) {
+		err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+			now, err := hubclient.Get[api.Campaign](ctx, hub, campaignPath(campaign.ID))
+			if err != nil {
+				return follow.Progress{}, err
+			}
+			campaign = &now
+			if campaign.State != api.Running {
+				return follow.Progress{Done: true}, nil
+			}
+			// The reason is optional, so the wait continues without it after an error.
+			sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](ctx, hub, campaignPath(campaign.ID)+"/sites")
+			return follow.Step(describeWave(campaign) + describeBlocker(campaign, sites.Items)), nil
+		})
+		if err != nil {
 			return err
-		} else if err == nil {
-			campaign = &next
 		}
 	}
 	if err := printCampaign(c.OutOrStdout(), format, campaign); err != nil || !wait.On {

@@ -12,7 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func cephRebuildCommand() *cobra.Command {
@@ -76,33 +76,21 @@ func rebuildConsequences(r *api.Rebuild) string {
 
 // awaitRebuild waits until Ceph runs again, prints each step, and keeps rebuild current.
 func awaitRebuild(c *cobra.Command, w *cli.Wait, site *client.Client, rebuild *api.Rebuild) error {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	for last := ""; ; {
-		step, err := pollRebuild(ctx, site, rebuild)
-		switch {
-		case api.Denied.In(err):
-			return err
-		case err != nil:
-			step = "the site is unreachable"
-		case step == "":
-			fmt.Fprintln(c.ErrOrStderr(), "Ceph runs again. Further monitors join by themselves.")
-			return nil
-		}
-		if step != last && ctx.Err() == nil {
-			last = step
-			fmt.Fprintln(c.ErrOrStderr(), step)
-		}
-		if sleep.For(ctx, time.Second) {
-			continue
-		}
-		if err := c.Context().Err(); err != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "The rebuild continues without this command; roost site status%s shows it.\n",
-				siteFlag(c))
-			return err
-		}
-		return fmt.Errorf("timed out after %s; last known state: %s", w.Timeout, last)
+	options := follow.Options{
+		Subject:  "the rebuild",
+		Hint:     "roost site status" + siteFlag(c) + " shows it",
+		Timeout:  w.Timeout,
+		MinPause: time.Second,
+		MaxPause: listPause,
 	}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		step, err := pollRebuild(ctx, site, rebuild)
+		return follow.Progress{Steps: []string{step}, Done: step == ""}, err
+	})
+	if err == nil {
+		fmt.Fprintln(c.ErrOrStderr(), "Ceph runs again. Further monitors join by themselves.")
+	}
+	return err
 }
 
 func pollRebuild(ctx context.Context, site *client.Client, rebuild *api.Rebuild) (string, error) {

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 const osdHelp = "OSD is its name, such as osd.3, or the configured path of its disk."
@@ -78,8 +77,8 @@ func cephRepairCommand(c *cobra.Command, question, done string) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "Waiting for host %s. The repair continues without this command.\n", args[0])
-		if err := awaitRepair(c.Context(), site, repair); err != nil {
+		fmt.Fprintf(c.ErrOrStderr(), "Waiting for host %s.\n", args[0])
+		if err := awaitRepair(c, site, repair); err != nil {
 			return err
 		}
 		fmt.Fprintln(c.ErrOrStderr(), done)
@@ -88,23 +87,22 @@ func cephRepairCommand(c *cobra.Command, question, done string) *cobra.Command {
 	return c
 }
 
-// awaitRepair returns the result of a repair. It outlasts a failover of the site.
-func awaitRepair(ctx context.Context, site *client.Client, repair *api.CephRepair) error {
-	within, cancel := context.WithTimeout(ctx, api.CephRepairPeriod)
-	defer cancel()
-	for sleep.For(within, time.Second) {
-		switch h, err := site.Host(within, repair.Host); {
-		case api.Denied.In(err), api.NotFound.In(err):
-			return err
+// awaitRepair returns the result of a repair.
+func awaitRepair(c *cobra.Command, site *client.Client, repair *api.CephRepair) error {
+	health := "roost host health " + repair.Host + siteFlag(c)
+	options := follow.Options{Subject: "the repair", Hint: health + " shows its effect", Timeout: api.CephRepairPeriod}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		h, err := site.Host(ctx, repair.Host)
+		switch {
 		case err != nil || !h.CephRepair.Ends(repair):
+			return follow.Progress{}, err
 		case h.CephRepair.Error != "":
-			return errors.New(h.CephRepair.Error)
-		default:
-			return nil
+			return follow.Failed(errors.New(h.CephRepair.Error)), nil
 		}
+		return follow.Progress{Done: true}, nil
+	})
+	if follow.TimedOut(err) {
+		return errors.New("the repair has expired without a result; see " + health)
 	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	return fmt.Errorf("the repair has expired without a result; see roost host health %s", repair.Host)
+	return err
 }

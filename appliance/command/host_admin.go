@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 // adminVerb describes a command that requests a change of a host's administrative state and can wait for it.
@@ -17,13 +18,13 @@ type adminVerb struct {
 	use, short, long, example string
 
 	request  func(*client.Client, context.Context, string, api.AdminRequest) (*api.AdminResult, error)
-	force    string                     // help for --force; if empty, there is no --force or --dry-run
-	now      string                     // help for --now; if empty, there is no such flag
-	already  string                     // the state of a host for which the request changes nothing
-	wait     string                     // help for --wait
-	effects  func(*api.Host) [][]string // returns the impact of the request as table rows
-	accepted func(*api.Host) string     // returns the message to print without --wait
-	done     func(*api.Host) error      // returns nil once the request is complete
+	force    string                          // help for --force; if empty, there is no --force or --dry-run
+	now      string                          // help for --now; if empty, there is no such flag
+	already  string                          // the state of a host for which the request changes nothing
+	wait     string                          // help for --wait
+	effects  func(*api.Host) [][]string      // returns the impact of the request as table rows
+	accepted func(*api.Host) string          // returns the message to print without --wait
+	done     func(*api.Host) follow.Progress // reports whether the request is complete, or has failed
 }
 
 func (a adminVerb) command() *cobra.Command {
@@ -66,7 +67,7 @@ func (a adminVerb) command() *cobra.Command {
 			wait.On = false
 		}
 		if wait.On {
-			if h, err = awaitBoot(c, &wait, site, h, a.done); err != nil {
+			if h, err = awaitHost(c, &wait, site, h, a.done); err != nil {
 				return err
 			}
 		} else if a.accepted != nil && !response.Unchanged {

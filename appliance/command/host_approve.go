@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -70,7 +72,7 @@ func hostApproveCommand() *cobra.Command {
 			if !wait.On {
 				return h, nil
 			}
-			return awaitHost(c, site, h.ID, &wait)
+			return awaitInstallation(c, &wait, site, h)
 		})
 	approve.PreRunE = func(c *cobra.Command, _ []string) error {
 		if err := spec.CheckName(approval.Name); err != nil {
@@ -117,7 +119,7 @@ func hostApproveCommand() *cobra.Command {
 	f.BoolVar(&approval.Wipe, "wipe", false, "install even if the disk contains data, and erase that data")
 	f.BoolVar(&approval.Vote, "vote", false, "also make this worker or storage host the witness for two controllers")
 	resourceOptions.define(approve)
-	wait.Define(approve, "wait until the host is available")
+	wait.Define(approve, "wait until the host is available, and fail if its installation fails")
 	return approve
 }
 
@@ -193,44 +195,29 @@ func describeWait(h *api.Host) string {
 		"After the loss of a site with Ceph, that needs roost ceph rebuild first."
 }
 
-// awaitHost waits until a host is available, and prints each change of its state.
-func awaitHost(c *cobra.Command, site *client.Client, id string, wait *cli.Wait) (*api.Host, error) {
-	ctx, cancel := wait.WithTimeout(c.Context())
-	defer cancel()
-	errReady := errors.New("arrived")
-	var last string
-	var explained bool
-	var h *api.Host
-	poll := func() error {
-		var err error
-		if h, err = site.Host(ctx, id); err != nil {
-			return err
-		}
-		if step := installationStep(h); step != last {
-			last = step
-			fmt.Fprintln(c.ErrOrStderr(), step)
-		}
-		if text := describeWait(h); text != "" && !explained {
-			explained = true
-			fmt.Fprintln(c.ErrOrStderr(), text)
-		}
-		if h.Phase == api.InService && h.Availability == api.Available {
-			return errReady
-		}
-		return nil
+// awaitInstallation waits until an approved host is available or has failed to install itself, and prints each change
+// of its state.
+func awaitInstallation(c *cobra.Command, w *cli.Wait, site *client.Client, h *api.Host) (*api.Host, error) {
+	options := follow.Options{
+		Subject:  "the installation of host " + h.Name,
+		Hint:     "roost host list --watch" + siteFlag(c) + " shows its progress",
+		Timeout:  w.Timeout,
+		MaxPause: 2 * time.Second,
+		Watch:    hostChanges(site, h.ID),
 	}
-	_, revision, err := site.Hosts(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if err = poll(); err == nil {
-		err = site.Watch(ctx, revision, []string{"host"}, func(api.Event) error { return poll() })
-	}
-	switch {
-	case errors.Is(err, errReady):
-		return h, nil
-	case ctx.Err() != nil && c.Context().Err() == nil:
-		return nil, fmt.Errorf("timed out after %s: %s", wait.Timeout, last)
-	}
-	return nil, err
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := site.Host(ctx, h.ID)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		h = now
+		if h.InstallationFailed() {
+			return follow.Failed(fmt.Errorf("cannot install host %s: %s", h.Name, h.Reason)), nil
+		}
+		return follow.Progress{
+			Steps: []string{installationStep(h), describeWait(h)},
+			Done:  h.Phase == api.InService && h.Availability == api.Available,
+		}, nil
+	})
+	return h, err
 }

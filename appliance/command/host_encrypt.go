@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 const conversionNotice = `Host %s restarts once, and then encrypts its state partition while it works.
@@ -104,14 +105,12 @@ func printEncryption(c *cobra.Command, h *api.Host, format string) error {
 	return cli.Table{Head: []string{"HOST", "ENCRYPTION"}, Rows: rows, Value: h}.Print(c.OutOrStdout(), format)
 }
 
-var errNotYet = errors.New("not yet")
-
-// failedEncryption returns the error of a host that was not there before.
+// failedEncryption returns the error of a host that was not there before, or nil.
 func failedEncryption(before, h *api.Host) error {
 	if h.Encryption == nil || h.Encryption.Error != "" && h.Encryption.Error != before.Encryption.Error {
-		return &permanentError{fmt.Errorf("cannot continue with host %s, which will retry: %s", h.Name, h.Encryption)}
+		return fmt.Errorf("cannot continue with host %s, which will retry: %s", h.Name, h.Encryption)
 	}
-	return errNotYet
+	return nil
 }
 
 // requestEncryption returns when the host has carried out a request.
@@ -122,14 +121,14 @@ func requestEncryption(
 	if err != nil {
 		return nil, err
 	}
-	return awaitBoot(c, wait, site, before, func(h *api.Host) error {
+	return awaitHost(c, wait, site, before, func(h *api.Host) follow.Progress {
 		switch id := before.EncryptionRequest.ID; {
 		case h.Encryption != nil && h.Encryption.Done == id:
-			return nil
+			return follow.Progress{Done: true}
 		case h.EncryptionRequest == nil || h.EncryptionRequest.ID != id:
-			return &permanentError{errors.New("cannot continue: another request has replaced this one")}
+			return follow.Failed(errors.New("cannot continue: another request has replaced this one"))
 		}
-		return failedEncryption(before, h)
+		return follow.Progress{Failure: failedEncryption(before, h)}
 	})
 }
 
@@ -145,12 +144,13 @@ func convert(c *cobra.Command, wait *cli.Wait, site *client.Client, before *api.
 	if !wait.On {
 		return before, nil
 	}
-	log := &progressLog{w: c.ErrOrStderr(), prefix: before.Name + ": "}
-	return awaitBoot(c, wait, site, before, func(h *api.Host) error {
-		if log.print(h.Encryption.String()); h.Encryption != nil && h.Encryption.State == api.Encrypted {
-			return nil
+	return awaitHost(c, wait, site, before, func(h *api.Host) follow.Progress {
+		progress := follow.Step(before.Name + ": " + h.Encryption.String())
+		progress.Done = h.Encryption != nil && h.Encryption.State == api.Encrypted
+		if !progress.Done {
+			progress.Failure = failedEncryption(before, h)
 		}
-		return failedEncryption(before, h)
+		return progress
 	})
 }
 

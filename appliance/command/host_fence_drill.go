@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"fmt"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 // testFence drains a host and cycles its power. A new boot shows that the BMC really switches this host.
@@ -23,23 +23,17 @@ func testFence(c *cobra.Command, site *client.Client, name string) error {
 	if len(checked.Blockers) > 0 { // the test has no --force
 		return fmt.Errorf("cannot test host %s: %s", before.Name, api.Reasons(checked.Blockers))
 	}
-	await := func(done func(*api.Host) bool) error {
-		_, err := awaitBoot(c, wait, site, before, func(h *api.Host) error {
-			if !done(h) {
-				return errors.New("not yet")
-			}
-			return nil
-		})
-		return err
-	}
 	if _, err := site.Lock(ctx, before.ID, api.AdminRequest{}); err != nil {
 		return err
 	}
-	if err = await(func(h *api.Host) bool { return h.Administrative == api.Locked }); err == nil {
+	_, err = awaitHost(c, wait, site, before, isLocked)
+	if err == nil {
 		_, err = site.Power(ctx, before.ID, api.PowerRequest{Action: api.PowerReset})
 	}
 	if err == nil {
-		err = await(func(h *api.Host) bool { return h.BootID != before.BootID })
+		_, err = awaitHost(c, wait, site, before, func(h *api.Host) follow.Progress {
+			return follow.Progress{Done: h.BootID != before.BootID}
+		})
 	}
 	if err == nil && before.Lock == nil {
 		_, err = site.Unlock(ctx, before.ID, api.AdminRequest{})

@@ -2,17 +2,15 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func hostForgetCommand() *cobra.Command {
@@ -84,57 +82,37 @@ func forgetMessage(h *api.Host, want api.ForgetRequest, waited bool) string {
 
 // awaitRemoval waits until a host's departure is complete, and prints each step.
 func awaitRemoval(c *cobra.Command, w *cli.Wait, site *client.Client, h *api.Host) error {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	for last := ""; ; {
-		step, err := removalStep(ctx, site, h)
-		if permanent := (*permanentError)(nil); errors.As(err, &permanent) || api.Denied.In(err) {
-			return err
-		}
-		switch {
-		case err != nil:
-			step = "the site is unreachable"
-		case step == "":
-			return nil
-		}
-		if step != last && ctx.Err() == nil {
-			last = step
-			fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, step)
-		}
-		if sleep.For(ctx, time.Second) {
-			continue
-		}
-		if err := c.Context().Err(); err != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "The removal continues without this command; roost site status%s shows it.\n",
-				siteFlag(c))
-			return err
-		}
-		return fmt.Errorf("timed out after %s; last known state: %s: %s", w.Timeout, h.Name, last)
+	options := follow.Options{
+		Subject: "the removal of host " + h.Name,
+		Hint:    "roost site status" + siteFlag(c) + " shows it",
+		Timeout: w.Timeout,
 	}
+	return follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		return pollRemoval(ctx, site, h)
+	})
 }
 
-// removalStep returns the current step of a host's removal, or "" once it is complete.
-func removalStep(ctx context.Context, site *client.Client, h *api.Host) (string, error) {
+func pollRemoval(ctx context.Context, site *client.Client, h *api.Host) (follow.Progress, error) {
 	now, err := site.Host(ctx, h.ID) // first, because the departure is recorded when the host is removed
 	present := err == nil
 	switch {
 	case !present && !api.NotFound.In(err):
-		return "", err
+		return follow.Progress{}, err
 	case present && (now.Lock == nil || !now.Lock.Forget):
-		return "", &permanentError{fmt.Errorf("the drain of host %s was canceled", h.Name)}
+		return follow.Failed(fmt.Errorf("the drain of host %s was canceled", h.Name)), nil
 	}
 	status, err := site.Status(ctx)
 	if err != nil {
-		return "", err
+		return follow.Progress{}, err
 	}
 	i := slices.IndexFunc(status.Operations, func(o api.Operation) bool {
 		return o.Kind == api.RemoveHost && o.Subject == h.Name
 	})
 	switch {
 	case i >= 0:
-		return status.Operations[i].Describe(), nil
+		return follow.Step(h.Name + ": " + status.Operations[i].Describe()), nil
 	case present:
-		return string(api.Draining), nil
+		return follow.Step(h.Name + ": " + string(api.Draining)), nil
 	}
-	return "", nil
+	return follow.Progress{Done: true}, nil
 }

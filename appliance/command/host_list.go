@@ -3,6 +3,8 @@ package command
 import (
 	"context"
 	"slices"
+	"sync/atomic"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -34,30 +36,55 @@ func hostListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		stale := false
-		site.OnStale(func() { stale = true })
-		show := func() (int64, error) {
-			hosts, revision, err := site.Hosts(c.Context())
-			if err != nil {
-				return 0, err
-			}
-			table := hostTable(hosts)
-			if stale {
-				warnStale(c.ErrOrStderr(), own.Site)
-				table = withUnknownStates(table)
-			}
-			return revision, table.Print(c.OutOrStdout(), *format)
-		}
-		revision, err := show()
-		if err != nil || !*watch {
-			return err
-		}
-		return site.Watch(c.Context(), revision, []string{"host"}, func(api.Event) error {
-			_, err := show()
-			return err
-		})
+		return hostListing(c, site, own.Site, *format).run(c, site, *watch)
 	}
 	return list
+}
+
+// hostList is a site's response to a request for its hosts.
+type hostList struct {
+	hosts []api.Host
+	stale bool // the controller has no quorum
+}
+
+func hostListing(c *cobra.Command, site *client.Client, siteName, format string) listing[hostList] {
+	var stale atomic.Bool // the response to the watch also sets it
+	site.OnStale(func() { stale.Store(true) })
+	return listing[hostList]{
+		kind: "host",
+		read: func(ctx context.Context) (hostList, int64, error) {
+			stale.Store(false)
+			hosts, revision, err := site.Hosts(ctx)
+			return hostList{hosts: hosts, stale: stale.Load()}, revision, err
+		},
+		print: func(l hostList) error {
+			if l.stale {
+				warnStale(c.ErrOrStderr(), siteName)
+			}
+			return l.table().Print(c.OutOrStdout(), format)
+		},
+		equal: func(a, b hostList) bool {
+			return a.stale == b.stale && printAlike(a.withoutHeartbeats().table(), b.withoutHeartbeats().table(), format)
+		},
+	}
+}
+
+func (l hostList) table() cli.Table {
+	if l.stale {
+		return withUnknownStates(hostTable(l.hosts))
+	}
+	return hostTable(l.hosts)
+}
+
+// withoutHeartbeats returns a copy without the fields that change every 30 seconds on an idle host.
+func (l hostList) withoutHeartbeats() hostList {
+	l.hosts = slices.Clone(l.hosts)
+	for i := range l.hosts {
+		l.hosts[i].LastSeen = time.Time{}
+		l.hosts[i].Vitals = nil
+		l.hosts[i].Revision = 0
+	}
+	return l
 }
 
 // withUnknownStates replaces the states that heartbeats determine, which a controller without quorum cannot record.

@@ -1,13 +1,13 @@
 package command
 
 import (
-	"errors"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 func hostLockCommand() *cobra.Command {
@@ -29,14 +29,10 @@ func hostLockCommand() *cobra.Command {
 		wait:     "wait until the host is drained",
 		effects:  lockEffects,
 		accepted: func(h *api.Host) string { return "Host " + h.Name + " is being locked." },
-		done: func(h *api.Host) error {
-			switch {
-			case h.Lock == nil:
-				return &permanentError{errors.New("host " + h.Name + " was unlocked while waiting")}
-			case h.Administrative != api.Locked || len(h.Lock.Left) > 0:
-				return errors.New("not yet")
-			}
-			return nil
+		done: func(h *api.Host) follow.Progress {
+			progress := isLocked(h)
+			progress.Done = progress.Done && len(h.Lock.Left) == 0
+			return progress
 		},
 	}.command()
 }

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -9,7 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func hostReinstallCommand() *cobra.Command {
@@ -51,22 +52,34 @@ func hostReinstallCommand() *cobra.Command {
 
 // reinstall repeats the request until the host is drained.
 func reinstall(c *cobra.Command, site *client.Client, ref string, want api.ReinstallRequest) (*api.AdminResult, error) {
-	for last := ""; ; {
-		if result, err := site.Reinstall(c.Context(), ref, want); err != nil || result != nil {
-			return result, err
-		}
-		sleep.For(c.Context(), 2*time.Second)
-		h, err := site.Host(c.Context(), ref)
-		switch {
-		case err != nil:
-			return nil, fmt.Errorf("cannot reinstall host %s: %w; it stays locked, so repeat the command", ref, err)
-		case h.Lock == nil:
-			return nil, fmt.Errorf("cannot reinstall host %s: it was unlocked meanwhile", h.Name)
-		case h.Reason != last:
-			last = h.Reason
-			fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, last)
-		}
+	result, err := site.Reinstall(c.Context(), ref, want)
+	if err != nil || result != nil {
+		return result, err
 	}
+	options := follow.Options{
+		Subject:  "the drain of host " + ref,
+		Hint:     "it stays locked; repeat the command to reinstall it",
+		MinPause: 2 * time.Second,
+	}
+	err = follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		h, err := site.Host(ctx, ref)
+		if err != nil {
+			return follow.Progress{}, fmt.Errorf("cannot reinstall host %s: %w", ref, err)
+		}
+		if h.Lock == nil {
+			return follow.Failed(fmt.Errorf("cannot reinstall host %s: it was unlocked meanwhile", h.Name)), nil
+		}
+		result, err = site.Reinstall(ctx, ref, want)
+		if api.Misdirected.In(err) { // after other errors, the site may have reset the host
+			return follow.Progress{}, err
+		}
+		progress := follow.Progress{Done: result != nil, Failure: err}
+		if h.Reason != "" {
+			progress.Steps = []string{h.Name + ": " + h.Reason}
+		}
+		return progress, nil
+	})
+	return result, err
 }
 
 func reinstallMessage(h *api.Host) string {

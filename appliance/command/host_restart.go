@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"reflect"
@@ -14,6 +13,7 @@ import (
 	"roost/appliance/api/hold"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 const forceQuorumHelp = "proceed even if the site loses quorum or data becomes unavailable"
@@ -76,7 +76,7 @@ func hostRestartCommand() *cobra.Command {
 		if !wait.On {
 			return printAccepted(c, h, fmt.Sprintf("Host %s will restart.", h.Name), *format)
 		}
-		h, err = awaitBoot(c, &wait, site, before, func(h *api.Host) error { return restarted(before, h) })
+		h, err = awaitHost(c, &wait, site, before, func(h *api.Host) follow.Progress { return restarted(before, h) })
 		if err != nil {
 			return err
 		}
@@ -155,10 +155,7 @@ func printStop(w io.Writer, h *api.Host) {
 	}
 }
 
-// restarted returns nil once a requested restart is complete.
-func restarted(before, h *api.Host) error {
-	if h.Restart != nil || h.BootID == before.BootID || !recovered(before, h) {
-		return errors.New("not yet")
-	}
-	return nil
+// restarted reports whether a requested restart is complete.
+func restarted(before, h *api.Host) follow.Progress {
+	return follow.Progress{Done: h.Restart == nil && h.BootID != before.BootID && recovered(before, h)}
 }

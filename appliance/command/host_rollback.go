@@ -1,13 +1,13 @@
 package command
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/follow"
 )
 
 func hostRollbackCommand() *cobra.Command {
@@ -43,7 +43,7 @@ func hostRollbackCommand() *cobra.Command {
 			return printAccepted(c, h, message, *format)
 		}
 		fmt.Fprintln(c.ErrOrStderr(), message)
-		h, err = awaitBoot(c, &wait, site, before, func(h *api.Host) error { return rolledBack(before, h) })
+		h, err = awaitHost(c, &wait, site, before, func(h *api.Host) follow.Progress { return rolledBack(before, h) })
 		if err != nil {
 			return err
 		}
@@ -52,18 +52,18 @@ func hostRollbackCommand() *cobra.Command {
 	return c
 }
 
-// rolledBack returns nil once a host runs the release of its other slot.
-func rolledBack(before, h *api.Host) error {
+// rolledBack reports whether a host runs the release of its other slot.
+func rolledBack(before, h *api.Host) follow.Progress {
 	switch {
 	case h.Software.Rollback == "" && h.Software.Phase == api.UpdateRefused:
-		return &permanentError{fmt.Errorf("host %s rejected the rollback: %s", h.Name, h.Software.Error)}
+		return follow.Failed(fmt.Errorf("host %s rejected the rollback: %s", h.Name, h.Software.Error))
 	case h.BootID == before.BootID || !recovered(before, h):
-		return errors.New("not yet")
+		return follow.Progress{}
 	case h.Software.Phase.RollingBack():
-		return errors.New("not yet") // the updater is still collecting diagnostics
+		return follow.Progress{} // the updater is still collecting diagnostics
 	case releaseName(h.Software.Running) != releaseName(before.Software.Fallback):
-		return &permanentError{fmt.Errorf("host %s restarted, but runs %s; for details, run roost host show %[1]s",
-			h.Name, releaseName(h.Software.Running))}
+		return follow.Failed(fmt.Errorf("host %s restarted, but runs %s; for details, run roost host show %[1]s",
+			h.Name, releaseName(h.Software.Running)))
 	}
-	return nil
+	return follow.Progress{Done: true}
 }

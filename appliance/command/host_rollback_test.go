@@ -1,7 +1,6 @@
 package command
 
 import (
-	"errors"
 	"testing"
 
 	"roost/appliance/api"
@@ -60,11 +59,14 @@ func TestRolledBack(t *testing.T) {
 		},
 			"host  restarted, but runs edge 2; for details, run roost host show "},
 	} {
-		err := rolledBack(before, &test.now)
-		var end *permanentError
-		if got := errors.As(err, &end); err != nil && err.Error() != test.want || err == nil && test.want != "" ||
-			got != (test.want != "" && test.want != "not yet") {
-			t.Errorf("%s: %v, for good: %v; want %q", test.name, err, got, test.want)
+		got := "not yet"
+		if progress := rolledBack(before, &test.now); progress.Failure != nil {
+			got = progress.Failure.Error()
+		} else if progress.Done {
+			got = ""
+		}
+		if got != test.want {
+			t.Errorf("%s: got %q, want %q", test.name, got, test.want)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 func hostShutdownCommand() *cobra.Command {
@@ -25,11 +26,14 @@ func hostShutdownCommand() *cobra.Command {
 		accepted: func(h *api.Host) string {
 			return "Host " + h.Name + " will shut down."
 		},
-		done: func(h *api.Host) error {
-			if h.Availability != api.Offline {
-				return errors.New("not yet")
-			}
-			return nil
-		},
+		done: poweredOff,
 	}.command()
+}
+
+// poweredOff reports whether a host is off. Its request remains until it has booted again.
+func poweredOff(h *api.Host) follow.Progress {
+	if h.Availability != api.Offline && h.Restart == nil {
+		return follow.Failed(errors.New("host " + h.Name + " has booted again instead of staying off"))
+	}
+	return follow.Progress{Done: h.Availability == api.Offline}
 }

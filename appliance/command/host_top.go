@@ -15,7 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 const (
@@ -63,8 +63,8 @@ func hostTopCommand() *cobra.Command {
 			_, err := io.WriteString(c.OutOrStdout(), out.String())
 			return err
 		}
-		if err := show(); err != nil || !*watch {
-			return err
+		if !*watch {
+			return show()
 		}
 		return repeatTop(c.Context(), c.ErrOrStderr(), show)
 	}
@@ -73,14 +73,10 @@ func hostTopCommand() *cobra.Command {
 
 // repeatTop calls show at an interval. It continues through a failover, but not after a refusal.
 func repeatTop(ctx context.Context, stderr io.Writer, show func() error) error {
-	for sleep.For(ctx, topInterval) {
-		if err := show(); api.Denied.In(err) || api.NotFound.In(err) {
-			return err
-		} else if err != nil && ctx.Err() == nil {
-			fmt.Fprintf(stderr, "roost: %s; retrying\n", cli.Printable(err.Error()))
-		}
-	}
-	return ctx.Err()
+	options := follow.Options{MinPause: topInterval}
+	return follow.Until(ctx, stderr, options, func(context.Context) (follow.Progress, error) {
+		return follow.Progress{}, show()
+	})
 }
 
 type topOptions struct {

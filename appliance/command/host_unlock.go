@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 func hostUnlockCommand() *cobra.Command {
@@ -22,13 +23,10 @@ func hostUnlockCommand() *cobra.Command {
 	}.command()
 }
 
-// resumed returns nil once an unlocked host accepts workloads. A locked host is available too.
-func resumed(h *api.Host) error {
-	switch {
-	case h.Lock != nil:
-		return &permanentError{errors.New("host " + h.Name + " was locked while waiting")}
-	case h.Availability != api.Available || h.Cordoned:
-		return errors.New("not yet")
+// resumed reports whether an unlocked host accepts workloads. A locked host is available too.
+func resumed(h *api.Host) follow.Progress {
+	if h.Lock != nil {
+		return follow.Failed(errors.New("host " + h.Name + " was locked while waiting"))
 	}
-	return nil
+	return follow.Progress{Done: h.Availability == api.Available && !h.Cordoned}
 }

@@ -1,16 +1,17 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 // recovered reports whether a host is back in service. A host that was unhealthy before the restart may still be
@@ -20,50 +21,43 @@ func recovered(before, h *api.Host) bool {
 		h.Availability == api.Degraded && (before.Availability == api.Degraded || before.Availability == api.Failed)
 }
 
-// permanentError is an error that further waiting cannot resolve.
-type permanentError struct{ error }
-
-func (g *permanentError) Unwrap() error { return g.error }
-
-// awaitBoot polls a host until done returns nil or a permanentError, and prints each change of its state. It tolerates
-// an unreachable site, because the host may be the site's controller.
-func awaitBoot(
-	c *cobra.Command, w *cli.Wait, site *client.Client, before *api.Host, done func(*api.Host) error,
+// awaitHost follows a host until check finds that a request is done or has failed, and prints each change of its state.
+func awaitHost(
+	c *cobra.Command, w *cli.Wait, site *client.Client, before *api.Host, check func(*api.Host) follow.Progress,
 ) (*api.Host, error) {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	last := ""
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		h, err := site.Host(ctx, before.ID)
-		step := before.Name + ": the site is unreachable"
-		switch {
-		case err == nil:
-			step = strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", h.Name, h.Availability, h.Reason), ": ")
-		case api.NotFound.In(err), api.Denied.In(err):
-			return nil, err
-		}
-		if step != last && ctx.Err() == nil {
-			last = step
-			fmt.Fprintln(c.ErrOrStderr(), step)
-		}
-		if err == nil {
-			var permanent *permanentError
-			if err = done(h); err == nil || errors.As(err, &permanent) {
-				return h, err
-			}
-		}
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
-			continue
-		}
-		if c.Context().Err() != nil {
-			fmt.Fprintf(c.ErrOrStderr(), "Host %s continues without this command; roost host list%s shows its state.\n",
-				before.Name, siteFlag(c))
-			return nil, c.Context().Err()
-		}
-		return nil, fmt.Errorf("timed out after %s; last known state: %s", w.Timeout, last)
+	options := follow.Options{
+		Subject: "the work on host " + before.Name,
+		Hint:    "roost host list" + siteFlag(c) + " shows its state",
+		Timeout: w.Timeout,
 	}
+	var last *api.Host
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		h, err := site.Host(ctx, before.ID)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		last = h
+		state := strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", h.Name, h.Availability, h.Reason), ": ")
+		progress := check(h)
+		progress.Steps = append([]string{state}, progress.Steps...)
+		return progress, nil
+	})
+	return last, err
+}
+
+// isLocked is the check of [awaitHost] for the drain before a test.
+func isLocked(h *api.Host) follow.Progress {
+	if h.Lock == nil {
+		return follow.Failed(errors.New("host " + h.Name + " was unlocked while waiting"))
+	}
+	return follow.Progress{Done: h.Administrative == api.Locked}
+}
+
+// hostChanges returns the watch of one host, or of all if id is empty.
+func hostChanges(site *client.Client, id string) *follow.Watch {
+	start := func(ctx context.Context) (int64, error) {
+		_, revision, err := site.Hosts(ctx)
+		return revision, err
+	}
+	return &follow.Watch{Site: site, Kind: "host", ID: id, Start: start}
 }

@@ -13,10 +13,10 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
-	"roost/images/sleep"
 )
 
 const (
@@ -43,16 +43,15 @@ type installation struct {
 	connect func(context.Context) (*client.Client, error)
 }
 
-// progressLog prints each line that differs from the one before.
+// progressLog prints the messages of one installation.
 type progressLog struct {
-	w            io.Writer
-	prefix, last string
+	w      io.Writer
+	prefix string
 }
 
 func (l *progressLog) print(line string) {
-	if line != l.last && line != "" {
+	if line != "" {
 		fmt.Fprintln(l.w, l.prefix+cli.Printable(line))
-		l.last = line
 	}
 }
 
@@ -61,7 +60,7 @@ var errRestarted = errors.New("the machine has restarted before the installation
 // run returns when the controller is in service. After a power cut, it installs the same machine and disk again.
 func (i *installation) run(ctx context.Context) error {
 	if s, _ := i.machine.Status(ctx); i.resumes && (s.State == setup.Installing || s.State == setup.Installed) {
-		err := i.follow(ctx, &api.Assignment{Site: i.root.Site(), Host: s.Host})
+		err := i.await(ctx, &api.Assignment{Site: i.root.Site(), Host: s.Host})
 		if !errors.Is(err, errRestarted) {
 			return err
 		}
@@ -98,7 +97,7 @@ func (i *installation) run(ctx context.Context) error {
 		if refusal, ok := errors.AsType[*api.Problem](i.machine.Install(ctx, request)); ok {
 			return refusal // after any other error, the machine's status shows whether the request has arrived
 		}
-		if err := i.follow(ctx, a); !errors.Is(err, errRestarted) {
+		if err := i.await(ctx, a); !errors.Is(err, errRestarted) {
 			return err
 		}
 		i.log.print("The machine has restarted; installing it again.")
@@ -106,38 +105,55 @@ func (i *installation) run(ctx context.Context) error {
 	return fmt.Errorf("cannot install: %w, %d times; check its power supply and its screen", errRestarted, maxRestarts)
 }
 
-// follow prints the machine's progress until its site has it in service.
-func (i *installation) follow(ctx context.Context, a *api.Assignment) error {
-	for seen := time.Now(); sleep.For(ctx, time.Second); {
+// await prints the machine's progress until its site has it in service.
+func (i *installation) await(ctx context.Context, a *api.Assignment) error {
+	options := follow.Options{
+		Subject:  "the installation of site " + a.Site,
+		Hint:     "repeat the command to complete it",
+		MinPause: time.Second,
+	}
+	seen := time.Now()
+	return follow.Until(ctx, i.log.w, options, func(ctx context.Context) (follow.Progress, error) {
 		status, err := i.machine.Status(ctx)
-		switch {
-		case err != nil || status.State == setup.Occupied:
-			if err = inService(ctx, i.connect, a.Host); err == nil {
-				return nil
-			}
-			if time.Since(seen) > restartTimeout {
-				return fmt.Errorf("cannot reach site %s after its installation: %w; look at the machine's screen",
-					a.Site, err)
-			}
-			if time.Since(seen) > 3*time.Minute {
-				i.log.print("neither the machine nor its site responds yet; look at its screen")
-			} else if time.Since(seen) > 10*time.Second {
-				i.log.print("waiting for the machine")
-			}
-			continue
-		case status.Host != a.Host:
-			return errRestarted
-		case status.State == setup.Failed:
-			return errors.New(status.Detail)
-		case status.State == setup.Installed:
-			i.log.print(strings.TrimSuffix("restarting from the disk; "+status.Detail, "; "))
-		default:
-			i.log.print(status.Detail)
+		if err != nil || status.State == setup.Occupied {
+			return i.pollSite(ctx, a, time.Since(seen)), nil
 		}
 		seen = time.Now()
+		switch {
+		case status.Host != a.Host:
+			return follow.Failed(errRestarted), nil
+		case status.State == setup.Failed:
+			return follow.Failed(errors.New(status.Detail)), nil
+		case status.State == setup.Installed:
+			return i.step(strings.TrimSuffix("restarting from the disk; "+status.Detail, "; ")), nil
+		}
+		return i.step(status.Detail), nil
+	})
+}
+
+// pollSite looks for the site of a machine whose installer has been silent for some time. That is expected while it
+// restarts, and is no outage.
+func (i *installation) pollSite(ctx context.Context, a *api.Assignment, silence time.Duration) follow.Progress {
+	err := inService(ctx, i.connect, a.Host)
+	switch {
+	case err == nil:
+		return follow.Progress{Done: true}
+	case silence > restartTimeout:
+		return follow.Failed(fmt.Errorf("cannot reach site %s after its installation: %w; look at the machine's screen",
+			a.Site, err))
+	case silence > 3*time.Minute:
+		return i.step("neither the machine nor its site responds yet; look at its screen")
+	case silence > 10*time.Second:
+		return i.step("waiting for the machine")
 	}
-	i.log.print("The machine continues. Repeat the command to complete the installation.")
-	return ctx.Err()
+	return follow.Progress{}
+}
+
+func (i *installation) step(text string) follow.Progress {
+	if text == "" {
+		return follow.Progress{}
+	}
+	return follow.Step(i.log.prefix + text)
 }
 
 // inService returns an error unless a site responds and has a host in service: the one with an ID, or any.

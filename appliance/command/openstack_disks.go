@@ -8,6 +8,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/follow"
 )
 
 // diskMoveFlags are the flags of roost openstack move-disks.
@@ -75,7 +76,7 @@ func moveDisks(c *cobra.Command, host string, flags *diskMoveFlags) error {
 	if !flags.wait.On {
 		return printAccepted(c, h, "Host "+h.Name+" is moving its disks.", *flags.format)
 	}
-	if h, err = awaitBoot(c, &flags.wait, site, h, disksMoved); err != nil {
+	if h, err = awaitHost(c, &flags.wait, site, h, disksMoved); err != nil {
 		return err
 	}
 	return printHost(c, h, *flags.format)
@@ -95,15 +96,15 @@ func diskMoveEffects(h *api.Host, f *api.DiskForecast) (rows [][]string) {
 		[]string{h.Name, "time", fmt.Sprintf("about %d min at 100 MB/s", f.Seconds/60+1)})
 }
 
-// disksMoved returns nil once a host has moved its disks, and runs workloads again unless it remains locked.
-func disksMoved(h *api.Host) error {
+// disksMoved reports whether a host has moved its disks, and runs workloads again unless it remains locked.
+func disksMoved(h *api.Host) follow.Progress {
 	switch {
 	case h.Lock != nil && h.Lock.MoveDisks:
-		return errors.New("not yet")
+		return follow.Progress{}
 	case h.Cloud().LocalDisks.Count > 0:
-		return &permanentError{errors.New("host " + h.Name + " was unlocked, which has canceled the move")}
+		return follow.Failed(errors.New("host " + h.Name + " was unlocked, which has canceled the move"))
 	case h.Lock != nil:
-		return nil
+		return follow.Progress{Done: true}
 	}
 	return resumed(h)
 }

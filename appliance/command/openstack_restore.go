@@ -14,7 +14,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 // cloudRestoreTimeout is how long the command waits for the result of a restore.
@@ -62,7 +62,7 @@ func restoreCloud(c *cobra.Command, b *backupUpload, flags *restoreFlags) error 
 		return err
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "Restoring; this continues if the command is interrupted.")
-	if err := awaitCloudRestore(c.Context(), b.site, ordered.ID); err != nil {
+	if err := awaitCloudRestore(c, b.site, ordered.ID); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Restored OpenStack as of %s. Its services are starting; see roost host list.\n",
@@ -90,25 +90,33 @@ func printCloudPlan(c *cobra.Command, plan *api.CloudRestoration) error {
 	return t.Print(c.OutOrStdout(), "table")
 }
 
-// awaitCloudRestore waits until a restore has ended. It outlasts a failover of the site's API.
-func awaitCloudRestore(ctx context.Context, site *client.Client, id string) error {
-	ctx, cancel := context.WithTimeout(ctx, cloudRestoreTimeout)
-	defer cancel()
-	for {
-		if status, err := site.Status(ctx); err == nil && !status.Stale && status.Placement != nil {
-			switch databases := status.Placement.Databases; {
-			case databases.Restored == id:
-				return nil
-			case databases.Restore.ID != id:
-				return errors.New("cannot confirm the restore: another one has replaced it; see roost site status")
-			case databases.Restore.Error != "":
-				return fmt.Errorf("cannot restore OpenStack; its databases are unchanged: %s", databases.Restore.Error)
-			}
-		}
-		if !sleep.For(ctx, time.Second) {
-			return errors.New("stopped waiting for the restore, which continues; see roost site status")
-		}
+// awaitCloudRestore waits until a restore has ended.
+func awaitCloudRestore(c *cobra.Command, site *client.Client, id string) error {
+	options := follow.Options{
+		Subject: "the restore",
+		Hint:    "roost site status" + siteFlag(c) + " shows it",
+		Timeout: cloudRestoreTimeout,
 	}
+	return follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		status, err := site.Status(ctx)
+		if err != nil || status.Stale || status.Placement == nil {
+			return follow.Progress{}, err
+		}
+		return cloudRestoreProgress(status.Placement, id), nil
+	})
+}
+
+func cloudRestoreProgress(p *api.Placement, id string) follow.Progress {
+	switch restore := p.Databases.Restore; {
+	case p.Databases.Restored == id:
+		return follow.Progress{Done: true}
+	case restore.ID != id:
+		const text = "cannot confirm the restore: another one has replaced it; see roost site status"
+		return follow.Failed(errors.New(text))
+	case restore.Error != "":
+		return follow.Failed(fmt.Errorf("cannot restore OpenStack; its databases are unchanged: %s", restore.Error))
+	}
+	return follow.Progress{}
 }
 
 // printCloudStatus reports a restore of OpenStack that is pending or has failed, and a failure of its last dump.

@@ -13,8 +13,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/spec"
-	"roost/images/sleep"
 )
 
 // finish restores the data of a spare that runs the site. If anything does not come back, the list of that is the last
@@ -49,44 +49,50 @@ func (r *replacement) printDuties(s *spareState) {
 		"Afterwards, review the site's operators, as roost alarm explain access-restored describes.\n")
 }
 
+// restoreData takes the steps after which the spare has its data. It prints a step, and takes it at the next poll.
 func (r *replacement) restoreData(ctx context.Context, site *client.Client) error {
-	announced, reported := false, false
-	for last, since := "", time.Now(); ; {
-		s, err := retryUntilResponse(ctx, r.command, func() (*spareState, error) { return observeSpare(ctx, site) })
+	var s *spareState
+	var shown string
+	var since time.Time
+	reported := false
+	options := follow.Options{MinPause: time.Second, MaxPause: 3 * time.Second}
+	err := follow.Until(ctx, r.log.w, options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := observeSpare(ctx, site)
 		if err != nil {
-			return err
+			return follow.Progress{}, err
 		}
-		if !announced {
-			r.printDuties(s)
-			announced = true
+		if s == nil {
+			r.printDuties(now)
 		}
+		s = now
 		step := s.next(r.grants.Replacement.CephGeneration)
 		if step == "" && s.hasData && !reported { // an interrupted command has started the restore
 			step = stepRestore
 		}
-		if r.log.print(step); step != last {
-			last, since = step, time.Now()
-		}
-		switch step {
-		case "":
-			return s.reportUnsaved(r.command.ErrOrStderr())
-		case stepRebuild:
+		progress := follow.Step(step)
+		switch {
+		case step == "":
+			progress.Done = true
+		case step != shown:
+			shown = step
+			since = time.Now()
+		case step == stepRebuild:
 			_, err = site.RebuildCeph(ctx, api.RebuildRequest{Schema: 1, Force: true})
-			if api.Conflict.In(err) && time.Since(since) < 2*time.Minute { // the host has only just started
-				err = nil
+			if !api.Conflict.In(err) || time.Since(since) >= 2*time.Minute { // else the host has only just started
+				progress.Failure = err
 			}
-		case stepRestore:
-			err = r.restoreAll(ctx, site, s)
+		case step == stepRestore:
+			progress.Failure = r.restoreAll(ctx, site, s)
 			reported = true
-		default:
-			if time.Since(since) > restartTimeout {
-				err = errors.New("timed out " + step)
-			}
+		case time.Since(since) > restartTimeout:
+			progress.Failure = errors.New("timed out " + step)
 		}
-		if err != nil || !sleep.For(ctx, 3*time.Second) {
-			return cmp.Or(err, ctx.Err())
-		}
+		return progress, nil
+	})
+	if err != nil {
+		return err
 	}
+	return s.reportUnsaved(r.command.ErrOrStderr())
 }
 
 // reportUnsaved prints what a site without backups of data has lost, and then returns an error.

@@ -4,14 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func serviceRequestCommands() []*cobra.Command {
@@ -53,9 +52,7 @@ func serviceRequestCommand(verb, short, more string) *cobra.Command {
 		}
 		g, err := site.RequestService(c.Context(), args[0], verb, request)
 		if err == nil && wait.On {
-			ctx, cancel := wait.WithTimeout(c.Context())
-			defer cancel()
-			g, err = awaitGroup(ctx, site, g, request.To)
+			g, err = awaitGroup(c, wait, site, g, request.To)
 		}
 		if err != nil {
 			return err
@@ -66,23 +63,33 @@ func serviceRequestCommand(verb, short, more string) *cobra.Command {
 }
 
 // awaitGroup waits until no instance is in transition. It fails if one cannot run, or none runs on the host to.
-func awaitGroup(ctx context.Context, site *client.Client, g *api.ServiceGroup, to string) (*api.ServiceGroup, error) {
+func awaitGroup(
+	c *cobra.Command, w *cli.Wait, site *client.Client, g *api.ServiceGroup, to string,
+) (*api.ServiceGroup, error) {
 	has := func(states ...api.State) bool {
 		return slices.ContainsFunc(g.Instances, func(in api.ServiceInstance) bool {
 			return slices.Contains(states, in.State)
 		})
 	}
-	for has(api.Starting, api.InstanceStopping, api.InstanceWaiting) {
-		if !sleep.For(ctx, 250*time.Millisecond) {
-			return nil, fmt.Errorf("cannot wait for service group %s: %s: %w", g.Name, g.Reason, ctx.Err())
-		}
-		if next, err := site.ServiceGroup(ctx, g.Name); err == nil {
-			g = next
-		} else if api.NotFound.In(err) || api.Denied.In(err) { // other errors end with a failover
-			return nil, err
-		}
+	options := follow.Options{
+		Subject: "the change of service group " + g.Name,
+		Hint:    "roost service show " + g.Name + siteFlag(c) + " shows it",
+		Timeout: w.Timeout,
 	}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := site.ServiceGroup(ctx, g.Name)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		g = now
+		if has(api.Starting, api.InstanceStopping, api.InstanceWaiting) {
+			return follow.Step(g.Reason), nil
+		}
+		return follow.Progress{Done: true}, nil
+	})
 	switch {
+	case err != nil:
+		return nil, err
 	case has(api.Failed, api.InstanceUnplaced):
 		return nil, fmt.Errorf("cannot start service group %s: %s; see roost service show %[1]s", g.Name, g.Reason)
 	case to != "" && !slices.Contains(g.ActiveHosts(), to):

@@ -21,11 +21,11 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/durable"
-	"roost/images/sleep"
 )
 
 // machineFlags select a waiting machine, and approve its installation.
@@ -78,21 +78,28 @@ func (m *machineFlags) assign(machine *setup.Machine, site *trust.SiteFile) (*tr
 	return file, a, err
 }
 
-// await calls try until it succeeds, or only once without --wait.
+// await calls try until it succeeds, or only once without --wait. After a timeout, it returns the last error of try.
 func (m *machineFlags) await(c *cobra.Command, try func(context.Context) error) error {
-	ctx, cancel := m.wait.WithTimeout(c.Context())
-	defer cancel()
-	err := try(ctx)
-	if err != nil && m.wait.On {
-		fmt.Fprintln(c.ErrOrStderr(), "Waiting for the machine. Boot it from the medium.")
+	if !m.wait.On {
+		return try(c.Context())
 	}
-	for err != nil && m.wait.On && sleep.For(ctx, 2*time.Second) {
-		if m.runs != nil && m.runs(ctx) {
-			return errRuns
+	var last error
+	options := follow.Options{Timeout: m.wait.Timeout, MinPause: 2 * time.Second}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		if last != nil && m.runs != nil && m.runs(ctx) {
+			return follow.Failed(errRuns), nil
 		}
-		if next := try(ctx); next == nil || ctx.Err() == nil {
-			err = next
+		err := try(ctx)
+		if err == nil || api.Denied.In(err) {
+			return follow.Progress{Done: true}, err
 		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
+		return follow.Step("Waiting for the machine. Boot it from the medium."), nil
+	})
+	if follow.TimedOut(err) {
+		return cmp.Or(last, err)
 	}
 	return err
 }

@@ -19,6 +19,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/follow"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
@@ -249,44 +250,31 @@ func (m *machineFlags) installAll(c *cobra.Command, hub *hubclient.Client, _ []s
 	if err := confirm(c, m.yes, "Install them?"); err != nil {
 		return err
 	}
-	ctx, cancel := m.wait.WithTimeout(c.Context())
-	defer cancel()
-	type result struct {
-		name string
-		err  error
+	out := &syncWriter{w: c.OutOrStdout()}
+	b := &installBatch{pending: pending, running: map[string]bool{}, failed: map[string]bool{}}
+	install := func(ctx context.Context, name string) error {
+		err := m.installCalling(ctx, hub, name, out)
+		if err != nil {
+			fmt.Fprintf(out, "%s: %s\n", name, cli.Printable(firstLine(err.Error())))
+		}
+		return err
 	}
-	out, results := &syncWriter{w: c.OutOrStdout()}, make(chan result)
-	log, running, failed := &progressLog{w: out}, map[string]bool{}, map[string]bool{}
-	for {
-		sites, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", url.Values{"select": {"state!=planned"}})
-		if err != nil && ctx.Err() == nil {
-			log.print(err.Error())
+	options := follow.Options{MinPause: time.Second, MaxPause: installSearch, FailFirst: true, Timeout: m.wait.Timeout}
+	err = follow.Until(c.Context(), out, options, func(ctx context.Context) (follow.Progress, error) {
+		calling, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", url.Values{"select": {"state!=planned"}})
+		if err != nil {
+			return follow.Progress{}, err
 		}
-		for _, s := range sites {
-			due, planned := pending[s.Name]
-			if planned && !running[s.Name] && time.Now().After(due) && len(running) < maxInstalls {
-				running[s.Name] = true
-				go func() { results <- result{s.Name, m.installCalling(ctx, hub, s.Name, out)} }()
-			}
-		}
-		if len(running) == 0 && (!m.wait.On || len(pending) == 0 || ctx.Err() != nil) {
-			break
-		}
-		select {
-		case r := <-results:
-			if delete(running, r.name); r.err != nil {
-				fmt.Fprintf(out, "%s: %s\n", r.name, cli.Printable(firstLine(r.err.Error())))
-				pending[r.name], failed[r.name] = time.Now().Add(installRetry), true
-			} else {
-				delete(pending, r.name)
-				delete(failed, r.name)
-			}
-		case <-time.After(installSearch):
-		}
+		running, remaining := b.start(ctx, calling, install)
+		return follow.Progress{Done: running == 0 && (!m.wait.On || remaining == 0)}, nil
+	})
+	b.installs.Wait()
+	if err != nil && !follow.TimedOut(err) {
+		return err
 	}
-	if len(failed) > 0 {
+	if len(b.failed) > 0 {
 		return fmt.Errorf("cannot install %s; roost site install hub:NAME shows a machine's disks and NICs",
-			someNames(slices.Sorted(maps.Keys(failed))))
+			someNames(slices.Sorted(maps.Keys(b.failed))))
 	}
 	if rest := someNames(slices.Sorted(maps.Keys(pending))); len(pending) > 0 && m.wait.On {
 		return fmt.Errorf("stopped waiting for the machines of %s", rest)
@@ -294,6 +282,45 @@ func (m *machineFlags) installAll(c *cobra.Command, hub *hubclient.Client, _ []s
 		fmt.Fprintf(out, "No machine has called yet for %s; --wait waits for them.\n", rest)
 	}
 	return nil
+}
+
+// installBatch runs the installations of roost site install --all.
+type installBatch struct {
+	installs sync.WaitGroup
+
+	mu      sync.Mutex
+	pending map[string]time.Time // sites that are not installed, with the times of their next attempts
+	running map[string]bool
+	failed  map[string]bool // sites whose last attempt has failed
+}
+
+// start begins to install the calling sites that are due. It returns the numbers of running and of pending sites.
+func (b *installBatch) start(
+	ctx context.Context, calling []api.FleetSite, install func(ctx context.Context, name string) error,
+) (running, pending int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, s := range calling {
+		due, planned := b.pending[s.Name]
+		if planned && !b.running[s.Name] && time.Now().After(due) && len(b.running) < maxInstalls {
+			b.running[s.Name] = true
+			b.installs.Go(func() { b.end(s.Name, install(ctx, s.Name)) })
+		}
+	}
+	return len(b.running), len(b.pending)
+}
+
+func (b *installBatch) end(name string, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.running, name)
+	if err != nil {
+		b.pending[name] = time.Now().Add(installRetry)
+		b.failed[name] = true
+		return
+	}
+	delete(b.pending, name)
+	delete(b.failed, name)
 }
 
 // plannedHere returns the planned sites whose root keys this computer has, each with the time of its next attempt.

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,11 +15,11 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/spec"
 	"roost/images"
-	"roost/images/sleep"
 )
 
 // joining holds the flags of roost site join.
@@ -166,11 +167,17 @@ func (j *joining) join(
 // linkTimeout is how long roost site join waits for the link, unless --wait is set.
 const linkTimeout = 30 * time.Second
 
-func (j *joining) limit() *cli.Wait {
-	if j.wait.On {
-		return &j.wait
+// waitOptions describes the wait for a link.
+func (j *joining) waitOptions(c *cobra.Command, subject string) follow.Options {
+	options := follow.Options{
+		Subject: subject,
+		Hint:    "roost site membership" + siteFlag(c) + " shows the result",
+		Timeout: linkTimeout,
 	}
-	return &cli.Wait{Timeout: linkTimeout}
+	if j.wait.On {
+		options.Timeout = j.wait.Timeout
+	}
+	return options
 }
 
 // timedOut returns the error of a timeout with --wait, and otherwise prints it as a warning. A site may join before its
@@ -187,19 +194,26 @@ func (j *joining) timedOut(c *cobra.Command, err error) error {
 func (j *joining) awaitLink(
 	c *cobra.Command, site *client.Client, m *api.FleetMembership,
 ) (*api.FleetMembership, error) {
-	ctx, cancel := j.limit().WithTimeout(c.Context())
-	defer cancel()
-	for !m.Connected && sleep.For(ctx, 200*time.Millisecond) {
-		if next, err := site.Membership(ctx); err == nil { // the active controller may be changing
-			m = next
-		}
-	}
 	if m.Connected {
 		return m, nil
 	}
-	err := fmt.Errorf("the site has joined, but has no link yet: %s; it keeps trying, and roost site membership shows "+
-		"the result", cmp.Or(m.Problem, "it is still connecting"))
-	return m, j.timedOut(c, err)
+	options := j.waitOptions(c, "the attempt to connect")
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := site.Membership(ctx)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		m = now
+		return follow.Progress{Done: m.Connected}, nil
+	})
+	switch {
+	case err == nil || c.Context().Err() != nil:
+		return m, err
+	case !follow.TimedOut(err): // the new membership may have ended the caller's access
+		return m, j.timedOut(c, fmt.Errorf("the site has joined, but its link is not confirmed: %w", err))
+	}
+	return m, j.timedOut(c, fmt.Errorf("the site has joined, but has no link yet: %s; it keeps trying, and roost site "+
+		"membership shows the result", cmp.Or(m.Problem, "it is still connecting")))
 }
 
 // retiredAuthorities asks the site for its retired controller CAs. The hub's list may be false.

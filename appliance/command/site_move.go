@@ -5,17 +5,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
-	"roost/images/sleep"
 )
 
 // move carries out roost site join --move-to. It returns the membership that the site has at the end of the wait.
@@ -131,23 +130,29 @@ func (j *joining) nextMembership(
 func (j *joining) awaitMove(
 	c *cobra.Command, next *hubclient.Client, site *client.Client, last, want *api.FleetMembership,
 ) (*api.FleetMembership, error) {
-	ctx, cancel := j.limit().WithTimeout(c.Context())
-	defer cancel()
-	for sleep.For(ctx, 500*time.Millisecond) {
-		// The move ends the path through the former hub, so an error is expected.
+	options := j.waitOptions(c, "the move")
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		// The move ends the path through the former hub, so any error is expected.
 		now, err := site.Membership(ctx)
-		if err == nil && !next.Fleet.HadKey(now.Fleet) {
-			if last = now; now.MovingTo == "" {
-				return nil, errors.New("cannot move site: " + cmp.Or(now.MoveProblem, "the move was canceled") +
-					"; it remains in its fleet; correct the cause, and repeat the command")
-			}
-		} else if hasArrived(ctx, next, want, err == nil) {
-			want.Connected = true
-			return want, nil
+		if err != nil || next.Fleet.HadKey(now.Fleet) {
+			return follow.Progress{Done: hasArrived(ctx, next, want, err == nil)}, nil
 		}
+		last = now
+		if now.MovingTo == "" {
+			return follow.Failed(errors.New("cannot move site: " + cmp.Or(now.MoveProblem, "the move was canceled") +
+				"; it remains in its fleet; correct the cause, and repeat the command")), nil
+		}
+		return follow.Progress{}, nil
+	})
+	if follow.TimedOut(err) {
+		return last, j.timedOut(c, fmt.Errorf("the site has not moved yet: %s; it keeps trying for 10 minutes in all, "+
+			"and roost site membership shows the result", cmp.Or(last.MoveProblem, "it is still connecting")))
 	}
-	return last, j.timedOut(c, fmt.Errorf("the site has not moved yet: %s; it keeps trying for 10 minutes in all, and "+
-		"roost site membership shows the result", cmp.Or(last.MoveProblem, "it is still connecting")))
+	if err != nil {
+		return nil, err
+	}
+	want.Connected = true
+	return want, nil
 }
 
 // hasArrived reports whether a site has its link to the next hub. moved is whether the site itself has reported the

@@ -13,8 +13,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/trust"
-	"roost/images/sleep"
 )
 
 // recoveryTimeout is how long a controller may take to restart as the only one.
@@ -91,7 +91,7 @@ func (r *quorumRecovery) run(c *cobra.Command) error {
 		return err
 	}
 	fmt.Fprintf(w, "%s restarts its control plane.\n", cli.Printable(state.Name))
-	if err := r.await(ctx, state); err != nil {
+	if err := r.await(ctx, w, state); err != nil {
 		return err
 	}
 	fmt.Fprint(w, afterRecovery(state.Name, siteFlag(c)))
@@ -155,17 +155,23 @@ func (r *quorumRecovery) check(ctx context.Context, w io.Writer) (*api.QuorumSta
 	}
 	fmt.Fprintln(w, cli.Printable(state.Name+" has no quorum. The other members are: "+strings.Join(names, ", ")+"."))
 	dryRun := api.QuorumRecovery{Host: state.Host, PoweredOff: r.lost, DryRun: true}
-	checks, err := r.site.RecoverQuorum(ctx, dryRun)
-	if api.Busy.In(err) {
-		fmt.Fprintln(w, "Waiting for the hosts to look for them.")
-	}
-	for api.Busy.In(err) && sleep.For(ctx, time.Second) {
-		checks, err = r.site.RecoverQuorum(ctx, dryRun)
-	}
+	var findings []string
+	options := follow.Options{MinPause: time.Second}
+	err = follow.Until(ctx, w, options, func(ctx context.Context) (follow.Progress, error) {
+		checks, err := r.site.RecoverQuorum(ctx, dryRun)
+		if api.Busy.In(err) {
+			return follow.Step("Waiting for the hosts to look for them."), nil
+		}
+		if err != nil {
+			return follow.Failed(err), nil
+		}
+		findings = checks.Findings
+		return follow.Progress{Done: true}, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	for _, finding := range checks.Findings {
+	for _, finding := range findings {
 		fmt.Fprintln(w, "  "+cli.Printable(finding))
 	}
 	for _, other := range state.Others {
@@ -178,19 +184,20 @@ func (r *quorumRecovery) check(ctx context.Context, w io.Writer) (*api.QuorumSta
 }
 
 // await waits until the controller is active, or has restarted with a failure.
-func (r *quorumRecovery) await(ctx context.Context, before *api.QuorumState) error {
-	ctx, cancel := context.WithTimeout(ctx, recoveryTimeout)
-	defer cancel()
-	for sleep.For(ctx, time.Second) {
+func (r *quorumRecovery) await(ctx context.Context, w io.Writer, before *api.QuorumState) error {
+	options := follow.Options{
+		Subject: "the recovery of " + before.Name,
+		Hint:    "roost site status shows whether it has become the only controller",
+		Timeout: recoveryTimeout,
+	}
+	return follow.Until(ctx, w, options, func(ctx context.Context) (follow.Progress, error) {
 		state, err := r.site.QuorumState(ctx)
 		switch {
 		case err != nil || state.Host != before.Host || state.Restarting:
+			return follow.Progress{}, err
 		case state.Failure != "":
-			return errors.New(state.Failure)
-		case state.HasQuorum && len(state.Others) == 0:
-			return nil
+			return follow.Failed(errors.New(state.Failure)), nil
 		}
-	}
-	return fmt.Errorf("cannot confirm that %s has become the only controller: %w; check with roost site status",
-		before.Name, ctx.Err())
+		return follow.Progress{Done: state.HasQuorum && len(state.Others) == 0}, nil
+	})
 }

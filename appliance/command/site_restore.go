@@ -15,7 +15,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 // restoreFlags are the flags of roost site restore and roost openstack restore.
@@ -122,7 +122,7 @@ func restoreSite(c *cobra.Command, b *backupUpload, flags *restoreFlags) error {
 	if err != nil {
 		return err
 	}
-	if err := awaitRestored(c.Context(), b.site, restored); err != nil {
+	if err := awaitRestored(c, b.site, restored); err != nil {
 		return err
 	}
 	listed := plan != nil && reflect.DeepEqual(restored.Changes, plan.Changes)
@@ -186,18 +186,21 @@ func unlockBackup(c *cobra.Command, b *backup.Backup, path string) (string, erro
 const restoreTimeout = 2 * time.Minute
 
 // awaitRestored waits until the controller serves the restored store.
-func awaitRestored(ctx context.Context, site *client.Client, want *api.Restoration) error {
-	ctx, cancel := context.WithTimeout(ctx, restoreTimeout)
-	defer cancel()
-	for {
-		status, err := site.Status(ctx)
-		if err == nil && status.Restored != nil && status.Restored.Time.Equal(want.Time) {
-			return nil
-		}
-		if !sleep.For(ctx, 200*time.Millisecond) {
-			return fmt.Errorf("the controller accepted the backup, but has not restarted with it: %w; "+
-				"read the cause on its console, or with ssh admin@ADDRESS cat /run/roost/control/status.json",
-				errors.Join(err, ctx.Err()))
-		}
+func awaitRestored(c *cobra.Command, site *client.Client, want *api.Restoration) error {
+	options := follow.Options{
+		Subject: "the restart of the controller with the backup",
+		Hint:    "its console shows the state, and so does ssh admin@ADDRESS cat /run/roost/control/status.json",
+		Timeout: restoreTimeout,
 	}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		status, err := site.Status(ctx)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		return follow.Progress{Done: status.Restored != nil && status.Restored.Time.Equal(want.Time)}, nil
+	})
+	if err != nil {
+		return fmt.Errorf("the controller accepted the backup, but the restore is not confirmed: %w", err)
+	}
+	return nil
 }

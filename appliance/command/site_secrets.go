@@ -1,6 +1,7 @@
 package command
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -11,7 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 const rotationWaitUsage = "wait until the rotation is done"
@@ -95,22 +96,23 @@ func siteSecretsCommand() *cobra.Command {
 
 // followRotation prints the status, after it has waited for the end of a rotation if that is requested.
 func followRotation(c *cobra.Command, w *cli.Wait, site *client.Client, format string, s *api.SecretsStatus) error {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	for last := ""; w.On && s.Rotation.Active(); {
-		if !sleep.For(ctx, 2*time.Second) {
-			return fmt.Errorf("the rotation continues without this command; roost site secrets%s shows it: %w",
-				siteFlag(c), ctx.Err())
+	if w.On && s.Rotation.Active() {
+		options := follow.Options{
+			Subject:  "the rotation",
+			Hint:     "roost site secrets" + siteFlag(c) + " shows it",
+			Timeout:  w.Timeout,
+			MinPause: 2 * time.Second,
 		}
-		step := "the site is unreachable" // its only controller restarts too
-		if next, err := site.SecretsStatus(ctx); api.Denied.In(err) {
+		err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+			now, err := site.SecretsStatus(ctx)
+			if err != nil {
+				return follow.Progress{}, err
+			}
+			s = now
+			return follow.Progress{Steps: []string{rotationStep(s)}, Done: !s.Rotation.Active()}, nil
+		})
+		if err != nil {
 			return err
-		} else if err == nil {
-			s, step = next, rotationStep(next)
-		}
-		if step != last && ctx.Err() == nil {
-			last = step
-			fmt.Fprintln(c.ErrOrStderr(), step)
 		}
 	}
 	return printSecrets(c, format, s, describeSecrets)

@@ -14,7 +14,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func siteVerifyCommand() *cobra.Command {
@@ -64,30 +64,31 @@ func siteVerifyCommand() *cobra.Command {
 
 // runVerification starts a verification, and returns it with its own results once it has ended.
 func runVerification(c *cobra.Command, site *client.Client, want api.VerificationRequest) (*api.Verification, error) {
-	ctx := c.Context()
-	v, err := site.Verify(ctx, want)
+	v, err := site.Verify(c.Context(), want)
 	if err != nil {
 		return nil, err
 	}
-	for shown := v.Step; v.State == api.Running; {
-		if !sleep.For(ctx, time.Second) {
-			return nil, fmt.Errorf("the verification continues; roost site verify --last%s shows it: %w",
-				siteFlag(c), ctx.Err())
+	options := follow.Options{
+		Subject: "the verification",
+		Hint:    "roost site verify --last" + siteFlag(c) + " shows it",
+	}
+	err = follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := site.Verification(ctx)
+		if err != nil {
+			return follow.Progress{}, err
 		}
-		next, err := site.Verification(ctx)
-		switch {
-		case api.Denied.In(err):
-			return nil, err
-		case err != nil: // it ends with a failover, or when the drilled controller is back
-			next = new(*v)
-			next.Step = "the site is unreachable"
-		case next.ID != v.ID:
-			return nil, errors.New("cannot show the results: another verification has started; use --last")
+		if now.ID != v.ID {
+			const text = "cannot show the results: another verification has started; use --last"
+			return follow.Failed(errors.New(text)), nil
 		}
-		if v = next; v.State == api.Running && v.Step != shown {
-			shown = v.Step
-			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(shown))
+		v = now
+		if v.State != api.Running {
+			return follow.Progress{Done: true}, nil
 		}
+		return follow.Step(v.Step), nil
+	})
+	if err != nil {
+		return nil, err
 	}
 	v.Results = v.LastResults()
 	return v, nil
@@ -117,12 +118,7 @@ func drillHost(
 		return nil, err
 	}
 	remains := fmt.Errorf("%s remains locked until you run roost host unlock %[1]s%s", h.Name, siteFlag(c))
-	if _, err := awaitBoot(c, &cli.Wait{On: true, Timeout: 30 * time.Minute}, site, h, func(h *api.Host) error {
-		if h.Administrative != api.Locked {
-			return errors.New("not yet")
-		}
-		return nil
-	}); err != nil {
+	if _, err := awaitHost(c, &cli.Wait{On: true, Timeout: 30 * time.Minute}, site, h, isLocked); err != nil {
 		return nil, errors.Join(err, remains)
 	}
 	question := "Reset " + h.Name + " twice, without a shutdown?"

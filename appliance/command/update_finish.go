@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -11,7 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func updateFinishCommand() *cobra.Command {
@@ -58,34 +57,32 @@ func updateFinishCommand() *cobra.Command {
 		if !wait.On {
 			return nil
 		}
-		ctx, cancel := wait.WithTimeout(c.Context())
-		defer cancel()
-		return awaitCephUpgrade(ctx, c, site)
+		return awaitCephUpgrade(c, &wait, site)
 	}
 	return c
 }
 
 // awaitCephUpgrade prints the steps of the upgrade until it needs nothing more than the next update.
-func awaitCephUpgrade(ctx context.Context, c *cobra.Command, site *client.Client) error {
-	last := ""
-	for ok := true; ok; ok = sleep.For(ctx, 2*time.Second) {
+func awaitCephUpgrade(c *cobra.Command, w *cli.Wait, site *client.Client) error {
+	options := follow.Options{
+		Subject:  "the upgrade of Ceph",
+		Hint:     "roost site status" + siteFlag(c) + " shows it",
+		Timeout:  w.Timeout,
+		MinPause: 2 * time.Second,
+		MaxPause: listPause,
+	}
+	return follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		status, err := site.Status(ctx)
 		if err != nil || status.Placement == nil {
-			continue // the site may be failing over
+			return follow.Progress{}, err
 		}
 		hosts, _, err := site.Hosts(ctx)
 		if err != nil {
-			continue
+			return follow.Progress{}, err
 		}
 		step, done := upgradeStep(&status.SiteServices, hosts)
-		if step != last {
-			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(step))
-		}
-		if last = step; done {
-			return nil
-		}
-	}
-	return errors.New("the upgrade of Ceph is not complete yet, and continues; see roost site status")
+		return follow.Progress{Steps: []string{step}, Done: done}, nil
+	})
 }
 
 // upgradeStep describes the state of an upgrade of Ceph, and reports whether there is nothing left to wait for.

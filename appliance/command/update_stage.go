@@ -1,16 +1,19 @@
 package command
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 func updateStageCommand() *cobra.Command {
@@ -134,44 +137,44 @@ func stagingStep(h api.HostStaging, step int) string {
 
 // awaitStaging updates the hosts of s until none is waiting or downloading, and prints their progress.
 func awaitStaging(c *cobra.Command, w *cli.Wait, site *client.Client, s *api.Staging) error {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	errEnded := errors.New("staging ended")
-	shown := map[string]string{}
-	for _, h := range s.Hosts {
-		shown[h.Host] = ""
+	options := follow.Options{
+		Subject:  "the staging",
+		Hint:     "roost update stage --wait" + siteFlag(c) + " waits for it again",
+		Timeout:  w.Timeout,
+		MinPause: time.Second,
+		MaxPause: listPause,
+		Watch:    hostChanges(site, ""),
 	}
-	poll := func() error {
-		now, err := retryUntilResponse(ctx, c, func() (*api.Staging, error) { return site.Staging(ctx) })
+	return follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := site.Staging(ctx)
 		if err != nil {
-			return err
+			return follow.Progress{}, err
 		}
-		s.Hosts = slices.DeleteFunc(now.Hosts, func(h api.HostStaging) bool { _, ok := shown[h.Host]; return !ok })
-		err = errEnded
+		refreshStaging(s, now)
+		progress := follow.Progress{Done: !slices.ContainsFunc(s.Hosts, isStaging)}
 		for _, h := range s.Hosts {
-			if step := strings.TrimSuffix(stagingStep(h, 10)+": "+h.Note, ": "); shown[h.Host] != step {
-				shown[h.Host] = step
-				fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, cli.Printable(step))
-			}
-			if h.State == api.StageWaiting || h.State == api.StageDownloading {
-				err = nil
-			}
+			progress.Steps = append(progress.Steps, strings.TrimSuffix(h.Name+": "+stagingStep(h, 10)+": "+h.Note, ": "))
 		}
-		return err
+		return progress, nil
+	})
+}
+
+func isStaging(h api.HostStaging) bool {
+	return h.State == api.StageWaiting || h.State == api.StageDownloading
+}
+
+// refreshStaging gives the hosts of s their current states. A host whose order has ended before its download has
+// failed.
+func refreshStaging(s, now *api.Staging) {
+	for i := range s.Hosts {
+		h := &s.Hosts[i]
+		at := slices.IndexFunc(now.Hosts, func(other api.HostStaging) bool { return other.Host == h.Host })
+		switch {
+		case at >= 0:
+			*h = now.Hosts[at]
+		case isStaging(*h):
+			h.State = api.StageFailed
+			h.Note = "the order was discarded, or the host was removed"
+		}
 	}
-	_, revision, err := site.Hosts(ctx)
-	if err == nil {
-		err = poll()
-	}
-	if err == nil {
-		err = site.Watch(ctx, revision, []string{"host"}, func(api.Event) error { return poll() })
-	}
-	switch {
-	case errors.Is(err, errEnded):
-		return nil
-	case c.Context().Err() == nil && ctx.Err() != nil:
-		return fmt.Errorf("timed out: hosts are still staging after %s; roost update stage --wait%s waits again",
-			w.Timeout, siteFlag(c))
-	}
-	return err
 }

@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -13,7 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 // showUpdate prints an update. With --wait, it first waits until the update is done or paused, and returns an error if
@@ -39,55 +38,41 @@ func showUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, u *api.Updat
 	return nil
 }
 
-// awaitUpdate waits until an update is done or paused, printing every step of every host.
+// awaitUpdate waits until an update is done or paused, printing the steps of every host.
 func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) (*api.Update, error) {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	errStopped := errors.New("update stopped")
-	shown, reason := map[string]string{}, ""
-	var u *api.Update
-	poll := func() (err error) {
-		u, err = retryUntilResponse(ctx, c, func() (*api.Update, error) { return site.Update(ctx, id) })
-		if err != nil {
-			return err
-		}
-		for _, h := range u.Hosts {
-			if step := updateStep(h); shown[h.Host] != step {
-				shown[h.Host] = step
-				fmt.Fprintf(c.ErrOrStderr(), "%s: %s\n", h.Name, step)
-			}
-		}
-		if u.State == api.Running && u.Reason != "" && u.Reason != reason {
-			fmt.Fprintf(c.ErrOrStderr(), "update: %s\n", waitReason(u))
-		}
-		reason = u.Reason
-		if u.State != api.Running {
-			return errStopped
-		}
-		return nil
-	}
-	revision, err := retryUntilResponse(ctx, c, func() (int64, error) {
+	start := func(ctx context.Context) (int64, error) {
 		_, revision, err := site.Updates(ctx)
 		return revision, err
+	}
+	options := follow.Options{
+		Subject: "update " + id,
+		Hint: fmt.Sprintf("roost update status --wait%s   waits for it again\n"+
+			"roost update abort%[1]s           aborts it", siteFlag(c)),
+		Timeout:  w.Timeout,
+		MaxPause: 2 * time.Second,
+		Watch:    &follow.Watch{Site: site, Kind: "update", Start: start},
+	}
+	var u *api.Update
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		now, err := site.Update(ctx, id)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		u = now
+		return updateProgress(u), nil
 	})
-	if err == nil {
-		err = poll()
+	return u, err
+}
+
+func updateProgress(u *api.Update) follow.Progress {
+	progress := follow.Progress{Done: u.State != api.Running}
+	for _, h := range u.Hosts {
+		progress.Steps = append(progress.Steps, h.Name+": "+updateStep(h))
 	}
-	if err == nil {
-		err = site.Watch(ctx, revision, []string{"update"}, func(api.Event) error { return poll() })
+	if u.State == api.Running && u.Reason != "" {
+		progress.Steps = append(progress.Steps, "update: "+waitReason(u))
 	}
-	switch {
-	case errors.Is(err, errStopped):
-		return u, nil
-	case c.Context().Err() != nil:
-		fmt.Fprintf(c.ErrOrStderr(), "Update %s continues without this command.\n"+
-			"  roost update status --wait%s   waits for it again\n"+
-			"  roost update abort%[2]s           aborts it\n", id, siteFlag(c))
-	case ctx.Err() != nil:
-		return nil, fmt.Errorf("timed out: update %[2]s is still running after %[1]s; "+
-			"roost update status --wait%[3]s waits for it again", w.Timeout, id, siteFlag(c))
-	}
-	return nil, err
+	return progress
 }
 
 // updateStep describes the progress of one host.
@@ -113,34 +98,19 @@ func updateStep(h api.HostUpdate) string {
 	return step + ": " + h.Note
 }
 
-// fetchUpdate fetches an update. With --wait, it retries until the site responds.
+// fetchUpdate fetches an update. With --wait, it outlasts an outage, because an update also restarts controllers.
 func fetchUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) (*api.Update, error) {
 	if !w.On {
 		return site.Update(c.Context(), id)
 	}
-	return retryUntilResponse(c.Context(), c, func() (*api.Update, error) { return site.Update(c.Context(), id) })
-}
-
-// retryUntilResponse retries a request until the site responds, even with an error. An update also restarts
-// controllers, so the site can be unavailable during a failover.
-func retryUntilResponse[T any](ctx context.Context, c *cobra.Command, request func() (T, error)) (T, error) {
-	for warned := false; ; warned = true {
-		response, err := request()
-		var problem *api.Problem
-		transient := api.Busy.In(err) || api.Misdirected.In(err)
-		if err == nil || errors.As(err, &problem) && !transient {
-			return response, err
-		}
-		if ctx.Err() != nil {
-			return response, ctx.Err()
-		}
-		if !warned {
-			fmt.Fprintf(c.ErrOrStderr(), "%v\nRetrying until the site responds.\n", err)
-		}
-		if !sleep.For(ctx, time.Second) {
-			return response, ctx.Err()
-		}
-	}
+	var u *api.Update
+	options := follow.Options{Timeout: w.Timeout}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		var err error
+		u, err = site.Update(ctx, id)
+		return follow.Progress{Done: true}, err
+	})
+	return u, err
 }
 
 // allHostsDone reports whether an update is done on all its hosts.

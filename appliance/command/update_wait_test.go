@@ -58,19 +58,6 @@ func TestWaitEnds(t *testing.T) {
 	})
 }
 
-// TestInterruptionDuringRequest has a request that fails for another reason just before the interruption.
-func TestInterruptionDuringRequest(t *testing.T) {
-	ctx, interrupt := context.WithCancel(t.Context())
-	defer interrupt()
-	_, err := retryUntilResponse(ctx, &cobra.Command{}, func() (int, error) {
-		interrupt()
-		return 0, errors.New("it is off")
-	})
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("got %v, want the interruption", err)
-	}
-}
-
 func TestUpdateStep(t *testing.T) {
 	for want, h := range map[string]api.HostUpdate{
 		"skipped: why":   {State: "skipped", Note: "why"},

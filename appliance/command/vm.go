@@ -7,14 +7,13 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 // VM returns the roost vm command.
@@ -52,45 +51,39 @@ func changeVM(
 	return onVM(c, func(site *client.Client, args []string) error {
 		op, err := begin(site, args)
 		if err == nil {
-			op, err = awaitVMOperation(c.Context(), c, site, op)
+			op, err = awaitVMOperation(c.Context(), c, site, op, continuingVMOperation(c, op))
 		}
 		if err == nil {
 			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(fmt.Sprintf(result, op.Name)))
-		} else {
-			noteIfRunning(c, op)
 		}
 		return err
 	})
 }
 
-// noteIfRunning explains that an operation outlasts the command, as after Ctrl-C or once the hub has lost the site. op
-// may be nil.
-func noteIfRunning(c *cobra.Command, op *api.VMOperation) {
-	if op != nil && op.State == api.Running {
-		fmt.Fprintf(c.ErrOrStderr(), "The operation continues; roost vm show %s%s has its progress.\n",
-			cli.Printable(op.Name), siteFlag(c))
-	}
+// continuingVMOperation describes the wait for an operation that an interruption does not cancel.
+func continuingVMOperation(c *cobra.Command, op *api.VMOperation) follow.Options {
+	return follow.Options{Subject: "the operation", Hint: "roost vm show " + op.Name + siteFlag(c) + " has its progress"}
 }
 
 // awaitVMOperation prints the steps of an operation until it has ended, and returns an error if it has failed.
 func awaitVMOperation(
-	ctx context.Context, c *cobra.Command, site *client.Client, op *api.VMOperation,
+	ctx context.Context, c *cobra.Command, site *client.Client, op *api.VMOperation, options follow.Options,
 ) (*api.VMOperation, error) {
-	for shown := ""; op.State == api.Running; {
-		if op.Step != shown {
-			shown = op.Step
-			fmt.Fprintln(c.ErrOrStderr(), cli.Printable(op.Name+": "+shown))
+	err := follow.Until(ctx, c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
+		if op.State == api.Running {
+			now, err := site.VMOperation(ctx, op.ID)
+			if err != nil {
+				return follow.Progress{}, err
+			}
+			op = now
 		}
-		if !sleep.For(ctx, time.Second) {
-			return op, ctx.Err()
+		if op.State != api.Running || op.Step == "" {
+			return follow.Progress{Done: op.State != api.Running}, nil
 		}
-		next, err := retryUntilResponse(ctx, c, func() (*api.VMOperation, error) {
-			return site.VMOperation(ctx, op.ID)
-		})
-		if err != nil {
-			return op, err
-		}
-		op = next
+		return follow.Step(op.Name + ": " + op.Step), nil
+	})
+	if err != nil {
+		return op, err
 	}
 	if op.State != api.Done {
 		return op, fmt.Errorf("cannot %s %s: %s", op.Action, op.Name, op.Error)

@@ -13,7 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 func vmCreateCommand() *cobra.Command {
@@ -137,10 +137,11 @@ func createVM(c *cobra.Command, site *client.Client, in api.VMRequest, wait bool
 		fmt.Fprintf(c.ErrOrStderr(), "roost vm show %s%s has the progress.\n", in.Name, siteFlag(c))
 		return nil
 	}
-	if op, err = awaitVMOperation(c.Context(), c, site, op); c.Context().Err() != nil {
+	op, err = awaitVMOperation(c.Context(), c, site, op, follow.Options{})
+	if c.Context().Err() != nil {
 		return undoCreation(c, site, op)
-	} else if err != nil {
-		noteIfRunning(c, op)
+	}
+	if err != nil {
 		return err
 	}
 	if in.Image == "" {
@@ -160,7 +161,8 @@ func undoCreation(c *cobra.Command, site *client.Client, op *api.VMOperation) er
 	if err != nil {
 		return fmt.Errorf("cannot cancel the creation: %v; run roost vm delete %s%s", err, op.Name, siteFlag(c))
 	}
-	switch now, _ = awaitVMOperation(ctx, c, site, now); now.State {
+	now, _ = awaitVMOperation(ctx, c, site, now, follow.Options{})
+	switch now.State {
 	case api.Done:
 		fmt.Fprintf(c.ErrOrStderr(), "VM %s was complete already; roost vm delete %[1]s%s removes it.\n",
 			op.Name, siteFlag(c))
@@ -177,20 +179,26 @@ const addressTimeout = 3 * time.Minute
 
 // printAddress prints the first address of a new VM. The VM is complete without one, so that is no error.
 func printAddress(c *cobra.Command, site *client.Client, op *api.VMOperation) error {
-	ctx, cancel := context.WithTimeout(c.Context(), addressTimeout)
-	defer cancel()
-	for first := true; first || sleep.For(ctx, 3*time.Second); first = false {
+	options := follow.Options{Timeout: addressTimeout, MinPause: 3 * time.Second}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		vm, err := site.VM(ctx, op.VM)
+		if err != nil {
+			return follow.Progress{}, err
+		}
 		if addresses := vm.Addresses(); len(addresses) > 0 {
 			fmt.Fprintln(c.OutOrStdout(), cli.Printable(addresses[0]))
-			return nil
-		} else if api.NotFound.In(err) {
-			return errors.New("cannot read the address: the VM was deleted")
+			return follow.Progress{Done: true}, nil
 		}
-		if first && len(vm.NICs) > 0 {
-			fmt.Fprintf(c.ErrOrStderr(), "Waiting for its address; its MAC address is %s.\n",
-				cli.Printable(vm.NICs[0].MAC))
+		if len(vm.NICs) == 0 {
+			return follow.Progress{}, nil
 		}
+		return follow.Step("Waiting for its address; its MAC address is " + vm.NICs[0].MAC + "."), nil
+	})
+	if err == nil {
+		return nil
+	}
+	if api.NotFound.In(err) {
+		return errors.New("cannot read the address: the VM was deleted")
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "It has not reported an address yet; see roost vm console %s --log%s\n",
 		op.Name, siteFlag(c))

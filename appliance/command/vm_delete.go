@@ -34,7 +34,7 @@ func vmDeleteCommand() *cobra.Command {
 		}
 		if op := vm.Operation; op != nil && op.Action == api.VMCreation {
 			if op, err = site.CancelVMOperation(c.Context(), op.ID); err == nil {
-				op, err = awaitVMOperation(c.Context(), c, site, op)
+				op, err = awaitVMOperation(c.Context(), c, site, op, continuingVMOperation(c, op))
 			}
 			if op.State == api.Failed && op.Error == api.VMCanceled {
 				op.State = api.Done

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/images/depot"
 	"roost/images/sleep"
@@ -93,10 +94,15 @@ func addVMImage(c *cobra.Command, site *client.Client, o vmImageOptions) (i *api
 	if i.State == api.VMImageReceiving && i.Done > 0 {
 		fmt.Fprintf(t.stderr, "Resuming after %s.\n", cli.Size(i.Done))
 	}
-	if i, err = t.await(c.Context(), i); c.Context().Err() != nil {
+	t.image = i
+	err = t.await(c.Context())
+	if c.Context().Err() != nil {
 		fmt.Fprintf(t.stderr, "Run the command again to continue, or cancel with roost vm image remove %s.\n", o.Name)
 	}
-	return i, err
+	if err != nil {
+		return nil, err
+	}
+	return t.image, nil
 }
 
 // describeFile completes the request for a file. It refuses what the site would refuse only after the transfer.
@@ -120,37 +126,52 @@ type imageTransfer struct {
 	file    *os.File // nil: the site downloads it
 	part    int64    // size of the next part, which adapts to the link
 	stderr  io.Writer
+
+	image     *api.VMImage // as the site has reported it last
+	succeeded time.Time    // of the last request
+	lost      bool         // the last request has failed
 }
 
-func (t *imageTransfer) await(ctx context.Context, i *api.VMImage) (*api.VMImage, error) {
-	show, succeeded := copyProgress(t.stderr), time.Now()
+// await returns when the image is ready.
+func (t *imageTransfer) await(ctx context.Context) error {
+	show := copyProgress(t.stderr)
 	if cli.TerminalWidth(t.stderr) > 0 {
 		defer show(depot.Progress{}) // clears the line
 	}
-	for i.State != api.VMImageReady {
-		if i.State == api.VMImageFailed {
-			return nil, t.failure(ctx, i)
+	t.succeeded = time.Now()
+	return follow.Until(ctx, t.stderr, follow.Options{}, func(ctx context.Context) (follow.Progress, error) {
+		for t.image.State != api.VMImageReady && t.image.State != api.VMImageFailed {
+			if i := t.image; i.Done > 0 {
+				show(depot.Progress{What: i.State, Done: i.Done, Total: max(i.Total, i.Done+1)})
+			}
+			next, err := t.step(ctx)
+			if err != nil {
+				return t.interrupt(err)
+			}
+			t.image = next
+			t.succeeded = time.Now()
+			t.lost = false
+			if next.State != api.VMImageReceiving {
+				break
+			}
 		}
-		if i.Done > 0 {
-			show(depot.Progress{What: i.State, Done: i.Done, Total: max(i.Total, i.Done+1)})
+		if t.image.State == api.VMImageFailed {
+			return follow.Failed(t.failure(ctx, t.image)), nil
 		}
-		next, err := t.step(ctx, i)
-		if err == nil {
-			succeeded = time.Now()
-		} else if next, err = t.resume(ctx, err, succeeded.Add(imageRetryPeriod)); err != nil {
-			return nil, err
-		}
-		i = next
-	}
-	return i, nil
+		return follow.Progress{Done: t.image.State == api.VMImageReady}, nil
+	})
 }
 
-// step sends the next part of the file, or polls the import.
-func (t *imageTransfer) step(ctx context.Context, i *api.VMImage) (*api.VMImage, error) {
+// step sends the next part of the file, or polls the import. After a failure, it repeats the original request, which
+// returns the import as the site has it now, or starts it on another controller.
+func (t *imageTransfer) step(ctx context.Context) (*api.VMImage, error) {
 	ctx, cancel := context.WithTimeout(ctx, imageTimeout)
 	defer cancel()
+	i := t.image
+	if t.lost {
+		return t.site.AddVMImage(ctx, &t.options.VMImageRequest)
+	}
 	if i.State != api.VMImageReceiving {
-		sleep.For(ctx, 250*time.Millisecond)
 		return t.site.VMImage(ctx, i.ID)
 	}
 	start, part := time.Now(), make([]byte, min(t.part, i.Total-i.Done))
@@ -169,24 +190,16 @@ func (t *imageTransfer) step(ctx context.Context, i *api.VMImage) (*api.VMImage,
 	return next, err
 }
 
-// resume repeats the request after a step has failed. That returns the import as the site has it now, or starts it on
-// another controller.
-func (t *imageTransfer) resume(ctx context.Context, err error, deadline time.Time) (i *api.VMImage, _ error) {
-	t.part = minImagePart
-	for first := true; ; first = false {
-		final := api.Invalid.In(err) || api.Denied.In(err) || api.Conflict.In(err) && !first
-		if final || time.Now().After(deadline) || !sleep.For(ctx, time.Second) {
-			return nil, err
-		}
-		if first {
-			fmt.Fprintf(t.stderr, "warning: %s; retrying\n", cli.Printable(err.Error()))
-		}
-		within, cancel := context.WithTimeout(ctx, imageTimeout)
-		i, err = t.site.AddVMImage(within, &t.options.VMImageRequest)
-		if cancel(); err == nil {
-			return i, nil
-		}
+// interrupt returns the result of a poll whose step has failed.
+func (t *imageTransfer) interrupt(err error) (follow.Progress, error) {
+	final := api.Invalid.In(err) || api.Denied.In(err) || api.Conflict.In(err) && t.lost
+	if final || time.Since(t.succeeded) > imageRetryPeriod {
+		return follow.Failed(err), nil
 	}
+	t.part = minImagePart
+	t.lost = true
+	// The error loses its kind, because an import that a failover has removed can start again.
+	return follow.Progress{}, errors.New(err.Error())
 }
 
 // failure returns the error of a failed import, and removes the import unless it can be resumed.

@@ -14,6 +14,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 	"roost/appliance/command/vmimport"
 	"roost/appliance/spec"
 	"roost/images/depot"
@@ -112,11 +113,11 @@ func importVM(c *cobra.Command, site *client.Client, source *vmimport.Source, o 
 	if err := sendDisks(c, site, source, op, o.rate); err != nil {
 		return abandonImport(c, site, op, err)
 	}
-	op.Step = ""
-	if op, err = awaitVMOperation(c.Context(), c, site, op); c.Context().Err() != nil {
+	op, err = awaitVMOperation(c.Context(), c, site, op, follow.Options{})
+	if c.Context().Err() != nil {
 		return undoCreation(c, site, op)
-	} else if err != nil {
-		noteIfRunning(c, op)
+	}
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "VM %s is running; open its screen with roost vm console %[1]s%s\n",

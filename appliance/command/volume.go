@@ -1,16 +1,18 @@
 package command
 
 import (
+	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/images/sleep"
+	"roost/appliance/command/follow"
 )
 
 // Volume returns the roost volume command.
@@ -60,21 +62,25 @@ func volumeRepairCommand() *cobra.Command {
 }
 
 func awaitVolumeRepair(c *cobra.Command, w *cli.Wait, site *client.Client, repair *api.VolumeRepair) error {
-	ctx, cancel := w.WithTimeout(c.Context())
-	defer cancel()
-	for repair.State == api.Running {
-		if !sleep.For(ctx, time.Second) {
-			return fmt.Errorf("the repair continues without this command: %w", ctx.Err())
-		}
+	options := follow.Options{
+		Subject: "the repair",
+		Hint:    "roost volume history" + siteFlag(c) + " shows the result",
+		Timeout: w.Timeout,
+	}
+	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		all, err := site.VolumeRepairs(ctx)
-		if api.Denied.In(err) { // other errors end with a failover
-			return err
+		if err != nil {
+			return follow.Progress{}, err
 		}
-		for _, r := range all.Items {
-			if r.Is(repair) {
-				repair = &r
-			}
+		i := slices.IndexFunc(all.Items, func(r api.VolumeRepair) bool { return r.Is(repair) })
+		if i < 0 {
+			return follow.Failed(errors.New("cannot follow the repair: the site no longer lists it")), nil
 		}
+		repair = &all.Items[i]
+		return follow.Progress{Done: repair.State != api.Running}, nil
+	})
+	if err != nil {
+		return err
 	}
 	for line := range strings.Lines(repair.Output) {
 		fmt.Fprintln(c.OutOrStdout(), cli.Printable(strings.TrimSpace(line)))

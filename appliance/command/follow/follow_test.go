@@ -139,7 +139,8 @@ func TestInterruption(t *testing.T) {
 			ctx, interrupt := context.WithCancel(t.Context())
 			time.AfterFunc(time.Minute, interrupt)
 			var output strings.Builder
-			err := follow.Until(ctx, &output, follow.Options{Subject: "update 7", Hint: "look", Timeout: time.Hour}, poll)
+			options := follow.Options{Subject: "update 7", Hint: "look", Timeout: time.Hour}
+			err := follow.Until(ctx, &output, options, poll)
 			const want = "Update 7 continues without this command.\n  look\nroost: interrupted\n"
 			if status := cli.Report(ctx, err, &output); status != 130 || output.String() != want {
 				t.Errorf("%s: got status %d and output %q", name, status, &output)

@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
+	"roost/appliance/command/follow"
 	"roost/images/sleep"
 )
 
@@ -85,35 +87,46 @@ func (t *Transfer) copyStopped(ctx context.Context) ([]string, error) {
 // awaitStop waits until the disks of the source no longer change, and opens them again.
 func (t *Transfer) awaitStop(ctx context.Context) error {
 	s, before := t.Source, t.Source.VM
-	for shown, failures := "", 0; ; {
+	failures := 0
+	options := follow.Options{MinPause: t.Pause, MaxPause: t.Pause}
+	err := follow.Until(ctx, reporter(t.Report), options, func(ctx context.Context) (follow.Progress, error) {
 		blocker, err := s.origin.blocker(ctx)
 		if err == nil && blocker == "" {
-			if err = s.load(ctx); err == nil {
-				break
+			err = s.load(ctx)
+			if err == nil {
+				return follow.Progress{Done: true}, nil
 			}
 		}
+		var progress follow.Progress
 		if err == nil {
 			failures = 0
-		} else if failures++; failures == sourceRetries || errors.Is(err, ErrDisconnected) {
-			return err
+			progress = follow.Step("The final copy waits for the source: " + blocker)
+		} else {
+			failures++
 		}
-		if err == nil && blocker != shown {
-			shown = blocker
-			t.Report("The final copy waits for the source: " + blocker)
+		if failures == sourceRetries || errors.Is(err, ErrDisconnected) {
+			return follow.Failed(err), nil
 		}
 		// The site keeps an import only while it gets requests.
-		if _, err := t.siteDigests(ctx, s.Disks[0].Name, 0); err != nil {
-			return err
-		}
-		if !sleep.For(ctx, t.Pause) {
-			return ctx.Err()
-		}
+		_, progress.Failure = t.siteDigests(ctx, s.Disks[0].Name, 0)
+		return progress, nil
+	})
+	if err != nil {
+		return err
 	}
 	if !slices.Equal(before.NICs, s.NICs) ||
 		!slices.EqualFunc(before.Disks, s.Disks, func(a, b Disk) bool { return a.VMImportDisk == b.VMImportDisk }) {
 		return errors.New("the disks or NICs of the source have changed since the start; import it again")
 	}
 	return nil
+}
+
+// reporter passes each line that is written to it to [Transfer.Report].
+type reporter func(sentence string)
+
+func (report reporter) Write(line []byte) (int, error) {
+	report(strings.TrimSuffix(string(line), "\n"))
+	return len(line), nil
 }
 
 // copyDisks sends the chunks that differ, and returns the digest of each disk. In the final copy, none may change.

@@ -15,10 +15,10 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
+	"roost/appliance/command/follow"
 	"roost/appliance/lab"
 	"roost/appliance/lab/uplink"
 	"roost/images/depot"
-	"roost/images/sleep"
 )
 
 // siteTimeout limits the start of the hub, and of each site.
@@ -176,9 +176,11 @@ func (f *fleet) run(ctx context.Context, in *lab.Lab, input string, args ...stri
 
 // await repeats a command beside the hub until it succeeds.
 func (f *fleet) await(ctx context.Context, args ...string) error {
-	for {
-		if err := f.run(ctx, f.hub, "", args...); err == nil || !sleep.For(ctx, time.Second) {
-			return err
-		}
-	}
+	var last error
+	options := follow.Options{MinPause: time.Second}
+	err := follow.Until(ctx, io.Discard, options, func(ctx context.Context) (follow.Progress, error) {
+		last = f.run(ctx, f.hub, "", args...)
+		return follow.Progress{Done: true}, last
+	})
+	return errors.Join(err, last)
 }
