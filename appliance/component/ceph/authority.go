@@ -60,9 +60,11 @@ const (
 	osdKeys = "osds"
 )
 
-func manager(node string) string  { return "mgr." + node }
+func manager(node string) string { return "mgr." + node }
+
 func metadata(node string) string { return "mds." + node }
-func gateway(node string) string  { return "client.rgw." + node }
+
+func gateway(node string) string { return "client.rgw." + node }
 
 // capsOf returns the capabilities of a user by daemon type (ceph-authtool(8)).
 func capsOf(user string, pools []string) [][2]string {

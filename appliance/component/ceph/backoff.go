@@ -125,13 +125,13 @@ func (b *reconciler) resetBackoff(ctx context.Context, u component.Unit) error {
 }
 
 // checkService returns nil if the unit of an OSD is active.
-func (h *Host) checkService(ctx context.Context, o *osd) error {
+func (a *Agent) checkService(ctx context.Context, o *osd) error {
 	unit := o.unit().Name
-	state, err := h.Machine.UnitState(ctx, unit)
+	state, err := a.Machine.UnitState(ctx, unit)
 	if err != nil || state == "active" {
 		return err
 	}
-	if n, _ := h.Machine.Restarts(ctx, unit); n > 1 { // otherwise the state is all that is known
+	if n, _ := a.Machine.Restarts(ctx, unit); n > 1 { // otherwise the state is all that is known
 		return fmt.Errorf("%s of disk %s keeps failing, and is restarted after delays of up to %.0f hours",
 			osdName(o.ID), o.Path, maxBackoff.Hours())
 	}

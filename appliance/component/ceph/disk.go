@@ -29,28 +29,28 @@ type osd struct {
 const recordsFile = "osds.json"
 
 // records returns the OSD records by UUID.
-func (h *Host) records() (map[string]osd, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.readRecords()
+func (a *Agent) records() (map[string]osd, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.readRecords()
 }
 
-func (h *Host) readRecords() (map[string]osd, error) {
+func (a *Agent) readRecords() (map[string]osd, error) {
 	list := map[string]osd{}
-	if _, err := durable.ReadJSON(h.Keys.Read, recordsFile, &list); err != nil {
+	if _, err := durable.ReadJSON(a.Keys.Read, recordsFile, &list); err != nil {
 		return nil, fmt.Errorf("cannot read the list of OSDs: %w", err)
 	}
 	return list, nil
 }
 
-func (h *Host) saveRecord(o *osd) error {
-	return h.updateRecords(o, func(list map[string]osd) { list[o.UUID] = *o })
+func (a *Agent) saveRecord(o *osd) error {
+	return a.updateRecords(o, func(list map[string]osd) { list[o.UUID] = *o })
 }
 
 // editRecord changes some fields of a record, unless it was deleted. The steps and the loop change different ones.
-func (h *Host) editRecord(o *osd, edit func(*osd)) error {
+func (a *Agent) editRecord(o *osd, edit func(*osd)) error {
 	edit(o)
-	return h.updateRecords(o, func(list map[string]osd) {
+	return a.updateRecords(o, func(list map[string]osd) {
 		if stored, ok := list[o.UUID]; ok {
 			edit(&stored)
 			list[o.UUID] = stored
@@ -58,21 +58,21 @@ func (h *Host) editRecord(o *osd, edit func(*osd)) error {
 	})
 }
 
-func (h *Host) deleteRecord(o *osd) error {
-	return h.updateRecords(o, func(list map[string]osd) { delete(list, o.UUID) })
+func (a *Agent) deleteRecord(o *osd) error {
+	return a.updateRecords(o, func(list map[string]osd) { delete(list, o.UUID) })
 }
 
-func (h *Host) updateRecords(o *osd, change func(map[string]osd)) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	list, err := h.readRecords()
+func (a *Agent) updateRecords(o *osd, change func(map[string]osd)) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	list, err := a.readRecords()
 	if err != nil {
 		return err
 	}
 	change(list)
 	b, err := json.MarshalIndent(list, "", "  ")
 	if err == nil {
-		err = h.Keys.Write(recordsFile, append(b, '\n'))
+		err = a.Keys.Write(recordsFile, append(b, '\n'))
 	}
 	if err != nil {
 		return fmt.Errorf("cannot record the OSD of disk %s: %w", o.Path, err)
@@ -317,13 +317,13 @@ func (b *reconciler) unconfigured(o *osd, path string) disk {
 	return d
 }
 
-func (h *Host) readDisk(path string) (*contents, error) {
-	device, err := h.OpenDisk(path, false)
+func (a *Agent) readDisk(path string) (*contents, error) {
+	device, err := a.OpenDisk(path, false)
 	if err != nil {
 		return nil, err
 	}
 	defer device.Close()
-	found, err := inspect(device, device.Size(), func() ([]string, error) { return h.Signatures(path) })
+	found, err := inspect(device, device.Size(), func() ([]string, error) { return a.Signatures(path) })
 	if err != nil {
 		return nil, err
 	}
@@ -332,8 +332,8 @@ func (h *Host) readDisk(path string) (*contents, error) {
 }
 
 // wipe erases both ends of a disk, which hold all known signatures, and then marks the disk.
-func (h *Host) wipe(o *osd) error {
-	device, err := h.OpenDisk(o.Path, true)
+func (a *Agent) wipe(o *osd) error {
+	device, err := a.OpenDisk(o.Path, true)
 	if err != nil {
 		return err
 	}

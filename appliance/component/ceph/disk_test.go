@@ -267,7 +267,7 @@ func TestReinstall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				start := func() *Host {
+				start := func() *Agent {
 					w.restart()
 					h := w.host()
 					if !control {

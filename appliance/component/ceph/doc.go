@@ -1,7 +1,7 @@
-// Package ceph runs Ceph on the hosts of a site ([Host]) and issues its keys ([Authority]).
+// Package ceph runs Ceph on the hosts of a site ([Agent]) and issues its keys ([Authority]).
 //
 // The placement names the hosts of monitors and managers. Every host runs one OSD for each of its configured disks. All
-// are upstream daemons that run as systemd services. At each boot [Host] writes their units, /etc/ceph/ceph.conf and
+// are upstream daemons that run as systemd services. At each boot [Agent] writes their units, /etc/ceph/ceph.conf and
 // the keyrings to volatile directories.
 //
 // Only the placement's founder creates the cluster, and not if one of its disks has an OSD of it. Every other monitor
@@ -25,7 +25,7 @@
 // disk, identifies the cluster and the OSD. A reinstalled host therefore adopts the OSDs that it finds. Creating an
 // OSD is resumable: the daemon records it in osds.json and marks the disk before it writes anything else. A disk with
 // other data, or with an OSD of another cluster, is left untouched unless its entry sets wipe. An OSD is purged only
-// if its disk is marked as gone, is retired (retire.go), or belongs to a forgotten host (departures.go). [Host.Run]
+// if its disk is marked as gone, is retired (retire.go), or belongs to a forgotten host (departures.go). [Agent.Run]
 // does such long and cluster-wide work, and chooses the CRUSH rule (replication.go).
 //
 // A broken OSD blocks no other daemon (data.go). It is restarted after growing delays (backoff.go), stays in while its
@@ -47,7 +47,7 @@
 // RADOS namespaces in one pool would need fewer placement groups, but OpenStack's drivers do not support them. Users
 // are imported before their pool is created, because the monitor may predate them.
 //
-// [Host.Checks] maps Ceph's health checks to alarms by their impact (kindOf). Checks that only reflect the size of a
+// [Agent.Checks] maps Ceph's health checks to alarms by their impact (kindOf). Checks that only reflect the size of a
 // small site raise none. Alarms add no load, because they use the status that the steps query.
 //
 // Disks have the layout of ceph-volume raw, which can list them. They are created with ceph-osd directly and in

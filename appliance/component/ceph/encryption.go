@@ -231,9 +231,9 @@ func describeClients(clients []string) string {
 }
 
 // encryptionFaults adds the clients whose traffic is not encrypted.
-func (h *Host) encryptionFaults(f *component.Faults) {
+func (a *Agent) encryptionFaults(f *component.Faults) {
 	var clients []string
-	h.update(func() { clients = h.encryption.clients })
+	a.update(func() { clients = a.encryption.clients })
 	if len(clients) > 0 {
 		f.Add("ceph-client-unencrypted", "ceph", nil, describeClients(clients))
 	}

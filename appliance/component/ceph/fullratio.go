@@ -20,8 +20,10 @@ const (
 type ratio int
 
 func ratioOf(share float64) ratio { return ratio(math.Round(share * 1e4)) }
-func (r ratio) String() string    { return strconv.FormatFloat(float64(r)/1e4, 'f', -1, 64) }
-func (r ratio) raised() ratio     { return max(r, min(r+fullRatioStep, maxFullRatio)) }
+
+func (r ratio) String() string { return strconv.FormatFloat(float64(r)/1e4, 'f', -1, 64) }
+
+func (r ratio) raised() ratio { return max(r, min(r+fullRatioStep, maxFullRatio)) }
 
 // fullRatioState is whether the full ratio should be raised, and its observed value.
 type fullRatioState struct {

@@ -16,30 +16,30 @@ import (
 )
 
 // Checks returns the health checks: of the cluster on its coordinator, and of the local OSDs on every host.
-func (h *Host) Checks() []component.Check {
+func (a *Agent) Checks() []component.Check {
 	return []component.Check{
-		{Source: "ceph", Find: h.findHealth, ErrorKind: "ceph-silent"},
-		h.from(api.CephMonitors, component.Check{Source: "ceph-monitor", Find: h.findMonitor}),
-		h.from(api.CephOSDs, component.Check{Source: "ceph-disks", Find: h.findDisks}),
-		h.from(api.CephGateways,
-			component.Check{Source: "ceph-objects", Find: h.findObjects, ErrorKind: "ceph-objects-down"}),
-		{Source: "ceph-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
+		{Source: "ceph", Find: a.findHealth, ErrorKind: "ceph-silent"},
+		a.from(api.CephMonitors, component.Check{Source: "ceph-monitor", Find: a.findMonitor}),
+		a.from(api.CephOSDs, component.Check{Source: "ceph-disks", Find: a.findDisks}),
+		a.from(api.CephGateways,
+			component.Check{Source: "ceph-objects", Find: a.findObjects, ErrorKind: "ceph-objects-down"}),
+		{Source: "ceph-certificates", Find: a.findCertificates, Every: 10 * time.Minute},
 	}
 }
 
 // checkContext returns the reconciler for a health check, and whether this host runs a manager.
-func (h *Host) checkContext(c *spec.Config) (b *reconciler, manages bool, err error) {
-	p, err := h.plan(c)
+func (a *Agent) checkContext(c *spec.Config) (b *reconciler, manages bool, err error) {
+	p, err := a.plan(c)
 	if !p.manages {
 		err = nil // the steps report it
 	}
-	return &reconciler{Host: h, plan: p}, p.manages, err
+	return &reconciler{Agent: a, plan: p}, p.manages, err
 }
 
 // findHealth uses the status that the steps cache. Only the coordinator reports the state of the cluster. Every
 // manager's host reports that the monitors do not respond, because the coordinator may have failed with them.
-func (h *Host) findHealth(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, manages, err := h.checkContext(config)
+func (a *Agent) findHealth(ctx context.Context, config *spec.Config, f *component.Faults) error {
+	b, manages, err := a.checkContext(config)
 	if err != nil || !manages {
 		return err
 	}
@@ -193,31 +193,31 @@ func (c *cluster) faults(f *component.Faults, hasFiles bool) {
 }
 
 // findDisks detects OSDs of this host that are not running, or not up and in, and disks that need an operator.
-func (h *Host) findDisks(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, _, err := h.checkContext(config)
+func (a *Agent) findDisks(ctx context.Context, config *spec.Config, f *component.Faults) error {
+	b, _, err := a.checkContext(config)
 	if err != nil {
 		return err
 	}
-	notes, err := h.records()
+	notes, err := a.records()
 	if err != nil {
 		return err
 	}
-	cached := h.cachedStatus()
+	cached := a.cachedStatus()
 	for _, uuid := range sorted(notes) {
 		o := notes[uuid]
-		entity := f.Host + "/disk/" + h.diskName(o.Path)
+		entity := f.Host + "/disk/" + a.diskName(o.Path)
 		isGone := func(d spec.CephDisk) bool { return d.Path == o.Path && d.Gone }
 		if slices.ContainsFunc(b.spec.On(b.node), isGone) || !o.Created || o.Retired {
 			continue // acknowledged as gone, still being created, or being purged
 		}
-		state, err := h.Machine.UnitState(ctx, o.unit().Name)
+		state, err := a.Machine.UnitState(ctx, o.unit().Name)
 		if err != nil {
 			return err
 		}
-		if state != "active" && o.Encrypted && !h.hasDiskKey() {
+		if state != "active" && o.Encrypted && !a.hasDiskKey() {
 			f.Add("disk-locked", entity, nil, b.node+": the site has not issued the key of disk "+o.Path)
 		}
-		down := h.checkService(ctx, &o)
+		down := a.checkService(ctx, &o)
 		if down == nil && cached != nil {
 			down = cached.checkOSD(&o)
 		}
@@ -259,24 +259,24 @@ func (b *reconciler) diskFaults(c *cluster, f *component.Faults) error {
 }
 
 // hasDiskKey reports whether the site has issued this host's disk encryption key since the daemon started.
-func (h *Host) hasDiskKey() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.diskKey != nil
+func (a *Agent) hasDiskKey() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.diskKey != nil
 }
 
 // diskName returns the name of a disk in alarms. It is also called while the disk is present, so DiskName can cache
 // it.
-func (h *Host) diskName(path string) string {
-	if h.DiskName != nil {
-		return h.DiskName(path)
+func (a *Agent) diskName(path string) string {
+	if a.DiskName != nil {
+		return a.DiskName(path)
 	}
 	return filepath.Base(path)
 }
 
 // findObjects returns an error if the S3 gateway does not respond.
-func (h *Host) findObjects(ctx context.Context, config *spec.Config, _ *component.Faults) error {
-	b, control, err := h.checkContext(config)
+func (a *Agent) findObjects(ctx context.Context, config *spec.Config, _ *component.Faults) error {
+	b, control, err := a.checkContext(config)
 	if err == nil && control && b.spec.Objects {
 		_, err = b.probeGateway(ctx, false)
 	}
@@ -284,8 +284,8 @@ func (h *Host) findObjects(ctx context.Context, config *spec.Config, _ *componen
 }
 
 // findCertificates detects an overdue renewal of the gateway's certificate.
-func (h *Host) findCertificates(_ context.Context, config *spec.Config, f *component.Faults) error {
-	b, control, err := h.checkContext(config)
+func (a *Agent) findCertificates(_ context.Context, config *spec.Config, f *component.Faults) error {
+	b, control, err := a.checkContext(config)
 	if err == nil && control && b.spec.Objects {
 		f.Certificates(name, map[string][]byte{certGateway: b.read(gatewayCert)})
 	}

@@ -11,16 +11,16 @@ import (
 
 // OSDs returns the UUIDs of the OSDs that this host has created or adopted, and of the cluster's former OSDs on the
 // disks of its configuration. c may be nil.
-func (h *Host) OSDs(c *spec.Ceph) (uuids []string, err error) {
-	records, err := h.records()
+func (a *Agent) OSDs(c *spec.Ceph) (uuids []string, err error) {
+	records, err := a.records()
 	for uuid, o := range records {
 		if o.Created {
 			uuids = append(uuids, uuid)
 		}
 	}
 	var keys map[string]string
-	_, _ = durable.ReadJSON(h.Keys.Read, keysFile, &keys) // without them, no disk belongs to the cluster
-	for _, d := range cmp.Or(c, &spec.Ceph{}).On(h.Node) {
+	_, _ = durable.ReadJSON(a.Keys.Read, keysFile, &keys) // without them, no disk belongs to the cluster
+	for _, d := range cmp.Or(c, &spec.Ceph{}).On(a.Node) {
 		if l := labelOf(d.Path); l.uuid != "" && keys != nil && l.meta["ceph_fsid"] == keys[secretFSID] {
 			uuids = append(uuids, l.uuid)
 		}
@@ -43,6 +43,6 @@ func labelOf(path string) *label {
 }
 
 // encrypts reports whether a new OSD on a disk is encrypted.
-func (h *Host) encrypts(d spec.CephDisk) bool {
-	return d.Encrypt || h.EncryptsAll != nil && h.EncryptsAll()
+func (a *Agent) encrypts(d spec.CephDisk) bool {
+	return d.Encrypt || a.EncryptsAll != nil && a.EncryptsAll()
 }

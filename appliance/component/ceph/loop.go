@@ -21,7 +21,7 @@ const (
 	requestTimeout = 20 * time.Second // for a command that waits as long as its daemon is unreachable
 )
 
-// loop is the state of [Host.Run].
+// loop is the state of [Agent.Run].
 type loop struct {
 	dropped    time.Time      // last restart by dropLostMessages
 	repeered   time.Time      // last markdown by passLaggy
@@ -45,30 +45,30 @@ type loop struct {
 }
 
 // configure passes the configuration to the loop, and wakes it if that or the placement has changed.
-func (h *Host) configure(c *spec.Config) {
-	h.loopMu.Lock()
-	defer h.loopMu.Unlock()
-	if p := h.Placement(); c != h.config || p != h.placement {
-		h.config, h.placement = c, p
-		if h.wake != nil {
-			close(h.wake)
-			h.wake = nil
+func (a *Agent) configure(c *spec.Config) {
+	a.loopMu.Lock()
+	defer a.loopMu.Unlock()
+	if p := a.Placement(); c != a.config || p != a.placement {
+		a.config, a.placement = c, p
+		if a.wake != nil {
+			close(a.wake)
+			a.wake = nil
 		}
 	}
 }
 
 // Run runs the loop until ctx is canceled.
-func (h *Host) Run(ctx context.Context) error {
+func (a *Agent) Run(ctx context.Context) error {
 	var local sync.WaitGroup
-	local.Go(func() { h.maintain(ctx) })
+	local.Go(func() { a.maintain(ctx) })
 	defer local.Wait()
-	since, logged := h.Now(), ""
+	since, logged := a.Now(), ""
 	for ctx.Err() == nil {
 		wake := make(chan struct{})
-		h.loopMu.Lock()
-		config := h.config
-		h.wake = wake
-		h.loopMu.Unlock()
+		a.loopMu.Lock()
+		config := a.config
+		a.wake = wake
+		a.loopMu.Unlock()
 		within, cancel := context.WithCancel(ctx)
 		var watcher sync.WaitGroup
 		watcher.Go(func() { // a pass must not continue with an outdated placement
@@ -78,18 +78,18 @@ func (h *Host) Run(ctx context.Context) error {
 			case <-within.Done():
 			}
 		})
-		wait := min(max(h.Now().Sub(since)/16, busyMin), ttlMax)
-		busy, err := h.pass(within, config, wait)
-		if err != nil && within.Err() == nil && err.Error() != logged && h.Log != nil {
+		wait := min(max(a.Now().Sub(since)/16, busyMin), ttlMax)
+		busy, err := a.pass(within, config, wait)
+		if err != nil && within.Err() == nil && err.Error() != logged && a.Log != nil {
 			logged = err.Error()
-			h.Log.Warn("cannot maintain the data in Ceph", "error", err)
+			a.Log.Warn("cannot maintain the data in Ceph", "error", err)
 		}
 		if !busy && err == nil {
-			since, logged, wait = h.Now(), "", 5*time.Second // an idle pass uses the cached status
+			since, logged, wait = a.Now(), "", 5*time.Second // an idle pass uses the cached status
 		}
 		select {
 		case <-within.Done():
-			since = h.Now()
+			since = a.Now()
 		case <-time.After(wait):
 		}
 		cancel()
@@ -100,22 +100,22 @@ func (h *Host) Run(ctx context.Context) error {
 
 // pass takes the next steps, and reports whether an operation is in progress. While one is, the cluster's status is at
 // most maxAge old.
-func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Duration) (busy bool, err error) {
-	b := h.installed(config)
+func (a *Agent) pass(ctx context.Context, config *spec.Config, maxAge time.Duration) (busy bool, err error) {
+	b := a.installed(config)
 	if b == nil || !b.coordinates {
-		h.mu.Lock()
-		h.verified = nil // another coordinator may change the options
-		h.mu.Unlock()
-		h.fullRatio, h.nooutState, h.survivor = fullRatioState{}, "", survivorState{}
-		h.update(func() { h.summary, h.replicating, h.departures = api.DataStatus{}, nil, departures{} })
-		h.update(func() { h.encryption = encryptionState{} })
+		a.mu.Lock()
+		a.verified = nil // another coordinator may change the options
+		a.mu.Unlock()
+		a.fullRatio, a.nooutState, a.survivor = fullRatioState{}, "", survivorState{}
+		a.update(func() { a.summary, a.replicating, a.departures = api.DataStatus{}, nil, departures{} })
+		a.update(func() { a.encryption = encryptionState{} })
 	}
 	if b == nil {
-		h.update(func() { h.retiring = nil })
+		a.update(func() { a.retiring = nil })
 		return false, nil
 	}
-	if h.busy() {
-		h.expire(maxAge)
+	if a.busy() {
+		a.expire(maxAge)
 	}
 	parts := []func(context.Context) error{b.passRetiring, b.dropLostMessages}
 	if b.coordinates {
@@ -123,43 +123,43 @@ func (h *Host) pass(ctx context.Context, config *spec.Config, maxAge time.Durati
 			b.passFullRatio, b.passNoout, b.passLaggy, b.passEncryption)
 	}
 	err = runParts(ctx, parts...)
-	return h.busy(), err
+	return a.busy(), err
 }
 
 // installed returns the reconciler for a configuration, or nil if the steps have not installed Ceph for it, or
 // the monitors are lost.
-func (h *Host) installed(config *spec.Config) *reconciler {
-	if p := h.Placement(); config == nil || !h.Wanted(config) || p.Rebuild != nil || p.MonHost() == "" {
+func (a *Agent) installed(config *spec.Config) *reconciler {
+	if p := a.Placement(); config == nil || !a.Wanted(config) || p.Rebuild != nil || p.MonHost() == "" {
 		return nil
 	}
-	p, err := h.plan(config)
-	b := &reconciler{Host: h, plan: p}
+	p, err := a.plan(config)
+	b := &reconciler{Agent: a, plan: p}
 	if _, missing := os.Stat(b.path(settingsFile)); err != nil || missing != nil {
 		return nil
 	}
 	return b
 }
 
-func (h *Host) update(change func()) {
-	h.loopMu.Lock()
-	defer h.loopMu.Unlock()
+func (a *Agent) update(change func()) {
+	a.loopMu.Lock()
+	defer a.loopMu.Unlock()
 	change()
 }
 
 // operations returns the operations in progress. The caller holds loopMu.
-func (h *Host) operations() []api.Operation {
-	list := slices.Concat(h.departures.operations, h.retiring)
-	if h.replicating != nil {
-		list = append(list, *h.replicating)
+func (a *Agent) operations() []api.Operation {
+	list := slices.Concat(a.departures.operations, a.retiring)
+	if a.replicating != nil {
+		list = append(list, *a.replicating)
 	}
 	return list
 }
 
 // busy reports whether an operation is in progress, or the data is not clean.
-func (h *Host) busy() bool {
-	h.loopMu.Lock()
-	defer h.loopMu.Unlock()
-	return len(h.operations()) > 0 || h.summary.Replicas > 0 && !h.summary.Clean
+func (a *Agent) busy() bool {
+	a.loopMu.Lock()
+	defer a.loopMu.Unlock()
+	return len(a.operations()) > 0 || a.summary.Replicas > 0 && !a.summary.Clean
 }
 
 func (b *reconciler) passRetiring(ctx context.Context) error {

@@ -22,7 +22,7 @@ import (
 // coordinator is the host "one" with its steps and its loop, in a world with other hosts' OSDs.
 type coordinator struct {
 	*world
-	h         *Host
+	h         *Agent
 	config    *spec.Config
 	placement *api.Placement
 }

@@ -66,78 +66,78 @@ type observations struct {
 	accounts sync.Map // by step, the state that it has applied; see [reconciler.accountStep]
 }
 
-// WatchMonitor keeps the observations of [Host.Report] current until ctx is canceled.
-func (h *Host) WatchMonitor(ctx context.Context) error {
+// WatchMonitor keeps the observations of [Agent.Report] current until ctx is canceled.
+func (a *Agent) WatchMonitor(ctx context.Context) error {
 	for sleep.Aligned(ctx, watchInterval) {
-		h.Observe(ctx)
+		a.Observe(ctx)
 	}
 	return nil
 }
 
-// Observe updates the observations of [Host.Report].
-func (h *Host) Observe(ctx context.Context) {
-	h.observeMonitor(ctx)
-	records, err := h.records()
+// Observe updates the observations of [Agent.Report].
+func (a *Agent) Observe(ctx context.Context) {
+	a.observeMonitor(ctx)
+	records, err := a.records()
 	if err != nil {
 		return // the steps report it
 	}
-	h.seen.mu.Lock()
-	defer h.seen.mu.Unlock()
-	h.seen.recorded = false
+	a.seen.mu.Lock()
+	defer a.seen.mu.Unlock()
+	a.seen.recorded = false
 	for _, o := range records {
-		h.seen.recorded = h.seen.recorded || o.Created
+		a.seen.recorded = a.seen.recorded || o.Created
 	}
 }
 
 // observeMonitor queries the monitor's admin socket, which answers without a quorum and costs no Python process.
-func (h *Host) observeMonitor(ctx context.Context) monitorState {
-	m := monitorState{since: h.Now()}
-	if h.hasDatabase() {
-		response, err := h.askMonitor(ctx, "mon_status")
+func (a *Agent) observeMonitor(ctx context.Context) monitorState {
+	m := monitorState{since: a.Now()}
+	if a.hasDatabase() {
+		response, err := a.askMonitor(ctx, "mon_status")
 		if ctx.Err() != nil {
-			return h.lastMonitor()
+			return a.lastMonitor()
 		}
 		if err == nil {
 			m = parseMonitor(response)
 		}
-		m.exists, m.since = true, h.Now()
+		m.exists, m.since = true, a.Now()
 	}
-	h.seen.mu.Lock()
-	defer h.seen.mu.Unlock()
-	last := h.seen.monitor
+	a.seen.mu.Lock()
+	defer a.seen.mu.Unlock()
+	last := a.seen.monitor
 	if last.running == m.running && last.inQuorum == m.inQuorum && !last.since.IsZero() {
 		m.since = last.since
 	}
 	m.hadQuorum = m.inQuorum || m.running && last.hadQuorum
-	h.seen.monitor = m
+	a.seen.monitor = m
 	return m
 }
 
-func (h *Host) lastMonitor() monitorState {
-	h.seen.mu.Lock()
-	defer h.seen.mu.Unlock()
-	return h.seen.monitor
+func (a *Agent) lastMonitor() monitorState {
+	a.seen.mu.Lock()
+	defer a.seen.mu.Unlock()
+	return a.seen.monitor
 }
 
 // hasDatabase reports whether this host has a monitor's database. If in doubt it does, so that none is created.
-func (h *Host) hasDatabase() bool {
-	_, err := os.Stat(filepath.Join("/", h.Root, monitorDir(h.Node), "store.db"))
+func (a *Agent) hasDatabase() bool {
+	_, err := os.Stat(filepath.Join("/", a.Root, monitorDir(a.Node), "store.db"))
 	return !os.IsNotExist(err)
 }
 
-func (h *Host) askMonitor(ctx context.Context, command string) ([]byte, error) {
-	return h.askDaemon(ctx, "mon."+h.Node, map[string]any{"prefix": command, "format": "json"})
+func (a *Agent) askMonitor(ctx context.Context, command string) ([]byte, error) {
+	return a.askDaemon(ctx, "mon."+a.Node, map[string]any{"prefix": command, "format": "json"})
 }
 
 // askDaemon sends a command to the admin socket of a daemon on this host (src/common/admin_socket.cc).
-func (h *Host) askDaemon(ctx context.Context, daemon string, command map[string]any) ([]byte, error) {
+func (a *Agent) askDaemon(ctx context.Context, daemon string, command map[string]any) ([]byte, error) {
 	request, err := json.Marshal(command)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, socketTimeout)
 	defer cancel()
-	conn, err := h.dial(ctx, "unix", filepath.Join("/", h.Root, "run/ceph/ceph-"+daemon+".asok"))
+	conn, err := a.dial(ctx, "unix", filepath.Join("/", a.Root, "run/ceph/ceph-"+daemon+".asok"))
 	if err != nil {
 		return nil, err
 	}
@@ -155,9 +155,9 @@ func (h *Host) askDaemon(ctx context.Context, daemon string, command map[string]
 	return response, err
 }
 
-func (h *Host) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if h.Dial != nil {
-		return h.Dial(ctx, network, address)
+func (a *Agent) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if a.Dial != nil {
+		return a.Dial(ctx, network, address)
 	}
 	return (&net.Dialer{}).DialContext(ctx, network, address)
 }
@@ -200,17 +200,17 @@ func parseMonitor(response []byte) monitorState {
 }
 
 // reportMonitor adds the last observation of this host's monitor, and its part in a rebuild.
-func (h *Host) reportMonitor(c *spec.Config, status *api.ServiceStatus) {
-	if !h.InImage || c == nil || c.Ceph == nil {
+func (a *Agent) reportMonitor(c *spec.Config, status *api.ServiceStatus) {
+	if !a.InImage || c == nil || c.Ceph == nil {
 		return
 	}
-	h.seen.mu.Lock()
-	defer h.seen.mu.Unlock()
-	m := h.seen.monitor
+	a.seen.mu.Lock()
+	defer a.seen.mu.Unlock()
+	m := a.seen.monitor
 	status.Monitor = &api.MonitorStatus{
-		Eligible: h.Controller || c.Ceph.Monitor, HasOSDs: h.seen.recorded || h.seen.adoptable,
-		Exists: m.exists, Running: m.running, InQuorum: m.inQuorum, Stalled: m.stalled(h.Now()),
-		Map: m.names, Epoch: m.epoch, UnreadableDisks: h.seen.unreadable,
+		Eligible: a.Controller || c.Ceph.Monitor, HasOSDs: a.seen.recorded || a.seen.adoptable,
+		Exists: m.exists, Running: m.running, InQuorum: m.inQuorum, Stalled: m.stalled(a.Now()),
+		Map: m.names, Epoch: m.epoch, UnreadableDisks: a.seen.unreadable,
 	}
-	h.seen.rebuild.report(h.Placement().Rebuild, status)
+	a.seen.rebuild.report(a.Placement().Rebuild, status)
 }

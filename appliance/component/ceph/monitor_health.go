@@ -21,13 +21,13 @@ const (
 
 // findMonitor detects faults of this host's monitor, and the loss of too many monitors. It runs no program unless the
 // monitor is out of the quorum.
-func (h *Host) findMonitor(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	p, err := h.plan(config)
+func (a *Agent) findMonitor(ctx context.Context, config *spec.Config, f *component.Faults) error {
+	p, err := a.plan(config)
 	if err != nil || p.placement.Rebuild != nil {
 		return nil // the steps report it
 	}
-	b, m := &reconciler{Host: h, plan: p}, h.observeMonitor(ctx)
-	if free, err := h.FreeSpace(); p.keepsMonitor && err == nil && free <= monitorSpaceLow {
+	b, m := &reconciler{Agent: a, plan: p}, a.observeMonitor(ctx)
+	if free, err := a.FreeSpace(); p.keepsMonitor && err == nil && free <= monitorSpaceLow {
 		f.Add("ceph-monitor-full", f.Host, nil, fmt.Sprintf("%s: only %d %% of /var is free, and the monitor does not "+
 			"start with %d %% or less; free space there, and it recovers by itself", p.node, free, monitorSpaceStop))
 	}

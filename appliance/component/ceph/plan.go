@@ -310,6 +310,7 @@ func (o *osd) block() string {
 func (o *osd) mapping() string { return "ceph-" + o.UUID }
 
 func (o *osd) keyringFile() string { return fmt.Sprintf("%s/osd.%d.keyring", runDir, o.ID) }
+
 func (o *osd) diskKeyFile() string { return fmt.Sprintf("%s/%s.key", runDir, o.UUID) }
 
 func (o *osd) keys() [][2]string {

@@ -55,7 +55,7 @@ func TestStoppedJustNow(t *testing.T) {
 		if err := w.ensure(w.host(), three()); err != nil {
 			t.Fatal(err)
 		}
-		notes, err := (&reconciler{Host: w.host()}).records()
+		notes, err := (&reconciler{Agent: w.host()}).records()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +114,7 @@ func TestGivenUp(t *testing.T) {
 			gone.Ceph.Disks[2].Gone, w.groups = true, state
 			if state == "down" {
 				h := w.host()
-				notes, err := (&reconciler{Host: h}).records()
+				notes, err := (&reconciler{Agent: h}).records()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -124,7 +124,7 @@ func TestGivenUp(t *testing.T) {
 			if len(w.osds) != 2 {
 				t.Errorf("%s: OSDs %v", state, w.osds)
 			}
-			notes, err := (&reconciler{Host: w.host()}).records()
+			notes, err := (&reconciler{Agent: w.host()}).records()
 			if err != nil || len(notes) != 2 {
 				t.Errorf("%s: this host still has %v, %v", state, notes, err)
 			}

@@ -35,7 +35,7 @@ func monitorsOn(monitors ...string) *api.Placement {
 }
 
 // placed returns a newly started daemon with a placement.
-func (w *world) placed(p *api.Placement) *Host {
+func (w *world) placed(p *api.Placement) *Agent {
 	h := w.host()
 	h.Placement = func() *api.Placement { return p }
 	h.Observe(w.t.Context())
@@ -62,9 +62,9 @@ func (w *world) loseDatabase() {
 	}
 }
 
-func (w *world) monitorAlarms(h *Host) (kinds []string) {
+func (w *world) monitorAlarms(a *Agent) (kinds []string) {
 	f := &component.Faults{Host: "host/id-one", Node: "one", Now: time.Now()}
-	if err := h.findMonitor(w.t.Context(), three(), f); err != nil {
+	if err := a.findMonitor(w.t.Context(), three(), f); err != nil {
 		w.t.Fatal(err)
 	}
 	for _, c := range f.Conditions() {
@@ -263,11 +263,11 @@ func TestForgottenHostLosesUsers(t *testing.T) {
 		w := founded(t, three())
 		p := monitorsOn("two")
 		p.Managers, p.Departures = p.Monitors, []api.Departure{{Host: "id-one", Name: "one", State: api.Removing}}
-		coordinator := &reconciler{Host: w.placed(p), plan: plan{placement: p}}
+		coordinator := &reconciler{Agent: w.placed(p), plan: plan{placement: p}}
 		if err := coordinator.revokeUsers(t.Context()); err != nil || strings.Contains(w.users, "[mgr.one]") {
 			t.Fatalf("got %v, users %s", err, w.users)
 		}
-		b := &reconciler{Host: w.host(), plan: plan{placement: monitorsOn("one")}}
+		b := &reconciler{Agent: w.host(), plan: plan{placement: monitorsOn("one")}}
 		join := b.Join
 		b.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, errDied }
 		for _, member := range []bool{false, false, true} {

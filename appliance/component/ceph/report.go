@@ -12,16 +12,16 @@ import (
 
 // reportData adds the last observed state of the data. It does not depend on the configuration: the records of OSDs
 // show that a cluster exists.
-func (h *Host) reportData(_ *spec.Config, status *api.ServiceStatus) {
-	records, _ := h.records() // the steps report an error
-	h.loopMu.Lock()
-	defer h.loopMu.Unlock()
-	status.CephRepair = h.repaired
-	data := h.summary
-	data.Encryption = h.encryption.status
-	data.Blocklisted = h.departures.blocklisted
-	if h.departures.placement == h.Placement() { // a drain may have been canceled and started again
-		data.Drained, data.Removed = h.departures.drained, h.departures.removed
+func (a *Agent) reportData(_ *spec.Config, status *api.ServiceStatus) {
+	records, _ := a.records() // the steps report an error
+	a.loopMu.Lock()
+	defer a.loopMu.Unlock()
+	status.CephRepair = a.repaired
+	data := a.summary
+	data.Encryption = a.encryption.status
+	data.Blocklisted = a.departures.blocklisted
+	if a.departures.placement == a.Placement() { // a drain may have been canceled and started again
+		data.Drained, data.Removed = a.departures.drained, a.departures.removed
 	}
 	for _, o := range records {
 		if o.Created {
@@ -31,8 +31,8 @@ func (h *Host) reportData(_ *spec.Config, status *api.ServiceStatus) {
 			data.Capacity += o.Size
 		}
 	}
-	status.Operations = append(status.Operations, h.operations()...)
-	if data.OSDs > 0 || h.departures.placement != nil || data.Blocklisted != nil || data.Replicas > 0 {
+	status.Operations = append(status.Operations, a.operations()...)
+	if data.OSDs > 0 || a.departures.placement != nil || data.Blocklisted != nil || data.Replicas > 0 {
 		status.Data = &data
 	}
 }

@@ -14,8 +14,8 @@ func TestRekey(t *testing.T) {
 	if _, err := exec.LookPath("cryptsetup"); err != nil {
 		t.Skip("needs cryptsetup")
 	}
-	h := &Host{Root: t.TempDir(), diskKeys: [][]byte{{0}, {1}, {2}}}
-	b := &reconciler{Host: h, plan: plan{placement: &api.Placement{}}}
+	h := &Agent{Root: t.TempDir(), diskKeys: [][]byte{{0}, {1}, {2}}}
+	b := &reconciler{Agent: h, plan: plan{placement: &api.Placement{}}}
 	b.placement.Secrets.Generations = map[string]int{name: 2}
 	o := &osd{UUID: "uuid", Path: "/disk", Encrypted: true}
 	if err := b.writePassphrases(o); err != nil {

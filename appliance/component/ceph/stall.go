@@ -12,11 +12,11 @@ var errStalled = errors.New("it does not respond")
 
 // inspectDisk returns the contents of a disk. A read cannot be canceled, so one that stalls is left behind, and the
 // disk counts as unreadable until it ends. Otherwise one disk would block all steps and health checks.
-func (h *Host) inspectDisk(path string) (*contents, error) {
-	if earlier, stalled := h.stalls.Load(path); stalled {
+func (a *Agent) inspectDisk(path string) (*contents, error) {
+	if earlier, stalled := a.stalls.Load(path); stalled {
 		select {
 		case <-earlier.(chan struct{}):
-			h.stalls.CompareAndDelete(path, earlier)
+			a.stalls.CompareAndDelete(path, earlier)
 		default:
 			return nil, errStalled
 		}
@@ -26,13 +26,13 @@ func (h *Host) inspectDisk(path string) (*contents, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		found, err = h.readDisk(path)
+		found, err = a.readDisk(path)
 	}()
 	select {
 	case <-done:
 		return found, err
 	case <-time.After(stallTimeout):
-		h.stalls.Store(path, done)
+		a.stalls.Store(path, done)
 		return nil, errStalled
 	}
 }

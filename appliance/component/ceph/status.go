@@ -22,12 +22,12 @@ const (
 
 // ceph runs the ceph program, as the administrator of the cluster unless args name another user. It waits
 // for the monitors longer than their election takes.
-func (h *Host) ceph(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+func (a *Agent) ceph(ctx context.Context, input []byte, args ...string) ([]byte, error) {
 	program, all := "ceph", append([]string{"--connect-timeout", "15"}, args...)
 	if isFrequent(args) {
 		program, all, input = "python3", append([]string{"-I", "-"}, all...), []byte(queryScript)
 	}
-	out, err := h.Machine.Run(ctx, input, program, all...)
+	out, err := a.Machine.Run(ctx, input, program, all...)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) { // the program was killed
 		err = errors.New("no response in time; this host may be overloaded, or the monitors may have no quorum")
 	}
@@ -54,19 +54,19 @@ func isFrequent(args []string) bool {
 }
 
 // asBootstrap returns arguments that run ceph as client.bootstrap-osd, the user of OSD hosts.
-func (h *Host) asBootstrap(args ...string) []string {
+func (a *Agent) asBootstrap(args ...string) []string {
 	return append([]string{"--name", userBootstrap, "--keyring",
-		filepath.Join("/", h.Root, confDir, "ceph."+userBootstrap+".keyring")}, args...)
+		filepath.Join("/", a.Root, confDir, "ceph."+userBootstrap+".keyring")}, args...)
 }
 
 // asOSD returns arguments that run ceph as one of this host's OSDs, which may change its own weight.
-func (h *Host) asOSD(o *osd, args ...string) []string {
-	return append([]string{"--name", osdName(o.ID), "--keyring", filepath.Join("/", h.Root, o.keyringFile())}, args...)
+func (a *Agent) asOSD(o *osd, args ...string) []string {
+	return append([]string{"--name", osdName(o.ID), "--keyring", filepath.Join("/", a.Root, o.keyringFile())}, args...)
 }
 
 // query runs a command and decodes its JSON.
-func (h *Host) query(ctx context.Context, into any, args ...string) error {
-	out, err := h.ceph(ctx, nil, append(args, "--format", "json")...)
+func (a *Agent) query(ctx context.Context, into any, args ...string) error {
+	out, err := a.ceph(ctx, nil, append(args, "--format", "json")...)
 	if err != nil {
 		return err
 	}
@@ -77,22 +77,22 @@ func (h *Host) query(ctx context.Context, into any, args ...string) error {
 }
 
 // change runs a command that changes where data is stored.
-func (h *Host) change(ctx context.Context, args ...string) error {
+func (a *Agent) change(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	_, err := h.ceph(ctx, nil, args...)
-	h.invalidate() // even a command that failed may have had its effect
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.last.changed = h.Now()
+	_, err := a.ceph(ctx, nil, args...)
+	a.invalidate() // even a command that failed may have had its effect
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.last.changed = a.Now()
 	return err
 }
 
 // unchangedFor reports whether a status was read at least d after this host's last change.
-func (h *Host) unchangedFor(c *cluster, d time.Duration) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return c.at.Sub(h.last.changed) >= d
+func (a *Agent) unchangedFor(c *cluster, d time.Duration) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return c.at.Sub(a.last.changed) >= d
 }
 
 // status is the cached cluster status.
@@ -108,64 +108,64 @@ type status struct {
 }
 
 // clusterStatus returns the cluster status, from the cache if it is fresh.
-func (h *Host) clusterStatus(ctx context.Context) (*cluster, error) {
-	h.mu.Lock()
+func (a *Agent) clusterStatus(ctx context.Context) (*cluster, error) {
+	a.mu.Lock()
 	ttl := ttlHealthy
-	if !h.last.healthy {
-		ttl = min(max(h.Now().Sub(h.last.since)/16, ttlMin), ttlMax)
+	if !a.last.healthy {
+		ttl = min(max(a.Now().Sub(a.last.since)/16, ttlMin), ttlMax)
 	}
-	h.mu.Unlock()
-	return h.recentStatus(ctx, ttl)
+	a.mu.Unlock()
+	return a.recentStatus(ctx, ttl)
 }
 
 // recentStatus returns a cluster status that arrived less than maxAge ago. The result must not be modified. Unless
 // maxAge is 0, it waits for a query that is in progress, because the steps, the loop and the checks poll together.
-func (h *Host) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster, error) {
-	h.mu.Lock()
-	fresh := func() bool { return h.last.valid && h.Now().Sub(h.last.at).Abs() < maxAge }
-	if reading := h.last.reading; reading != nil && maxAge > 0 && !fresh() {
-		h.mu.Unlock()
+func (a *Agent) recentStatus(ctx context.Context, maxAge time.Duration) (*cluster, error) {
+	a.mu.Lock()
+	fresh := func() bool { return a.last.valid && a.Now().Sub(a.last.at).Abs() < maxAge }
+	if reading := a.last.reading; reading != nil && maxAge > 0 && !fresh() {
+		a.mu.Unlock()
 		select {
 		case <-reading:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		h.mu.Lock()
+		a.mu.Lock()
 	}
-	last, done := h.last, make(chan struct{})
+	last, done := a.last, make(chan struct{})
 	if fresh() {
-		h.mu.Unlock()
+		a.mu.Unlock()
 		return last.cluster, nil
 	}
-	h.last.reading = done
-	h.mu.Unlock()
-	c, err := h.readStatus(ctx, last.cluster)
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	a.last.reading = done
+	a.mu.Unlock()
+	c, err := a.readStatus(ctx, last.cluster)
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	close(done)
-	if h.last.reading == done {
-		h.last.reading = nil
+	if a.last.reading == done {
+		a.last.reading = nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if h.last.cluster == nil || !c.at.Before(h.last.cluster.at) {
-		h.last.cluster, h.last.valid, h.last.at = c, h.last.serial == last.serial, h.Now()
+	if a.last.cluster == nil || !c.at.Before(a.last.cluster.at) {
+		a.last.cluster, a.last.valid, a.last.at = c, a.last.serial == last.serial, a.Now()
 	}
 	return c, nil
 }
 
 // readStatus queries the monitors.
-func (h *Host) readStatus(ctx context.Context, previous *cluster) (*cluster, error) {
+func (a *Agent) readStatus(ctx context.Context, previous *cluster) (*cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	query := func(into any, args ...string) error {
-		if !h.Placement().Managers.Has(h.ID) {
-			args = h.asBootstrap(args...)
+		if !a.Placement().Managers.Has(a.ID) {
+			args = a.asBootstrap(args...)
 		}
-		return h.query(ctx, into, args...)
+		return a.query(ctx, into, args...)
 	}
-	c := &cluster{at: h.Now()}
+	c := &cluster{at: a.Now()}
 	if err := query(c, "status"); err != nil {
 		return nil, err
 	}
@@ -193,43 +193,43 @@ func (c *cluster) readMaps(query func(into any, args ...string) error, previous 
 }
 
 // cachedStatus returns the cached cluster status, or nil if it is stale.
-func (h *Host) cachedStatus() *cluster {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !h.last.valid || h.Now().Sub(h.last.at) > 2*ttlHealthy {
+func (a *Agent) cachedStatus() *cluster {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !a.last.valid || a.Now().Sub(a.last.at) > 2*ttlHealthy {
 		return nil
 	}
-	return h.last.cluster
+	return a.last.cluster
 }
 
 // lastStatus returns the newest cluster status that was read, however old, or nil.
-func (h *Host) lastStatus() *cluster {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.last.cluster
+func (a *Agent) lastStatus() *cluster {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.last.cluster
 }
 
 // recordHealth records the result of the steps.
-func (h *Host) recordHealth(healthy bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.last.healthy && !healthy {
-		h.last.since = h.Now()
+func (a *Agent) recordHealth(healthy bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.last.healthy && !healthy {
+		a.last.since = a.Now()
 	}
-	h.last.healthy = healthy
+	a.last.healthy = healthy
 }
 
 // invalidate discards the cached status around an action that changes the cluster.
-func (h *Host) invalidate() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.last.valid, h.last.healthy, h.last.since = false, false, h.Now()
-	h.last.serial++
+func (a *Agent) invalidate() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.last.valid, a.last.healthy, a.last.since = false, false, a.Now()
+	a.last.serial++
 }
 
 // expire discards the cached status if it is older than maxAge.
-func (h *Host) expire(maxAge time.Duration) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.last.valid = h.last.valid && h.Now().Sub(h.last.at) < maxAge
+func (a *Agent) expire(maxAge time.Duration) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.last.valid = a.last.valid && a.Now().Sub(a.last.at) < maxAge
 }

@@ -39,24 +39,24 @@ type verdict struct {
 }
 
 // Stop reports the effects of a restart of this host on Ceph.
-func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
-	return h.restartImpact(ctx, c, false)
+func (a *Agent) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
+	return a.restartImpact(ctx, c, false)
 }
 
 // CheckStop is like Stop, but uses no cached state.
-func (h *Host) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
-	return h.restartImpact(ctx, c, true)
+func (a *Agent) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
+	return a.restartImpact(ctx, c, true)
 }
 
-func (h *Host) restartImpact(ctx context.Context, c *spec.Config, current bool) (api.RestartImpact, error) {
-	p, err := h.plan(c)
+func (a *Agent) restartImpact(ctx context.Context, c *spec.Config, current bool) (api.RestartImpact, error) {
+	p, err := a.plan(c)
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
-	if h.holds(p.placement) { // no daemon is running
+	if a.holds(p.placement) { // no daemon is running
 		return api.RestartImpact{}, nil
 	}
-	b := &reconciler{Host: h, plan: p}
+	b := &reconciler{Agent: a, plan: p}
 	facts := restartState{monitor: p.hasMonitor, monitors: p.placement.Monitors, imminent: current}
 	facts.onlyManager = p.manages && len(p.placement.Managers) == 1
 	if facts.creating, err = b.osdsInCreation(ctx); err != nil {

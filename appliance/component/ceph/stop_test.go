@@ -69,8 +69,8 @@ func restartOf(b *reconciler, monitors int, current bool) api.RestartImpact {
 func stopReconciler(c *stopCluster, now *time.Time) *reconciler {
 	p := &api.Placement{}
 	return &reconciler{
-		Host: &Host{Machine: c, Now: func() time.Time { return *now }, Placement: func() *api.Placement { return p }},
-		plan: plan{node: "a", placement: p},
+		Agent: &Agent{Machine: c, Now: func() time.Time { return *now }, Placement: func() *api.Placement { return p }},
+		plan:  plan{node: "a", placement: p},
 	}
 }
 

@@ -22,12 +22,12 @@ import (
 // back. It then starts them up to the placement's stage.
 
 // holds reports whether this host must not start any daemon, or run any program on Ceph's data.
-func (h *Host) holds(p *api.Placement) bool {
-	if h.Series == "" {
+func (a *Agent) holds(p *api.Placement) bool {
+	if a.Series == "" {
 		return false
 	}
-	return h.Series.Compare(p.CephSeries()) > 0 && h.Series != h.inherited(p) ||
-		h.upgrades(p) && h.OnTrial != nil && h.OnTrial() && h.opened() != h.Series
+	return a.Series.Compare(p.CephSeries()) > 0 && a.Series != a.inherited(p) ||
+		a.upgrades(p) && a.OnTrial != nil && a.OnTrial() && a.opened() != a.Series
 }
 
 // seriesFile, among the keys, has the latest series that may have opened this host's data. It outlasts a restore of the
@@ -35,8 +35,8 @@ func (h *Host) holds(p *api.Placement) bool {
 const seriesFile = "series"
 
 // opened returns the series in [seriesFile], or [api.FirstCephSeries] if it cannot be read.
-func (h *Host) opened() images.Version {
-	text, err := h.Keys.Read(seriesFile)
+func (a *Agent) opened() images.Version {
+	text, err := a.Keys.Read(seriesFile)
 	if err != nil || len(text) == 0 {
 		return api.FirstCephSeries
 	}
@@ -48,18 +48,18 @@ func (h *Host) opened() images.Version {
 //
 // It reads Ceph's own markers: the name of the monitor's last version (src/mon/MonmapMonitor.cc), and the number of the
 // oldest that may open an OSD (src/osd/OSD.cc). Either proves that an earlier version cannot return.
-func (h *Host) inherited(p *api.Placement) images.Version {
-	if p.Ceph.Series != "" || h.Series.Compare(api.FirstCephSeries) <= 0 || h.opened() != api.FirstCephSeries {
+func (a *Agent) inherited(p *api.Placement) images.Version {
+	if p.Ceph.Series != "" || a.Series.Compare(api.FirstCephSeries) <= 0 || a.opened() != api.FirstCephSeries {
 		return ""
 	}
-	root, markers := filepath.Join("/", h.Root), map[string]bool{}
+	root, markers := filepath.Join("/", a.Root), map[string]bool{}
 	paths, _ := filepath.Glob(filepath.Join(root, dataDir, "osd/ceph-*/require_osd_release")) // a valid pattern
-	for _, path := range append(paths, filepath.Join(root, monitorDir(h.Node), "min_mon_release")) {
+	for _, path := range append(paths, filepath.Join(root, monitorDir(a.Node), "min_mon_release")) {
 		text, _ := os.ReadFile(path) // without a marker, the host holds its daemons
 		markers[strings.TrimSpace(string(text))] = true
 	}
 	delete(markers, "")
-	for major, _ := strconv.Atoi(string(h.Series)); major > 0; major-- {
+	for major, _ := strconv.Atoi(string(a.Series)); major > 0; major-- {
 		series := images.Version(strconv.Itoa(major))
 		if series.Compare(api.FirstCephSeries) > 0 && (markers[string(series)] || markers[images.CephName(series)]) {
 			return series
@@ -69,43 +69,43 @@ func (h *Host) inherited(p *api.Placement) images.Version {
 }
 
 // recordSeries returns the step that precedes all programs that open the data.
-func (h *Host) recordSeries() component.Step {
+func (a *Agent) recordSeries() component.Step {
 	return component.Step{
 		Name: "version",
 		Check: func(context.Context) error {
-			if h.Series.Compare(h.opened()) > 0 {
-				return fmt.Errorf("version %s is not recorded yet", h.Series)
+			if a.Series.Compare(a.opened()) > 0 {
+				return fmt.Errorf("version %s is not recorded yet", a.Series)
 			}
 			return nil
 		},
-		Apply: func(context.Context) error { return h.Keys.Write(seriesFile, []byte(h.Series)) },
+		Apply: func(context.Context) error { return a.Keys.Write(seriesFile, []byte(a.Series)) },
 	}
 }
 
 // CheckRelease returns why a release cannot open the data that this host has converted. It ignores the placement.
-func (h *Host) CheckRelease(d *images.Declaration) error {
-	if series := h.opened(); series != api.FirstCephSeries {
+func (a *Agent) CheckRelease(d *images.Declaration) error {
+	if series := a.opened(); series != api.FirstCephSeries {
 		return d.CheckData(images.Ceph, series)
 	}
 	return nil
 }
 
 // upgrades reports whether an upgrade to this host's series is in progress. Other hosts run their daemons as usual.
-func (h *Host) upgrades(p *api.Placement) bool {
-	return p.Ceph.Stage != "" && h.Series == p.Ceph.Series
+func (a *Agent) upgrades(p *api.Placement) bool {
+	return p.Ceph.Stage != "" && a.Series == p.Ceph.Series
 }
 
 // reached reports whether this host may run the daemons of a stage.
-func (h *Host) reached(stage api.State) bool {
-	p := h.Placement()
-	return !h.holds(p) && (!h.upgrades(p) || p.Ceph.Reached(stage))
+func (a *Agent) reached(stage api.State) bool {
+	p := a.Placement()
+	return !a.holds(p) && (!a.upgrades(p) || p.Ceph.Reached(stage))
 }
 
 // from returns a health check that finds nothing while the daemons of a stage must stay stopped.
-func (h *Host) from(stage api.State, check component.Check) component.Check {
+func (a *Agent) from(stage api.State, check component.Check) component.Check {
 	find := check.Find
 	check.Find = func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if !h.reached(stage) {
+		if !a.reached(stage) {
 			return nil
 		}
 		return find(ctx, c, f)
@@ -169,11 +169,11 @@ func (b *reconciler) completes(stage api.State) component.Step {
 
 // reportUpgrade adds the last stage that this host has completed. A host with converted data also reports a stage if
 // the placement has lost the upgrade, from which the site learns of it.
-func (h *Host) reportUpgrade(status *api.ServiceStatus) {
-	p := h.Placement()
-	if status.CephInherited = h.inherited(p); h.upgrades(p) {
-		h.update(func() { status.CephStage = h.stage })
-	} else if h.holds(p) && h.opened() == h.Series && h.Series != api.FirstCephSeries {
+func (a *Agent) reportUpgrade(status *api.ServiceStatus) {
+	p := a.Placement()
+	if status.CephInherited = a.inherited(p); a.upgrades(p) {
+		a.update(func() { status.CephStage = a.stage })
+	} else if a.holds(p) && a.opened() == a.Series && a.Series != api.FirstCephSeries {
 		status.CephStage = api.CephMonitors
 	}
 }

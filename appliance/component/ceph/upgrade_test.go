@@ -16,7 +16,7 @@ import (
 )
 
 // upgraded returns the daemon after a boot of a release with Ceph 20.
-func (w *world) upgraded(version *api.CephVersion) *Host {
+func (w *world) upgraded(version *api.CephVersion) *Agent {
 	w.restart()
 	h := w.host()
 	h.Series, h.Placement = "20", func() *api.Placement {
@@ -36,9 +36,9 @@ func worldWithData(t *testing.T) *world {
 	return w
 }
 
-func stageOf(h *Host) api.State {
+func stageOf(a *Agent) api.State {
 	var status api.ServiceStatus
-	h.Report(all(), &status)
+	a.Report(all(), &status)
 	return status.CephStage
 }
 
@@ -169,7 +169,7 @@ func TestInheritedData(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			var h *Host
+			var h *Agent
 			for boot := range 2 { // the site may not record it before the next boot
 				h, w.acts = w.upgraded(&version), nil
 				h.Series, h.OnTrial = c.series, func() bool { return true }

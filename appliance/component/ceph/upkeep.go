@@ -11,7 +11,7 @@ import (
 
 const upkeepInterval = 10 * time.Second
 
-// upkeep is the state of [Host.maintain], which is its only user.
+// upkeep is the state of [Agent.maintain], which is its only user.
 type upkeep struct {
 	cacheSizes map[string]int64    // that running daemons have accepted, by their names
 	backoffs   map[string]*backoff // by the UUID of the OSD
@@ -19,21 +19,21 @@ type upkeep struct {
 
 // maintain repairs and adjusts this host's own daemons until ctx is canceled. It is separate from the steps, which a
 // broken daemon can block, and from the coordinator's loop, in which a fence must not wait for a broken disk.
-func (h *Host) maintain(ctx context.Context) {
-	h.upkeep = upkeep{cacheSizes: map[string]int64{}, backoffs: map[string]*backoff{}}
+func (a *Agent) maintain(ctx context.Context) {
+	a.upkeep = upkeep{cacheSizes: map[string]int64{}, backoffs: map[string]*backoff{}}
 	for logged := ""; sleep.Aligned(ctx, upkeepInterval); {
 		var config *spec.Config
-		h.update(func() { config = h.config })
-		b := h.installed(config)
+		a.update(func() { config = a.config })
+		b := a.installed(config)
 		if b == nil {
 			continue
 		}
 		err := runParts(ctx, b.runRepair, b.reviewBackoffs, b.labelDisks, b.resizeCaches, b.limitCrashDumps)
 		if err == nil {
 			logged = ""
-		} else if ctx.Err() == nil && err.Error() != logged && h.Log != nil {
+		} else if ctx.Err() == nil && err.Error() != logged && a.Log != nil {
 			logged = err.Error()
-			h.Log.Warn("cannot maintain the daemons of Ceph", "error", err)
+			a.Log.Warn("cannot maintain the daemons of Ceph", "error", err)
 		}
 	}
 }

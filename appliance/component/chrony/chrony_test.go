@@ -105,7 +105,7 @@ func TestReconcile(t *testing.T) {
 	m := &machine{started: map[string]time.Time{}, sources: "^,?,192.0.2.1,0,7,0,4294967295,0.0,0.0,0.0\n"}
 	config, placement := &spec.Config{}, placementOf("a")
 	config.Ceph, config.NTP = &spec.Ceph{}, []string{"192.0.2.1"}
-	h := &Host{
+	h := &Agent{
 		Root: t.TempDir(), Machine: m, ID: "a", atStart: placement,
 		Config:    func() (*spec.Config, error) { return config, nil },
 		Placement: func() *api.Placement { return placement },

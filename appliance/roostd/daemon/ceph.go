@@ -24,7 +24,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 		return nil, nil, err
 	}
 	a := env.assignment
-	h := &ceph.Host{
+	h := &ceph.Agent{
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
 		ID: a.Host, Placement: env.services.Placement, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
 		Controller: a.Personality.RunsControlPlane(),

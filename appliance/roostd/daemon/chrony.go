@@ -7,8 +7,8 @@ import (
 )
 
 // chrony returns the loop that synchronizes this host's clock with the other hosts of its Ceph cluster.
-func (d *daemon) chrony(host string) *chrony.Host {
-	return &chrony.Host{
+func (d *daemon) chrony(host string) *chrony.Agent {
+	return &chrony.Agent{
 		Root: d.root, Machine: d.machine, ID: host, Contained: d.boot.Contained(), Placement: d.services.Placement,
 		Config: func() (*spec.Config, error) { return config.Committed(d.state.Read) }, Log: d.log,
 	}

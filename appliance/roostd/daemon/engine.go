@@ -86,7 +86,7 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 	accept := software.Accept(own, components.Status, d.services.Placement)
 	p.engine.Accept = func(release *images.Declaration, rollback bool) error {
 		for _, c := range components.Components {
-			if storage, ok := c.(*ceph.Host); ok {
+			if storage, ok := c.(*ceph.Agent); ok {
 				return cmp.Or(accept(release, rollback), storage.CheckRelease(release))
 			}
 		}

@@ -70,7 +70,7 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 			cloud, c.OnTrial = c, onTrial
 		case *openstack.Compute:
 			c.OnTrial, c.Restart = onTrial, agent.Restart
-		case *ceph.Host:
+		case *ceph.Agent:
 			c.OnTrial = onTrial
 		}
 	}

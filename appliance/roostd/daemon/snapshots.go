@@ -38,7 +38,7 @@ func (d *daemon) takeSnapshots(
 		}
 	}
 	if linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) {
-		agent.Freeze = freeze.Host{Run: d.machine.Run}.Freeze
+		agent.Freeze = freeze.Freezer{Run: d.machine.Run}.Freeze
 		pool := local.Pool{Dir: filepath.Join("/", d.root, local.Dir)}
 		agent.Stores[spec.DataClaim] = local.Backups{Pool: pool, Freeze: agent.Freeze}
 	}

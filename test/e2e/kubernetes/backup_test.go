@@ -183,7 +183,7 @@ func (d *databases) backUp(ctx context.Context) error {
 
 // abandonFreeze freezes a volume as the daemon does, and nobody thaws it.
 func (d *databases) abandonFreeze(ctx context.Context) error {
-	host := freeze.Host{Run: func(ctx context.Context, _ []byte, name string, args ...string) ([]byte, error) {
+	host := freeze.Freezer{Run: func(ctx context.Context, _ []byte, name string, args ...string) ([]byte, error) {
 		cmd, err := d.Controller.Command(ctx, append([]string{name}, args...)...)
 		if err != nil {
 			return nil, err

@@ -22,13 +22,13 @@ const program = "/usr/bin/volumed"
 
 var validID = regexp.MustCompile(`^[\w/][\w./-]*$`) // systemd expands other characters
 
-// Host freezes the volumes of this host.
-type Host struct {
+// Freezer freezes the volumes of this host.
+type Freezer struct {
 	Run func(ctx context.Context, input []byte, name string, args ...string) ([]byte, error)
 }
 
 // Freeze freezes the mounted file system of a volume or a loop device. thaw fails if the freeze has ended before.
-func (h Host) Freeze(ctx context.Context, volume string) (thaw func() error, err error) {
+func (f Freezer) Freeze(ctx context.Context, volume string) (thaw func() error, err error) {
 	if !validID.MatchString(volume) {
 		return nil, fmt.Errorf("cannot freeze volume %.100q: invalid ID", volume)
 	}
@@ -36,10 +36,10 @@ func (h Host) Freeze(ctx context.Context, volume string) (thaw func() error, err
 	systemctl := func(verb string) error {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), Limit)
 		defer cancel()
-		_, err := h.Run(ctx, nil, "systemctl", verb, unit)
+		_, err := f.Run(ctx, nil, "systemctl", verb, unit)
 		return err
 	}
-	_, err = h.Run(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+unit, "--service-type=notify",
+	_, err = f.Run(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+unit, "--service-type=notify",
 		"--property=TimeoutStartSec=1min", "--property=TimeoutStopSec=infinity",
 		"--property=RuntimeMaxSec="+Limit.String(),
 		"--property=ExecStopPost="+program+" thaw -volume="+volume, program, "freeze", "-volume="+volume)

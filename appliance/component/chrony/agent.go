@@ -23,8 +23,8 @@ type Machine interface {
 	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
 }
 
-// Host runs chrony on this host while its Ceph is clustered and its release has chrony.
-type Host struct {
+// Agent runs chrony on this host while its Ceph is clustered and its release has chrony.
+type Agent struct {
 	Root      string // root directory; / outside of tests
 	Machine   Machine
 	ID        string // of this host
@@ -42,55 +42,55 @@ const (
 	pollInterval = 2 * time.Minute
 )
 
-func (h *Host) path(name string) string { return filepath.Join("/", h.Root, name) }
+func (a *Agent) path(name string) string { return filepath.Join("/", a.Root, name) }
 
 // Run reconciles until ctx ends. Failures are logged and retried; the clock's alarms report their effect.
-func (h *Host) Run(ctx context.Context) error {
-	if !linux.Exists(h.path("usr/sbin/chronyd")) {
+func (a *Agent) Run(ctx context.Context) error {
+	if !linux.Exists(a.path("usr/sbin/chronyd")) {
 		return nil
 	}
-	h.atStart = h.Placement()
+	a.atStart = a.Placement()
 	for last := ""; ctx.Err() == nil; sleep.Aligned(ctx, interval) {
-		if err := h.reconcile(ctx); err == nil {
+		if err := a.reconcile(ctx); err == nil {
 			last = ""
 		} else if err.Error() != last && ctx.Err() == nil {
 			last = err.Error()
-			h.Log.Warn("cannot run chrony", "error", err)
+			a.Log.Warn("cannot run chrony", "error", err)
 		}
 	}
 	return nil
 }
 
-func (h *Host) reconcile(ctx context.Context) error {
-	c, err := h.Config()
+func (a *Agent) reconcile(ctx context.Context) error {
+	c, err := a.Config()
 	if c == nil {
 		return err
 	}
-	placement := h.Placement()
+	placement := a.Placement()
 	if c.Ceph == nil || len(servers(placement)) < 2 {
-		return h.uninstall(ctx)
+		return a.uninstall(ctx)
 	}
-	p := planOf(h.ID, placement, h.atStart)
-	p.upstream, p.contained = c.NTP, h.Contained
+	p := planOf(a.ID, placement, a.atStart)
+	p.upstream, p.contained = c.NTP, a.Contained
 	if len(p.upstream) == 0 {
-		state, _ := os.ReadFile(h.path("run/systemd/netif/state")) // missing until the network is up
+		state, _ := os.ReadFile(a.path("run/systemd/netif/state")) // missing until the network is up
 		p.upstream = leasedServers(string(state))
 	}
-	if p.ptp = linux.Exists(h.path(linux.PTPFile)); p.ptp {
+	if p.ptp = linux.Exists(a.path(linux.PTPFile)); p.ptp {
 		p.younger = nil
 	}
 	unit := p.unit()
-	if err := errors.Join(p.settings().Write(h.Root), unit.File().Write(h.Root)); err != nil {
+	if err := errors.Join(p.settings().Write(a.Root), unit.File().Write(a.Root)); err != nil {
 		return err
 	}
-	if err := component.Runs(ctx, h.Machine, h.Root, unit, "active", "activating"); err != nil {
-		started, _ := h.Machine.UnitStarted(ctx, unitName) // after an error, the next pass decides
+	if err := component.Runs(ctx, a.Machine, a.Root, unit, "active", "activating"); err != nil {
+		started, _ := a.Machine.UnitStarted(ctx, unitName) // after an error, the next pass decides
 		if started.IsZero() && errors.Is(err, component.ErrOutdated) {
 			return nil // the initial step is running, and chronyd has yet to read its settings
 		}
-		return h.Machine.StartUnit(ctx, unitName)
+		return a.Machine.StartUnit(ctx, unitName)
 	}
-	return h.recordResponses(ctx)
+	return a.recordResponses(ctx)
 }
 
 // leasedServers returns the time servers in the state file of systemd-networkd, which has them from DHCP.
@@ -106,19 +106,19 @@ func leasedServers(state string) []string {
 }
 
 // recordResponses updates the files in [linux.ChronyDir].
-func (h *Host) recordResponses(ctx context.Context) error {
-	if h.Contained || time.Since(h.polled) < pollInterval {
+func (a *Agent) recordResponses(ctx context.Context) error {
+	if a.Contained || time.Since(a.polled) < pollInterval {
 		return nil
 	}
-	h.polled = time.Now()
-	if err := os.MkdirAll(h.path(linux.ChronyDir), 0o755); err != nil {
+	a.polled = time.Now()
+	if err := os.MkdirAll(a.path(linux.ChronyDir), 0o755); err != nil {
 		return err
 	}
-	sources, err := h.Machine.Run(ctx, nil, "chronyc", "-c", "-n", "sources")
+	sources, err := a.Machine.Run(ctx, nil, "chronyc", "-c", "-n", "sources")
 	if err != nil || !anyReachable(string(sources)) {
 		return err
 	}
-	return os.WriteFile(h.path(linux.ChronyDir+"/synchronized"), nil, 0o644)
+	return os.WriteFile(a.path(linux.ChronyDir+"/synchronized"), nil, 0o644)
 }
 
 // anyReachable reports whether a source in the output of chronyc -c sources answered one of its last eight polls.
@@ -132,15 +132,15 @@ func anyReachable(sources string) bool {
 }
 
 // uninstall returns the clock to systemd-timesyncd. The unit file goes last, because it marks this as due.
-func (h *Host) uninstall(ctx context.Context) error {
-	unit := h.path(component.UnitDir + "/" + unitName)
+func (a *Agent) uninstall(ctx context.Context) error {
+	unit := a.path(component.UnitDir + "/" + unitName)
 	if !linux.Exists(unit) {
 		return nil
 	}
-	if err := h.Machine.StopUnit(ctx, unitName); err != nil {
+	if err := a.Machine.StopUnit(ctx, unitName); err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(h.path(linux.ChronyDir)), h.Machine.StartUnit(ctx, timesyncd)); err != nil {
+	if err := errors.Join(os.RemoveAll(a.path(linux.ChronyDir)), a.Machine.StartUnit(ctx, timesyncd)); err != nil {
 		return err
 	}
 	return os.Remove(unit)

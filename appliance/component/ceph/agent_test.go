@@ -147,7 +147,8 @@ func (w *world) act(format string, args ...any) error {
 	return nil
 }
 
-func (w *world) Addresses() []string    { return []string{"10.77.0.2"} }
+func (w *world) Addresses() []string { return []string{"10.77.0.2"} }
+
 func (w *world) Memory() (int64, error) { return cmp.Or(w.total, 8<<30), nil }
 
 func (w *world) UnitState(_ context.Context, unit string) (string, error) {
@@ -443,8 +444,10 @@ func (m memory) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func (m memory) Close() error { return nil }
-func (m memory) Sync() error  { return nil }
-func (m memory) Size() int64  { return int64(len(m.w.disks[m.path])) }
+
+func (m memory) Sync() error { return nil }
+
+func (m memory) Size() int64 { return int64(len(m.w.disks[m.path])) }
 
 func (w *world) open(path string, _ bool) (Device, error) {
 	if w.disks[path] == nil {
@@ -475,12 +478,12 @@ func (w *world) restart() {
 }
 
 // host is the daemon of the world, newly started.
-func (w *world) host() *Host {
+func (w *world) host() *Agent {
 	keys, err := durable.Open(filepath.Join(w.root, keyDir), 0o600)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	return &Host{
+	return &Agent{
 		Root: w.root, Machine: w, Keys: keys, OpenDisk: w.open, Node: "one", ID: "id-one",
 		Placement: placedOn("id-one"), EpochOf: func(*api.Placement) int64 { return 1 }, Now: time.Now,
 		Dial: w.dial, Controller: true, InImage: true, FreeSpace: func() (int, error) { return 50, nil },
@@ -520,7 +523,7 @@ func placedOn(host string) func() *api.Placement {
 }
 
 // ensure has the daemon look once.
-func (w *world) ensure(h *Host, c *spec.Config) error {
+func (w *world) ensure(h *Agent, c *spec.Config) error {
 	agent := &component.Agent{Components: []component.Component{h}, Image: []string{name}, Now: time.Now,
 		Log: slog.New(slog.DiscardHandler)}
 	return agent.Ensure(w.t.Context(), h, c)

@@ -41,8 +41,8 @@ type Device interface {
 	Size() int64
 }
 
-// Host runs Ceph on this host.
-type Host struct {
+// Agent runs Ceph on this host.
+type Agent struct {
 	// EncryptsAll reports whether all new OSDs are encrypted. It may be nil.
 	EncryptsAll func() bool
 
@@ -86,42 +86,42 @@ type Host struct {
 }
 
 // Name returns the name of the component.
-func (h *Host) Name() string { return name }
+func (a *Agent) Name() string { return name }
 
 // Wanted reports whether this host runs Ceph daemons: hosts with a role, a configured disk or a monitor's database do.
-func (h *Host) Wanted(c *spec.Config) bool {
-	p := h.Placement()
+func (a *Agent) Wanted(c *spec.Config) bool {
+	p := a.Placement()
 	return c.Ceph != nil &&
-		(p.Monitors.Has(h.ID) || p.Managers.Has(h.ID) || len(c.Ceph.On(h.Node)) > 0 || h.lastMonitor().exists)
+		(p.Monitors.Has(a.ID) || p.Managers.Has(a.ID) || len(c.Ceph.On(a.Node)) > 0 || a.lastMonitor().exists)
 }
 
 // Steps returns the steps that install Ceph on this host, or remove it.
-func (h *Host) Steps(c *spec.Config) []component.Step {
-	h.configure(c)
-	if !h.Wanted(c) {
-		return []component.Step{{Name: "uninstall", Check: h.isUninstalled, Apply: h.uninstall, Limit: 5 * time.Minute}}
+func (a *Agent) Steps(c *spec.Config) []component.Step {
+	a.configure(c)
+	if !a.Wanted(c) {
+		return []component.Step{{Name: "uninstall", Check: a.isUninstalled, Apply: a.uninstall, Limit: 5 * time.Minute}}
 	}
-	p, err := h.plan(c)
+	p, err := a.plan(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	b := &reconciler{Host: h, plan: p, sanSteps: h.sanRenewal.Steps(c, certGateway, h.Keys, h.Now, h.Join)}
+	b := &reconciler{Agent: a, plan: p, sanSteps: a.sanRenewal.Steps(c, certGateway, a.Keys, a.Now, a.Join)}
 	steps := []component.Step{
-		component.PerGeneration(component.Step{Name: "keys", Check: b.hasKeys, Apply: b.fetchKeys}, h.Keys,
+		component.PerGeneration(component.Step{Name: "keys", Check: b.hasKeys, Apply: b.fetchKeys}, a.Keys,
 			p.lastGeneration()),
-		component.Settings(h.Root, b.planned),
+		component.Settings(a.Root, b.planned),
 		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
 	}
-	if h.holds(p.placement) {
+	if a.holds(p.placement) {
 		return append(steps, component.Step{Name: "programs", Check: b.programsStart})
 	}
-	if h.Series != "" && h.inherited(p.placement) == "" { // with the record, the site would resume an upgrade
-		steps = append(steps, h.recordSeries())
+	if a.Series != "" && a.inherited(p.placement) == "" { // with the record, the site would resume an upgrade
+		steps = append(steps, a.recordSeries())
 	}
 	switch {
 	case p.placement.Rebuild != nil:
 		return append(steps, b.rebuildSteps()...)
-	case h.upgrades(p.placement):
+	case a.upgrades(p.placement):
 		return append(steps, b.upgradeSteps()...)
 	}
 	steps = slices.Concat(steps, b.monitorKeySteps(), b.monitorSteps(), b.rotationSteps())
@@ -139,41 +139,41 @@ func (h *Host) Steps(c *spec.Config) []component.Step {
 			steps = append(steps, b.accountStep("S3 keys", b.syncGatewayKeys)...)
 		}
 		steps = append(steps, b.metricsStep())
-		steps = append(steps, h.bound.management.Steps(c, p.own.String())...)
+		steps = append(steps, a.bound.management.Steps(c, p.own.String())...)
 	} else {
 		steps = append(steps, b.osdSteps(b.tolerate)...)
 	}
-	steps = append(steps, h.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
-	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(h.Machine, h.units)})
+	steps = append(steps, a.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
+	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(a.Machine, a.units)})
 }
 
 // Report adds the last observed state of this host's monitor and of the data.
-func (h *Host) Report(c *spec.Config, status *api.ServiceStatus) {
-	h.reportMonitor(c, status)
-	h.reportData(c, status)
-	h.reportUpgrade(status)
-	if c != nil && h.Wanted(c) {
-		h.bound.storage.Report(c, spec.RoleStorage, status)
+func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
+	a.reportMonitor(c, status)
+	a.reportData(c, status)
+	a.reportUpgrade(status)
+	if c != nil && a.Wanted(c) {
+		a.bound.storage.Report(c, spec.RoleStorage, status)
 	}
-	if c != nil && c.Ceph != nil && h.Placement().Managers.Has(h.ID) {
-		h.bound.management.Report(c, spec.RoleManagement, status)
+	if c != nil && c.Ceph != nil && a.Placement().Managers.Has(a.ID) {
+		a.bound.management.Report(c, spec.RoleManagement, status)
 	}
 }
 
 // plan derives the plan of this host from its configuration.
-func (h *Host) plan(c *spec.Config) (p plan, err error) {
-	p = plan{spec: c.Ceph.Defaults(), node: h.Node, series: h.Series}
-	p.spec.Pools = poolsOf(c, h.Placement().Cloud)
-	if err := p.place(h.Placement(), h.ID); err != nil {
+func (a *Agent) plan(c *spec.Config) (p plan, err error) {
+	p = plan{spec: c.Ceph.Defaults(), node: a.Node, series: a.Series}
+	p.spec.Pools = poolsOf(c, a.Placement().Cloud)
+	if err := p.place(a.Placement(), a.ID); err != nil {
 		return p, err
 	}
-	p.hasMonitor = p.keepsMonitor || h.hasDatabase()
-	p.locate(c, h.ID)
-	have := component.Addresses(c, h.Machine)
+	p.hasMonitor = p.keepsMonitor || a.hasDatabase()
+	p.locate(c, a.ID)
+	have := component.Addresses(c, a.Machine)
 	if err := p.bind(have); err != nil {
 		return p, err
 	}
-	p.memory, err = h.Machine.Memory()
+	p.memory, err = a.Machine.Memory()
 	return p, err
 }
 
@@ -231,7 +231,7 @@ func addressIn(have []netip.Addr, network string) (netip.Addr, error) {
 
 // reconciler implements the steps for one plan.
 type reconciler struct {
-	*Host
+	*Agent
 	plan
 	sanSteps []component.Step // keep the site's virtual IPs in the gateway's certificate
 }
@@ -298,10 +298,10 @@ func (b *reconciler) checkOSDs(ctx context.Context, c *cluster) error {
 }
 
 // units lists the installed units in the order in which they are stopped.
-func (h *Host) units() (list []string) {
+func (a *Agent) units() (list []string) {
 	for _, pattern := range []string{"ceph-radosgw@*", "ceph-mds@*", "ceph-osd@*", "ceph-osd-make@*", "ceph-mgr@*",
 		"ceph-mon@*"} {
-		found, err := filepath.Glob(filepath.Join("/", h.Root, unitDir, pattern+".service"))
+		found, err := filepath.Glob(filepath.Join("/", a.Root, unitDir, pattern+".service"))
 		if err != nil {
 			panic(err) // the patterns are well-formed
 		}
@@ -313,37 +313,37 @@ func (h *Host) units() (list []string) {
 }
 
 // isUninstalled returns nil if Ceph is not installed on the running machine.
-func (h *Host) isUninstalled(context.Context) error {
-	if list := h.units(); len(list) > 0 {
+func (a *Agent) isUninstalled(context.Context) error {
+	if list := a.units(); len(list) > 0 {
 		return fmt.Errorf("not removed yet: %s", strings.Join(list, ", "))
 	}
-	if _, err := os.Stat(filepath.Join("/", h.Root, runDir)); err == nil {
+	if _, err := os.Stat(filepath.Join("/", a.Root, runDir)); err == nil {
 		return fmt.Errorf("not removed yet: /%s", runDir)
 	}
 	return nil
 }
 
-func (h *Host) removeUnit(ctx context.Context, unit string) error {
-	if err := h.Machine.StopUnit(ctx, unit); err != nil {
+func (a *Agent) removeUnit(ctx context.Context, unit string) error {
+	if err := a.Machine.StopUnit(ctx, unit); err != nil {
 		return err
 	}
-	return os.RemoveAll(filepath.Join("/", h.Root, unitDir, unit))
+	return os.RemoveAll(filepath.Join("/", a.Root, unitDir, unit))
 }
 
 // uninstall stops Ceph and removes its configuration. It keeps disks, keys and state, in case the host runs Ceph
 // again.
-func (h *Host) uninstall(ctx context.Context) error {
-	h.invalidate()
-	for _, unit := range h.units() {
-		if err := h.removeUnit(ctx, unit); err != nil {
+func (a *Agent) uninstall(ctx context.Context) error {
+	a.invalidate()
+	for _, unit := range a.units() {
+		if err := a.removeUnit(ctx, unit); err != nil {
 			return err
 		}
 	}
-	keyrings, err := filepath.Glob(filepath.Join("/", h.Root, confDir, "ceph.*"))
+	keyrings, err := filepath.Glob(filepath.Join("/", a.Root, confDir, "ceph.*"))
 	if err != nil {
 		return err
 	}
-	for _, path := range append(keyrings, filepath.Join("/", h.Root, runDir)) {
+	for _, path := range append(keyrings, filepath.Join("/", a.Root, runDir)) {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
