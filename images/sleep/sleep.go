@@ -1,4 +1,4 @@
-// Package sleep provides a sleep that a context can interrupt, and aligns periodic wakeups.
+// Package sleep provides a sleep that a context can interrupt, the backoff of retries, and aligned periodic wakeups.
 package sleep
 
 import (
