@@ -16,6 +16,7 @@ import (
 	"roost/builder/recipe"
 	"roost/builder/tree"
 	"roost/images"
+	"roost/images/bytesize"
 	"roost/images/depot"
 )
 
@@ -250,8 +251,8 @@ func WriteContents(w io.Writer, c *images.Contents) error {
 	fmt.Fprintln(t, "COMPONENT\tVERSION\tPACKAGES\tSIZE\tPROGRAMS AND CONTAINER IMAGES")
 	for _, x := range c.Components {
 		made := strings.Join(slices.Concat(x.Programs, x.Containers), ", ")
-		fmt.Fprintf(t, "%s\t%s\t%d\t%.1f MB\t%s\n", x.Name, cmp.Or(x.Version, "-"), x.Packages,
-			float64(x.Size)/1e6, made)
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\t%s\n", x.Name, cmp.Or(x.Version, "-"), x.Packages,
+			bytesize.Decimal(x.Size), made)
 	}
 	fmt.Fprintln(t, "\nSTATE\tCOMPONENT\tON ROLLBACK")
 	for _, x := range c.Components {

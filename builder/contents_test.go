@@ -78,7 +78,7 @@ func TestContents(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, line := range []string{
-		"ceph       18.2     1         0.0 MB  ", "/var/lib/ceph  ceph       restore", "6800-7568/tcp  ceph",
+		"ceph       18.2     1         2 kB  ", "/var/lib/ceph  ceph       restore", "6800-7568/tcp  ceph",
 		"53/udp    agent      (loopback only)", "tool.service        agent",
 		"/usr/bin/ping           0755, capabilities",
 	} {

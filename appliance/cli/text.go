@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"fmt"
 	"io"
 	"os"
 	"strconv"
@@ -23,17 +22,6 @@ func Printable(text string) string {
 		b.WriteString(quoted[1 : len(quoted)-1])
 	}
 	return b.String()
-}
-
-// Megabytes formats a size in bytes as decimal megabytes.
-func Megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
-
-// Size formats a size in bytes as decimal megabytes or, below one megabyte, as kilobytes.
-func Size(n int64) string {
-	if n < 1e6 {
-		return fmt.Sprintf("%.1f kB", float64(n)/1e3)
-	}
-	return Megabytes(n)
 }
 
 // TerminalWidth returns the width of the terminal that w writes to, but at least 80. It returns 0 if w is not a

@@ -16,6 +16,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command/follow"
 	"roost/appliance/spec"
+	"roost/images/bytesize"
 )
 
 // Backup returns the roost backup command.
@@ -73,7 +74,7 @@ func dataBackupTable(all *api.DataBackups) cli.Table {
 	for _, b := range all.Items {
 		size, disks := "-", []string{}
 		if b.Kind != spec.DataSite {
-			size = cli.Size(b.Size)
+			size = bytesize.Decimal(b.Size)
 		}
 		for _, d := range b.Disks {
 			disks = append(disks, d.Name)
@@ -84,7 +85,7 @@ func dataBackupTable(all *api.DataBackups) cli.Table {
 		}
 		t.Rows = append(t.Rows, []string{
 			short(b.ID), item, b.Time.Local().Format("2006-01-02 15:04"), b.Consistency,
-			size, cli.Size(b.Read), dash(strings.Join(disks, ",")), b.Item,
+			size, bytesize.Decimal(b.Read), dash(strings.Join(disks, ",")), b.Item,
 		})
 	}
 	return t

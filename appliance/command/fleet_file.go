@@ -15,6 +15,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
+	"roost/images/bytesize"
 	"roost/images/filesystem"
 )
 
@@ -49,7 +50,7 @@ func fleetBackupsCommand() *cobra.Command {
 			if !b.Created.IsZero() {
 				created = b.Created.Local().Format("2006-01-02 15:04")
 			}
-			t.Rows = append(t.Rows, []string{b.Name, ago(b.Time), cli.Size(b.Size), created})
+			t.Rows = append(t.Rows, []string{b.Name, ago(b.Time), bytesize.Decimal(b.Size), created})
 		}
 		return t.Print(c.OutOrStdout(), *format)
 	})

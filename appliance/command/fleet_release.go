@@ -13,6 +13,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
+	"roost/images/bytesize"
 )
 
 func fleetReleaseCommand() *cobra.Command {
@@ -26,7 +27,7 @@ func fleetReleaseCommand() *cobra.Command {
 		t := cli.Table{Head: []string{"NAME", "VERSION", "SITES", "SIZE", "PACKAGES", "BUILT"}, Value: releases}
 		for _, r := range releases {
 			t.Rows = append(t.Rows, []string{
-				r.Name, string(r.Version), strconv.Itoa(r.Sites), cli.Size(r.Size), strconv.Itoa(r.Packages),
+				r.Name, string(r.Version), strconv.Itoa(r.Sites), bytesize.Decimal(r.Size), strconv.Itoa(r.Packages),
 				day(r.Created),
 			})
 		}

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api/topology"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/bytesize"
 )
 
 func hostCPUsCommand() *cobra.Command {
@@ -95,14 +96,14 @@ func cpuTable(t *topology.Topology) cli.Table {
 
 func memoryTable(t *topology.Topology) cli.Table {
 	out := cli.Table{Value: t.Nodes, Head: []string{"NUMA", "MEMORY", "REGULAR", "HUGE PAGES"}}
-	gibibytes := func(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
 	for _, n := range t.Nodes {
 		var pages []string
 		for _, h := range n.HugePages {
 			pages = append(pages, h.String())
 		}
-		out.Rows = append(out.Rows,
-			[]string{numaNode(n.ID), gibibytes(n.Memory), gibibytes(n.Regular), dash(strings.Join(pages, ", "))})
+		out.Rows = append(out.Rows, []string{
+			numaNode(n.ID), bytesize.Binary(n.Memory), bytesize.Binary(n.Regular), dash(strings.Join(pages, ", ")),
+		})
 	}
 	return out
 }
@@ -115,7 +116,7 @@ func diskTable(t *topology.Topology) cli.Table {
 	for _, d := range t.Disks {
 		size, alarms := "", []string{}
 		if d.Size > 0 {
-			size = fmt.Sprintf("%.1f GB", float64(d.Size)/1e9)
+			size = bytesize.Decimal(d.Size)
 		}
 		for _, a := range d.Alarms {
 			alarms = append(alarms, a.Kind)

@@ -8,6 +8,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/hub/hubclient"
+	"roost/images/bytesize"
 )
 
 func hubBackupsCommand() *cobra.Command {
@@ -31,7 +32,7 @@ func hubBackupsCommand() *cobra.Command {
 		}
 		t := cli.Table{Head: []string{"NAME", "CREATED", "SIZE"}, Value: backups}
 		for _, b := range backups {
-			t.Rows = append(t.Rows, []string{b.Name, ago(b.Time), cli.Size(b.Size)})
+			t.Rows = append(t.Rows, []string{b.Name, ago(b.Time), bytesize.Decimal(b.Size)})
 		}
 		return t.Print(c.OutOrStdout(), *format)
 	})

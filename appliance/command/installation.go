@@ -17,6 +17,7 @@ import (
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
+	"roost/images/bytesize"
 )
 
 const (
@@ -183,15 +184,14 @@ func describeMachine(m *setup.Machine, key string) string {
 		values = slices.DeleteFunc(values, func(v string) bool { return strings.TrimSpace(v) == "" })
 		fmt.Fprintf(&b, "%-12s %s\n", name, api.Sanitize(strings.Join(values, ", "), 500))
 	}
-	size := func(n int64) string { return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30)) }
 	i := &m.Enrollment.Inventory
-	row("Machine", i.System.Vendor+" "+i.System.Product, i.System.Serial, size(i.Memory)+" of memory",
+	row("Machine", i.System.Vendor+" "+i.System.Product, i.System.Serial, bytesize.Binary(i.Memory)+" of memory",
 		"Secure Boot "+cmp.Or(i.Firmware.SecureBoot, "unknown"))
 	row("Fingerprint", setup.Fingerprint(key))
 	row("Medium", m.Release.Ref().String())
 	for _, d := range i.Disks {
 		contents := cmp.Or(strings.Join(m.Contents[d.Path], "; "), "no known data")
-		row("Disk", cmp.Or(d.ID, d.Path), d.Model, size(d.Size), contents)
+		row("Disk", cmp.Or(d.ID, d.Path), d.Model, bytesize.Binary(d.Size), contents)
 	}
 	for _, nic := range i.NICs {
 		state := "no link"

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"roost/images/bytesize"
 	"roost/pxe"
 )
 
@@ -21,7 +22,7 @@ func printBoot(w io.Writer) func(pxe.Event) {
 			line += "  " + e.File
 		}
 		if e.Took > 0 {
-			line += fmt.Sprintf("  %.1f MB in %.1f s", float64(e.Bytes)/1e6, e.Took.Seconds())
+			line += fmt.Sprintf("  %s in %.1f s", bytesize.Decimal(e.Bytes), e.Took.Seconds())
 		}
 		if e.Reason != "" {
 			line += "  " + e.Reason

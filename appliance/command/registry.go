@@ -17,6 +17,7 @@ import (
 	"roost/appliance/component/registry"
 	"roost/appliance/component/registry/archive"
 	"roost/appliance/spec"
+	"roost/images/bytesize"
 	"roost/images/depot"
 )
 
@@ -65,11 +66,8 @@ func registrySummary(list *api.RegistryImages) string {
 		return "The site's registry is off."
 	}
 	return fmt.Sprintf("The images take %s of %s; %s cannot be evicted.",
-		mebibytes(list.Used), mebibytes(list.Limit), mebibytes(list.Required))
+		bytesize.Binary(list.Used), bytesize.Binary(list.Limit), bytesize.Binary(list.Required))
 }
-
-// mebibytes formats a size in the unit of the registry's quota.
-func mebibytes(n int64) string { return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20)) }
 
 func imageTable(list *api.RegistryImages) cli.Table {
 	t := cli.Table{
@@ -88,7 +86,8 @@ func imageTable(list *api.RegistryImages) cli.Table {
 			inUse = "yes"
 		}
 		t.Rows = append(t.Rows, []string{
-			name, i.Source, mebibytes(i.Size), inUse, fmt.Sprint(i.Copies), day(i.LastUsed), i.ID, string(i.Digest),
+			name, i.Source, bytesize.Binary(i.Size), inUse, fmt.Sprint(i.Copies), day(i.LastUsed), i.ID,
+			string(i.Digest),
 		})
 	}
 	return t
@@ -181,7 +180,7 @@ func importImages(c *cobra.Command, site *client.Client, list []*archive.Image, 
 		if i.Size > status.Limit {
 			return fmt.Errorf("cannot import %s: it has %s, and the site's registry has space for %s in all; "+
 				"free disk space, or raise kubernetes.siteRegistry.quota",
-				i.Name, mebibytes(i.Size), mebibytes(status.Limit))
+				i.Name, bytesize.Binary(i.Size), bytesize.Binary(status.Limit))
 		}
 	}
 	if err := checkPlatforms(c.Context(), site, list); err != nil {

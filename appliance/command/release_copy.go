@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
+	"roost/images/bytesize"
 	"roost/images/depot"
 )
 
@@ -86,9 +87,9 @@ func copyProgress(w io.Writer) func(depot.Progress) {
 		if now.Before(next) {
 			return
 		}
-		state := fmt.Sprintf("%s of %s  %s", cli.Megabytes(p.Done), cli.Megabytes(p.Total), p.What)
+		state := fmt.Sprintf("%s of %s  %s", bytesize.Decimal(p.Done), bytesize.Decimal(p.Total), p.What)
 		if p.Saved > 0 {
-			state += ", saves " + cli.Megabytes(p.Saved)
+			state += ", saves " + bytesize.Decimal(p.Saved)
 		}
 		if terminal {
 			next = now.Add(100 * time.Millisecond)

@@ -18,7 +18,7 @@ func TestCopyProgress(t *testing.T) {
 			report(depot.Progress{What: "root image", Done: done, Total: 80e6})
 			time.Sleep(500 * time.Millisecond)
 		}
-		want := "   0:01  copy      2.0 MB of 80.0 MB  root image\n   0:31  copy      62.0 MB of 80.0 MB  root image\n"
+		want := "   0:01  copy      2 MB of 80 MB  root image\n   0:31  copy      62 MB of 80 MB  root image\n"
 		if said.String() != want {
 			t.Errorf("it says\n%swant\n%s", &said, want)
 		}

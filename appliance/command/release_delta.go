@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
+	"roost/images/bytesize"
 	"roost/images/depot"
 	"roost/images/filesystem"
 )
@@ -79,7 +80,7 @@ func prepareDelta(c *cobra.Command, base, target *depot.Release, depots []string
 		return err
 	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "The delta from %s %s to %s is in %s: %s instead of %s\n", base.Document.Name,
-		base.Document.Version, target.Document.Version, ref, cli.Size(d.Size()), cli.Size(d.Full()))
+		base.Document.Version, target.Document.Version, ref, bytesize.Decimal(d.Size()), bytesize.Decimal(d.Full()))
 	return err
 }
 

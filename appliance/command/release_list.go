@@ -15,6 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/bytesize"
 	"roost/images/depot"
 )
 
@@ -113,7 +114,7 @@ func releaseTable(releases []api.Release) cli.Table {
 				string(r.Version),
 				r.Architecture,
 				r.Kernel,
-				cli.Megabytes(r.Size),
+				bytesize.Decimal(r.Size),
 				r.Created.Format(time.DateOnly),
 				dash(current),
 				dash(strings.Join(addresses(r.Controllers), ",")),

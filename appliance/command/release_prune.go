@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/images/bytesize"
 )
 
 func releasePruneCommand() *cobra.Command {
@@ -36,7 +37,7 @@ func releasePruneCommand() *cobra.Command {
 		}
 		t := cli.Table{Head: []string{"NAME", "VERSION", "SIZE", "DIGEST"}, Wide: []string{"DIGEST"}, Value: done}
 		for _, r := range done.Removed {
-			t.Rows = append(t.Rows, []string{r.Name, string(r.Version), cli.Megabytes(r.Size), string(r.Digest)})
+			t.Rows = append(t.Rows, []string{r.Name, string(r.Version), bytesize.Decimal(r.Size), string(r.Digest)})
 		}
 		return t.Print(c.OutOrStdout(), *format)
 	}

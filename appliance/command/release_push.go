@@ -15,6 +15,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command/depotarg"
 	"roost/appliance/spec"
+	"roost/images/bytesize"
 	"roost/images/depot"
 )
 
@@ -118,7 +119,8 @@ func pushTo(
 			Notify:   func(sentence string) { fmt.Fprintln(w, sentence) },
 		})
 		if err == nil && last.Saved > 0 {
-			fmt.Fprintf(w, "The delta had %s, and saved %s.\n", cli.Size(last.Total), cli.Size(last.Saved))
+			fmt.Fprintf(w, "The delta had %s, and saved %s.\n",
+				bytesize.Decimal(last.Total), bytesize.Decimal(last.Saved))
 		}
 		return err
 	})

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
+	"roost/images/bytesize"
 )
 
 // replacement installs a spare in place of a site's only host.
@@ -196,7 +197,7 @@ func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	for _, d := range r.origin.Hardware.Disks {
 		if d.HasName(r.origin.Disk) && m.Disk(a.Disk).Size < d.Size/10*9 {
 			fmt.Fprintf(w, "Warning: The old system disk had %s. Local volumes and VMs may not fit.\n",
-				cli.Size(d.Size))
+				bytesize.Decimal(d.Size))
 		}
 	}
 	for _, d := range a.Config.Devices {

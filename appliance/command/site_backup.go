@@ -16,6 +16,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/bytesize"
 )
 
 func siteBackupCommand() *cobra.Command {
@@ -51,7 +52,7 @@ func siteBackupCommand() *cobra.Command {
 				return err
 			}
 			fmt.Fprintf(c.OutOrStdout(), "Saved site %s as of %s to %s (%s).\n",
-				m.Site, m.Time.Local().Format(time.DateTime), args[0], cli.Size(size))
+				m.Site, m.Time.Local().Format(time.DateTime), args[0], bytesize.Decimal(size))
 			if statErr == nil {
 				fmt.Fprintln(c.ErrOrStderr(), "The existing file was replaced.")
 			}

@@ -22,6 +22,7 @@ import (
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
 	"roost/images"
+	"roost/images/bytesize"
 )
 
 // SiteReplace returns the roost site replace command.
@@ -166,7 +167,7 @@ func (r *replacement) readBackup(ctx context.Context) (content []byte, err error
 	defer from.Close()
 	if content, err = io.ReadAll(io.LimitReader(from, setup.MaxBackup)); len(content) == setup.MaxBackup {
 		return nil, fmt.Errorf("cannot use a backup of more than %s; restore it with roost pxe serve --restore",
-			cli.Size(setup.MaxBackup))
+			bytesize.Decimal(setup.MaxBackup))
 	}
 	return content, err
 }

@@ -16,6 +16,7 @@ import (
 	"roost/appliance/api/catalogue"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/images/bytesize"
 )
 
 // Update returns the roost update command.
@@ -158,7 +159,7 @@ func phaseOf(h api.HostUpdate) string {
 		phase += fmt.Sprintf(" (%d MiB)", h.Written>>20)
 	}
 	if h.Saved > 0 {
-		phase += ", delta saves " + cli.Size(h.Saved)
+		phase += ", delta saves " + bytesize.Decimal(h.Saved)
 	}
 	return phase
 }

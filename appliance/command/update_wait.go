@@ -13,6 +13,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/follow"
+	"roost/images/bytesize"
 )
 
 // showUpdate prints an update. With --wait, it first waits until the update is done or paused, and returns an error if
@@ -87,7 +88,7 @@ func updateStep(h api.HostUpdate) string {
 		}[h.Phase], "starting")
 	}
 	if h.State == "done" && h.Saved > 0 {
-		step += ", a delta saved " + cli.Size(h.Saved)
+		step += ", a delta saved " + bytesize.Decimal(h.Saved)
 	}
 	switch {
 	case h.Note == "":

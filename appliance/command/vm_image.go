@@ -11,6 +11,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/spec"
+	"roost/images/bytesize"
 )
 
 // vmImageCommand returns the roost vm image command.
@@ -57,7 +58,8 @@ func vmImageAddCommand() *cobra.Command {
 		}
 		i, err := addVMImage(c, site, o)
 		if err == nil {
-			_, err = fmt.Fprintf(c.OutOrStdout(), "Image %s is ready: %s, %s.\n", i.Name, i.Format, cli.Size(i.Size))
+			_, err = fmt.Fprintf(c.OutOrStdout(), "Image %s is ready: %s, %s.\n", i.Name, i.Format,
+				bytesize.Decimal(i.Size))
 		}
 		return err
 	}
@@ -106,7 +108,7 @@ func vmImageTable(list []api.VMImage) cli.Table {
 	for _, i := range list {
 		size, firmware := "-", "BIOS"
 		if i.Size > 0 {
-			size = cli.Size(i.Size)
+			size = bytesize.Decimal(i.Size)
 		}
 		if i.UEFI {
 			firmware = "UEFI"

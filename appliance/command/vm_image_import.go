@@ -20,6 +20,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command/follow"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/images/bytesize"
 	"roost/images/depot"
 	"roost/images/sleep"
 )
@@ -92,7 +93,7 @@ func addVMImage(c *cobra.Command, site *client.Client, o vmImageOptions) (i *api
 		return nil, err
 	}
 	if i.State == api.VMImageReceiving && i.Done > 0 {
-		fmt.Fprintf(t.stderr, "Resuming after %s.\n", cli.Size(i.Done))
+		fmt.Fprintf(t.stderr, "Resuming after %s.\n", bytesize.Decimal(i.Done))
 	}
 	t.image = i
 	err = t.await(c.Context())
@@ -206,7 +207,8 @@ func (t *imageTransfer) interrupt(err error) (follow.Progress, error) {
 func (t *imageTransfer) failure(ctx context.Context, i *api.VMImage) error {
 	err := fmt.Errorf("cannot add image %s: %s", i.Name, cli.Printable(i.Error))
 	if i.Done > 0 {
-		return fmt.Errorf("%w; the site keeps %s for a day, so run the command again to resume", err, cli.Size(i.Done))
+		return fmt.Errorf("%w; the site keeps %s for a day, so run the command again to resume", err,
+			bytesize.Decimal(i.Done))
 	}
 	_ = t.site.RemoveVMImage(ctx, i.ID) // otherwise it expires
 	return err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/bytesize"
 )
 
 // templateFuncs returns the functions for templates.
@@ -69,24 +70,20 @@ func shortTime(t, now time.Time) string {
 	return t.Format("2 Jan 2006")
 }
 
+// memorySize formats bytes in powers of 1024.
 func memorySize(n int64) string {
-	return size(n, 1024, []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"})
-}
-func diskSize(n int64) string { return size(n, 1000, []string{"B", "kB", "MB", "GB", "TB", "PB"}) }
-
-// size formats bytes: memory in powers of 1024, and disks in powers of 1000, as on their labels.
-func size(n int64, step float64, units []string) string {
 	if n <= 0 {
 		return "unknown"
 	}
-	value := float64(n)
-	for value >= step && len(units) > 1 {
-		value, units = value/step, units[1:]
+	return bytesize.Binary(n)
+}
+
+// diskSize formats bytes in powers of 1000, as on the labels of disks.
+func diskSize(n int64) string {
+	if n <= 0 {
+		return "unknown"
 	}
-	if value < 9.95 && value != float64(int(value)) {
-		return fmt.Sprintf("%.1f %s", value, units[0])
-	}
-	return fmt.Sprintf("%.0f %s", value, units[0])
+	return bytesize.Decimal(n)
 }
 
 // entityName formats an alarm's entity: worker-0/disk/S6X becomes "worker-0, disk S6X".

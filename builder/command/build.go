@@ -15,6 +15,7 @@ import (
 	"roost/builder/assemble"
 	"roost/builder/pack"
 	"roost/images"
+	"roost/images/bytesize"
 	"roost/images/keys"
 	"roost/images/release"
 )
@@ -112,8 +113,8 @@ func Build() *cobra.Command {
 			{
 				r.Name + " " + string(r.Version),
 				r.Kernel,
-				cli.Megabytes(r.UKI.Size),
-				cli.Megabytes(r.Root.Size),
+				bytesize.Decimal(r.UKI.Size),
+				bytesize.Decimal(r.Root.Size),
 				built.Depot,
 				string(built.Digest),
 			},

@@ -10,6 +10,7 @@ import (
 	"roost/builder"
 	"roost/builder/archive"
 	"roost/images"
+	"roost/images/bytesize"
 )
 
 // Cache returns the roost cache command.
@@ -91,7 +92,7 @@ func Cache() *cobra.Command {
 			}
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Files that match their digests: %d (%s).\n",
-			checked.Files, cli.Megabytes(checked.Bytes))
+			checked.Files, bytesize.Decimal(checked.Bytes))
 		if len(damaged) > 0 {
 			fmt.Fprintln(c.ErrOrStderr(), "The next build fetches deleted files again if it needs them.")
 		}
@@ -111,7 +112,7 @@ func usageTable(usage []archive.Usage) cli.Table {
 		if !u.Oldest.IsZero() {
 			oldest = u.Oldest.Format(time.DateOnly)
 		}
-		t.Rows = append(t.Rows, []string{u.Section, fmt.Sprint(u.Files), cli.Megabytes(u.Bytes), oldest})
+		t.Rows = append(t.Rows, []string{u.Section, fmt.Sprint(u.Files), bytesize.Decimal(u.Bytes), oldest})
 	}
 	return t
 }

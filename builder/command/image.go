@@ -15,6 +15,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
 	"roost/builder"
+	"roost/images/bytesize"
 	"roost/images/depot"
 	"roost/images/depot/policy"
 	"roost/images/keys"
@@ -122,9 +123,9 @@ func printMedium(w io.Writer, path string, r *depot.Release, usage string) error
 	if err := unix.Stat(path, &stat); err != nil {
 		return fmt.Errorf("cannot inspect the new image: %w", err)
 	}
-	size := cli.Megabytes(stat.Size)
+	size := bytesize.Decimal(stat.Size)
 	if allocated := stat.Blocks * 512; allocated < stat.Size {
-		size += ", sparse, allocated " + cli.Megabytes(allocated)
+		size += ", sparse, allocated " + bytesize.Decimal(allocated)
 	}
 	_, err := fmt.Fprintf(w, "%s contains %s %s (%s).\n%s\n"+
 		"To write it to a disk or USB stick, which overwrites all data there:\n\n"+

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+
+	"roost/images/bytesize"
 )
 
 // Change is one difference between two locks: a package, or another pin (a toolchain, a linked Go module or a
@@ -159,7 +161,7 @@ func WriteDiff(w io.Writer, changes []Change) error {
 			sums = append(sums, fmt.Sprintf("%d %s", count[kind], kind))
 		}
 	}
-	_, err := fmt.Fprintf(w, "%s; %s to fetch, %s installed\n", strings.Join(sums, ", "), bytesText(download),
+	_, err := fmt.Fprintf(w, "%s; %s to fetch, %s installed\n", strings.Join(sums, ", "), bytesize.Decimal(download),
 		signed(installed))
 	return err
 }
@@ -167,22 +169,9 @@ func WriteDiff(w io.Writer, changes []Change) error {
 func signed(n int64) string {
 	switch {
 	case n < 0:
-		return "-" + bytesText(-n)
+		return bytesize.Decimal(n)
 	case n > 0:
-		return "+" + bytesText(n)
+		return "+" + bytesize.Decimal(n)
 	}
 	return "±0"
-}
-
-// bytesText prints a number of bytes with three digits or so, in decimal units as package tools do.
-func bytesText(n int64) string {
-	switch {
-	case n >= 1e9:
-		return fmt.Sprintf("%.2f GB", float64(n)/1e9)
-	case n >= 1e6:
-		return fmt.Sprintf("%.1f MB", float64(n)/1e6)
-	case n >= 1e3:
-		return fmt.Sprintf("%.0f kB", float64(n)/1e3)
-	}
-	return fmt.Sprintf("%d B", n)
 }

@@ -165,10 +165,10 @@ func TestDiff(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := `rebuilt   app    1 → 1          ±0
-added     extra  0.1            +5.12 GB
-upgraded  lib    1:2+x~y → 1:3  +1.0 MB
-removed   tool   1              -3 kB
-1 added, 1 removed, 1 upgraded, 1 rebuilt; 2.5 MB to fetch, +5.12 GB installed
+added     extra  0.1            +5.1 GB
+upgraded  lib    1:2+x~y → 1:3  +1 MB
+removed   tool   1              -3.1 kB
+1 added, 1 removed, 1 upgraded, 1 rebuilt; 2.5 MB to fetch, +5.1 GB installed
 `
 	if got := b.String(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

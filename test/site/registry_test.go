@@ -41,11 +41,11 @@ func TestRegistry(t *testing.T) {
 	m.run("! registry import $/docker.tar", "registry is off")
 	m.run("! site config set kubernetes.siteRegistry.quota=lots --yes", "want a size")
 	m.run("site config set kubernetes.siteRegistry.quota=1MiB --yes")
-	m.until("registry list", "of 1.0 MiB")
+	m.until("registry list", "of 1 MiB")
 
 	m.run("! registry import $/truncated.tar", "it is truncated")
 	m.run("! registry import $/context.json", "not a tar file")
-	m.run("! registry import $/large.tar", "has space for 1.0 MiB", "siteRegistry.quota")
+	m.run("! registry import $/large.tar", "has space for 1 MiB", "siteRegistry.quota")
 	m.run("! registry import $/foreign.tar", "it is for linux/s390x", "--platform linux/")
 	m.run("! registry import $/layout", "--name")
 	m.run("registry import $/layout --name apps.example:5000/web:1", "apps.example:5000/web:1 is in")

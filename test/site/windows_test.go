@@ -168,7 +168,7 @@ func (w windowsUser) pushImages() {
 	_, err = z.Write(plain)
 	w.check(errors.Join(err, z.Close()))
 	w.write("docker.tgz", packed.String())
-	w.until("registry list", "of 1.0 MiB")
+	w.until("registry list", "of 1 MiB")
 	w.run(`registry import D:\docker.tgz`, "till:2 is in")
 	w.run(`registry import D:\layout --name apps.example/web:1`, "web:1 is in")
 }

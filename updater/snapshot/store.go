@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/images"
+	"roost/images/bytesize"
 	"roost/images/durable"
 )
 
@@ -199,7 +200,7 @@ func (s *Store) checkSpace(r *Record) error {
 		}
 		if found {
 			need += n
-			parts = append(parts, fmt.Sprintf("%s (%s)", d.Path, size(n)))
+			parts = append(parts, fmt.Sprintf("%s (%s)", d.Path, bytesize.Decimal(n)))
 		}
 	}
 	if len(parts) == 0 {
@@ -216,12 +217,10 @@ func (s *Store) checkSpace(r *Record) error {
 	if want := need + need/20 + slack; want > free+old {
 		return fmt.Errorf(
 			"the rollback snapshot of %s needs %s of /var including headroom, %s are free: %w",
-			strings.Join(parts, " and "), size(want), size(free+old), ErrNoSpace)
+			strings.Join(parts, " and "), bytesize.Decimal(want), bytesize.Decimal(free+old), ErrNoSpace)
 	}
 	return nil
 }
-
-func size(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
 // Prepare records that a snapshot of from's state must be taken when target boots. It must be called before target can
 // boot, and is idempotent.

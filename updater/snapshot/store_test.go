@@ -206,8 +206,8 @@ func TestNoRoom(t *testing.T) {
 			_ = s.Prepare(oldRelease, newRelease) // says so too, and leaves the record
 		}
 		err := f()
-		if !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "/var/lib/db (0.0 MB)") ||
-			!strings.Contains(err.Error(), "67.1 MB of /var") || !strings.Contains(err.Error(), "1.0 MB are free") {
+		if !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "/var/lib/db (1 B)") ||
+			!strings.Contains(err.Error(), "67 MB of /var") || !strings.Contains(err.Error(), "1 MB are free") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/bytesize"
 )
 
 const (
@@ -93,7 +94,7 @@ func (i imageInfo) check(path string) error {
 		return refuse("the image has an empty disk")
 	case i.Size > api.MaxVMImageSize:
 		return refuse("the image has a disk of %s, and the limit is 1 TiB; shrink it, and give the VM a larger disk",
-			size(i.Size))
+			bytesize.Binary(i.Size))
 	}
 	return nil
 }

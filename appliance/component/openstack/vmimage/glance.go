@@ -19,6 +19,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"roost/appliance/api"
+	"roost/images/bytesize"
 )
 
 // Properties of images in glance.
@@ -113,7 +114,7 @@ func (c *Cloud) checkSpace(ctx context.Context, n int64, local func(int64) error
 		free, unknown := strconv.ParseFloat(string(pool.Capabilities.Free), 64)
 		if spare := int64(free * 0.9 * (1 << 30)); unknown == nil && n > spare { // a full Ceph stops all VMs
 			return fmt.Errorf("%w in Ceph: it needs %s, and %s are available; remove images or volumes, or add a disk",
-				errNoSpace, size(n), size(spare))
+				errNoSpace, bytesize.Binary(n), bytesize.Binary(spare))
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"roost/appliance/linux/nbd"
+	"roost/images/bytesize"
 )
 
 // disk reads the contents of an image from qemu-nbd. It is not safe for concurrent use.
@@ -62,7 +63,7 @@ func (im *Importer) openDisk(ctx context.Context, path, format string) (*disk, e
 func (d *disk) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := d.export.ReadAt(p, offset)
 	if errors.Is(err, nbd.ErrRefused) {
-		err = refuse("the image is damaged or truncated: its disk is unreadable after %s", size(offset))
+		err = refuse("the image is damaged or truncated: its disk is unreadable after %s", bytesize.Binary(offset))
 	}
 	return n, err
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/bytesize"
 	"roost/images/filesystem"
 )
 
@@ -85,7 +86,7 @@ func (im *Importer) CheckSpace(n int64) error {
 	spare, err := space(im.Dir)
 	if err == nil && n > spare {
 		err = fmt.Errorf("%w on the controller's state partition: it needs %s, and %s are available; "+
-			"free some with roost release prune", errNoSpace, size(n), size(spare))
+			"free some with roost release prune", errNoSpace, bytesize.Binary(n), bytesize.Binary(spare))
 	}
 	return err
 }
@@ -164,11 +165,4 @@ func Verify(ctx context.Context, r io.Reader, want256, want512 string) (got256, 
 		}
 	}
 	return got256, got512, nil
-}
-
-func size(n int64) string {
-	if n < 1<<30 {
-		return fmt.Sprintf("%.1f MiB", float64(n)/(1<<20))
-	}
-	return fmt.Sprintf("%.1f GiB", float64(n)/(1<<30))
 }
