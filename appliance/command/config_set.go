@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/spec/document"
+	"roost/images/charset"
 )
 
 const (
@@ -95,7 +96,7 @@ func readSetting(c *cobra.Command, file string) ([]byte, error) {
 	if cause := errors.Unwrap(err); cause != nil { // the name may be a password that was given by mistake
 		err = cause
 	}
-	return toUTF8(text), err
+	return charset.Decode(text), err
 }
 
 // apply makes the changes in a *spec.SiteConfig or *spec.Config.

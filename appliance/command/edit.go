@@ -9,11 +9,10 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"roost/appliance/api"
 	"roost/appliance/spec/document"
+	"roost/images/charset"
 	"roost/images/filesystem"
 )
 
@@ -107,18 +106,9 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, applyErr er
 	return stripHeader(edited), nil
 }
 
-// toUTF8 removes a byte order mark, and converts the UTF-16 that programs on Windows may write.
-func toUTF8(text []byte) []byte {
-	plain, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-	if err != nil {
-		return text
-	}
-	return plain
-}
-
 // stripHeader converts text to UTF-8 and removes the header.
 func stripHeader(text []byte) []byte {
-	plain := toUTF8(text)
+	plain := charset.Decode(text)
 	for bytes.HasPrefix(plain, []byte(headerPrefix)) {
 		_, plain, _ = bytes.Cut(plain, []byte("\n"))
 	}

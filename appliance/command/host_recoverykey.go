@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,6 +17,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
+	"roost/images/charset"
 )
 
 // rootFlags name the root key of a site: its file, or the key with which the fleet's copy is encrypted.
@@ -96,15 +96,15 @@ func hostRecoveryKeyCommand() *cobra.Command {
 	return c
 }
 
-// readASCII returns the ASCII text in the first megabyte of a file, which may be in UTF-16 or have a byte order mark.
-func readASCII(path string) (string, error) {
+// readKeyFile returns the text in the first megabyte of a file.
+func readKeyFile(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
 	}
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, 1<<20))
-	return string(slices.DeleteFunc(text, func(b byte) bool { return b == 0 || b > 127 })), err
+	return string(charset.Decode(text)), err
 }
 
 func openToken(c *cobra.Command, path, rootKey, name string) (*api.RecoveryKeys, error) {
@@ -112,13 +112,14 @@ func openToken(c *cobra.Command, path, rootKey, name string) (*api.RecoveryKeys,
 	if err != nil {
 		return nil, err
 	}
-	text, err := readASCII(path)
+	text, err := readKeyFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the token: %w", err)
 	}
 	var token struct{ Record struct{ Escrow []byte } }
 	if json.Unmarshal([]byte(text), &token) != nil || token.Record.Escrow == nil {
-		return nil, errors.New("cannot read the token: want the output of cryptsetup token export --token-id 31 PARTITION")
+		return nil, errors.New("cannot read the token: want the output of cryptsetup token export --token-id 31 " +
+			"PARTITION, saved as UTF-8")
 	}
 	escrow, err := trust.OpenEscrow(token.Record.Escrow, root)
 	if err == nil && escrow.Name != name {
@@ -129,14 +130,14 @@ func openToken(c *cobra.Command, path, rootKey, name string) (*api.RecoveryKeys,
 
 // readRecoveryKeys returns the keys in a file, and the fingerprint if it has one.
 func readRecoveryKeys(path string) (keys []string, fingerprint string, err error) {
-	text, err := readASCII(path)
+	text, err := readKeyFile(path)
 	if err != nil {
 		return nil, "", fmt.Errorf("cannot read the recovery key: %w", err)
 	}
 	keys = regexp.MustCompile(`\b([a-z]{8}-){7}[a-z]{8}\b`).FindAllString(strings.ToLower(text), 3)
 	if len(keys) == 0 || len(keys) > 2 {
-		return nil, "", fmt.Errorf("cannot use %s: want the key of one host, eight groups of eight letters with hyphens",
-			path)
+		return nil, "", fmt.Errorf("cannot use %s: want the key of one host, eight groups of eight letters with "+
+			"hyphens, saved as UTF-8", path)
 	}
 	_, rest, _ := strings.Cut(text, fingerprintLabel)
 	fingerprint, _, _ = strings.Cut(rest, "\n")

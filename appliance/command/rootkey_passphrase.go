@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/trust/passphrase"
+	"roost/images/charset"
 )
 
 const (
@@ -74,7 +75,7 @@ func readPassphrase(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot read the file with the passphrase: %w", errors.Unwrap(err))
 	}
-	line := strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n")
+	line := strings.TrimRight(string(charset.Decode(text)), "\r\n")
 	if line == "" || strings.ContainsAny(line, "\r\n\x00") { // nobody could type it later
 		return "", errors.New("cannot use the file with the passphrase: want one line of text in UTF-8")
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/images/charset"
 )
 
 // readUserData reads a file for cloud-init, which reports its mistakes only inside the guest. It removes what editors
@@ -15,7 +17,7 @@ func readUserData(path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	data = toUTF8(data)
+	data = charset.Decode(data)
 	first, _, _ := bytes.Cut(data, []byte("\n"))
 	switch {
 	case bytes.HasPrefix(first, []byte("#!")) && bytes.HasSuffix(first, []byte("\r")):

@@ -12,6 +12,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"roost/images/charset"
 	"roost/images/yamlerror"
 )
 
@@ -236,6 +237,7 @@ func (d *decoder) document(data []byte) *yaml.Node {
 			fmt.Sprintf("the limit is %d; use source for large content", maxFile))
 		return nil
 	}
+	data = charset.Decode(data)
 	if at := invalidUTF8(data); at >= 0 {
 		line := 1 + bytes.Count(data[:at], []byte("\n"))
 		d.reportAt(
@@ -271,10 +273,9 @@ func (d *decoder) document(data []byte) *yaml.Node {
 	return doc.Content[0]
 }
 
-// invalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1. UTF-16 with a byte order mark is valid YAML
-// too.
+// invalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1.
 func invalidUTF8(data []byte) int {
-	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) || utf8.Valid(data) {
+	if utf8.Valid(data) {
 		return -1
 	}
 	at := 0

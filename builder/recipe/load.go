@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"roost/images/charset"
 	"roost/images/spelling"
 	"roost/images/yamlerror"
 )
@@ -101,7 +102,7 @@ func (w *walk) file(name string, from Position, chain []string) {
 	if top == nil {
 		return
 	}
-	if s := yamlerror.Ignored(data); s != nil {
+	if s := yamlerror.Ignored(charset.Decode(data)); s != nil {
 		w.recipe.warnings = append(w.recipe.warnings, Error{Position{name, s.Line, 1}, s.Problem, s.Hint})
 	}
 	var p part

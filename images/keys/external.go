@@ -19,6 +19,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"roost/images/charset"
 )
 
 //go:embed pkcs11.sh
@@ -51,7 +53,7 @@ func readCommand(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	command := strings.TrimSpace(strings.TrimPrefix(string(text), "\ufeff"))
+	command := strings.TrimSpace(string(charset.Decode(text)))
 	if command == "" || strings.ContainsAny(command, "\r\n\x00") {
 		return "", fmt.Errorf("cannot use %s: want one line of UTF-8 with a program and its arguments", path)
 	}

@@ -25,7 +25,7 @@ const QuoteHint = "if it is a text, quote it"
 
 var prefix = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
-// Locate describes the error that the YAML parser returned for text.
+// Locate describes the error that the YAML parser returned for text, which must be UTF-8.
 func Locate(text []byte, err error) Syntax {
 	s := Syntax{Line: 1, Problem: err.Error(), Hint: "look for an open bracket or quote, a tab, or wrong indentation"}
 	if m := prefix.FindStringSubmatch(s.Problem); m != nil {
@@ -89,11 +89,7 @@ func Ignored(text []byte) *Syntax {
 // firstFailingLine returns the smallest number of leading lines that cause err. The library reports only the line on
 // which the enclosing block starts.
 func firstFailingLine(text []byte, err error) int {
-	newline := "\n"
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) { // UTF-16, little-endian
-		newline = "\n\x00"
-	}
-	lines := strings.SplitAfter(string(text), newline)
+	lines := strings.SplitAfter(string(text), "\n")
 	return sort.Search(len(lines), func(n int) bool {
 		got := yaml.Unmarshal([]byte(strings.Join(lines[:n], "")), new(yaml.Node))
 		return got != nil && got.Error() == err.Error()

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/images/charset"
 )
 
 func TestLocate(t *testing.T) {
@@ -19,7 +21,7 @@ func TestLocate(t *testing.T) {
 		"a: 1\nb: [c, d\ne: 1\n":                                             2,
 	} {
 		utf16 := "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
-		for _, text := range []string{text, utf16} {
+		for _, text := range []string{text, string(charset.Decode([]byte(utf16)))} {
 			err := yaml.Unmarshal([]byte(text), new(yaml.Node))
 			if err == nil {
 				t.Fatalf("%q is valid", text)

@@ -57,6 +57,17 @@ func TestVMXPlans(t *testing.T) {
 	}
 }
 
+func TestVMXEncoding(t *testing.T) {
+	file := func(encoding string) string {
+		return ".encoding = \"" + encoding + "\"\nmemSize = \"64\"\ndisplayName = \"B\xfcro\"\n"
+	}
+	if vm, err := parseVMX(file("windows-1252")); err != nil || vm.Name != "Büro" {
+		t.Errorf("got %+v, %v", vm, err)
+	}
+	_, err := parseVMX(file("EBCDIC"))
+	expectAll(t, fmt.Sprint(err), `unknown encoding "EBCDIC"; save it as UTF-8`)
+}
+
 const till, tillDir = "esxi://source/Till%20[old]", "volumes/data 1/till/"
 
 // newESXi returns a host that has only BusyBox, with a stopped VM.

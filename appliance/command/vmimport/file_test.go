@@ -31,6 +31,8 @@ func TestOVFPlans(t *testing.T) {
 		{ovfContent, plain},
 		{wide, plain},
 		{edit("UTF-8", "ISO-8859-1", "VM Network", "B\xfcro"), plain},
+		{edit("VM Network", "B\xfcro"), "invalid UTF-8; export the VM again, or save the file as UTF-8"},
+		{edit("UTF-8", "EBCDIC"), `unknown encoding "EBCDIC"`},
 		{virtualBox, "64M linux bios pc vmxnet3 disk0@ide disk1@ide { 0 08:00:27:00:00:02 }"},
 		{edit(`"bios"`, `"efi"`, "debian12_64", "windows9_64"), "windows uefi q35"},
 		{edit("00:50:56:00:00:0A", ""), "no MAC address for net0"},

@@ -1,22 +1,19 @@
 package vmimport
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
-	"golang.org/x/text/encoding/charmap"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+	"roost/images/charset"
 )
 
 // envelope is the part of an OVF file (DMTF DSP0243) that an import reads, with extensions of VMware and VirtualBox.
@@ -88,15 +85,11 @@ const (
 
 // parseOVF returns the VM of an OVF file. A disk without a file has a size, and no origin.
 func parseOVF(content string) (*VM, error) {
-	content, _, _ = transform.String(unicode.BOMOverride(transform.Nop), content) // an error leaves invalid XML
-	if !utf8.ValidString(content) {
-		content, _ = charmap.Windows1252.NewDecoder().String(content) // it has all bytes
-	}
-	decoder := xml.NewDecoder(strings.NewReader(content))
-	decoder.CharsetReader = func(_ string, r io.Reader) (io.Reader, error) { return r, nil } // it is UTF-8 by now
+	decoder := xml.NewDecoder(bytes.NewReader(charset.Decode([]byte(content))))
+	decoder.CharsetReader = decodeDeclared
 	var e envelope
 	if err := decoder.Decode(&e); err != nil {
-		return nil, fmt.Errorf("its OVF file is invalid: %v; export the VM again", err)
+		return nil, fmt.Errorf("its OVF file is invalid: %v; export the VM again, or save the file as UTF-8", err)
 	}
 	systems := append(e.Systems, e.Collected...)
 	if len(systems) != 1 || len(e.Nested) > 0 || len(systems[0].Hardware) == 0 {

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"roost/images/charset"
 )
 
 var (
@@ -20,7 +23,7 @@ var (
 // parseSettings parses VMware's lines of the form key = "value". It returns the keys in lower case.
 func parseSettings(content string) settings {
 	out := settings{}
-	for line := range strings.Lines(strings.TrimPrefix(content, "\ufeff")) {
+	for line := range strings.Lines(content) {
 		key, value, found := strings.Cut(line, "=")
 		if value = strings.TrimSpace(value); strings.HasPrefix(value, `"`) {
 			value, _, _ = strings.Cut(value[1:], `"`)
@@ -35,8 +38,23 @@ func parseSettings(content string) settings {
 	return out
 }
 
+// decodeVMX converts a .vmx file to UTF-8.
+func decodeVMX(content string) (string, error) {
+	content = string(charset.Decode([]byte(content)))
+	decoded, err := decodeDeclared(cmp.Or(parseSettings(content)[".encoding"], "UTF-8"), strings.NewReader(content))
+	if err != nil {
+		return "", err
+	}
+	text, err := io.ReadAll(decoded)
+	return string(text), err
+}
+
 // parseVMX parses a .vmx file.
 func parseVMX(content string) (*VM, error) {
+	content, err := decodeVMX(content)
+	if err != nil {
+		return nil, fmt.Errorf(`cannot read its .vmx file: %w; save it as UTF-8, with .encoding = "UTF-8"`, err)
+	}
 	config := parseSettings(content)
 	if config["memsize"] == "" {
 		return nil, errors.New("its .vmx file has no memSize; if the VM is encrypted, decrypt it")

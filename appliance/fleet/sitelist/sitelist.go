@@ -15,11 +15,9 @@ import (
 	"slices"
 	"strings"
 
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
-
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
+	"roost/images/charset"
 )
 
 // Limits of a file.
@@ -87,8 +85,8 @@ func newReader(file []byte) (*csv.Reader, error) {
 	if len(file) > MaxBytes {
 		return nil, fmt.Errorf("it is larger than %d MiB", MaxBytes>>20)
 	}
-	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), file)
-	if err != nil || bytes.IndexByte(decoded, 0) >= 0 {
+	decoded := charset.Decode(file)
+	if bytes.IndexByte(decoded, 0) >= 0 {
 		return nil, errors.New("it is not a text file; save the sheet as CSV UTF-8")
 	}
 	text := strings.NewReplacer("\r\n", "\n", "\r", "\n", "\x1a", "").Replace(string(decoded))

@@ -16,6 +16,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"roost/images/charset"
 	"roost/images/yamlerror"
 )
 
@@ -47,6 +48,7 @@ func read(text []byte, out any, name string, c *checker) error {
 
 // toJSON checks a text against a type, and converts it.
 func toJSON(text []byte, t reflect.Type, name string, c *checker) ([]byte, error) {
+	text = charset.Decode(text)
 	if line := firstInvalidLine(text); line > 0 {
 		return nil, fmt.Errorf("line %d is not UTF-8; save the file as UTF-8", line)
 	}
@@ -84,6 +86,7 @@ func decodeJSON(b []byte, out any) error {
 
 // Warnings lists the parts of a text that [Read] has accepted for out, but ignores or probably misreads.
 func Warnings(text []byte, out any) []string {
+	text = charset.Decode(text)
 	var root yaml.Node
 	var c checker
 	if yaml.Unmarshal(text, &root) != nil || c.check(&root, "the document", reflect.TypeOf(out)) != nil {
@@ -133,12 +136,8 @@ func syntaxError(text []byte, err error) error {
 
 func decodeError(err error) error { return errors.New(strings.TrimPrefix(err.Error(), "yaml: ")) }
 
-// firstInvalidLine returns the number of the first line that is not UTF-8, or 0. UTF-16 with a byte order mark is
-// valid YAML.
+// firstInvalidLine returns the number of the first line that is not UTF-8, or 0.
 func firstInvalidLine(text []byte) int {
-	if bytes.HasPrefix(text, []byte("\xff\xfe")) || bytes.HasPrefix(text, []byte("\xfe\xff")) {
-		return 0
-	}
 	for i, line := range bytes.Split(text, []byte("\n")) {
 		if !utf8.Valid(line) {
 			return i + 1
