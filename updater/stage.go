@@ -167,7 +167,8 @@ func (s *Stage) Run(ctx context.Context) error {
 
 // reconcile retries an order until it succeeds, at intervals that grow from a minute to an hour.
 func (s *Stage) reconcile(ctx context.Context, order StageOrder) {
-	for pause := time.Minute; !order.Suspended; pause = min(2*pause, time.Hour) {
+	backoff := sleep.Backoff{First: time.Minute, Max: time.Hour}
+	for retries := 0; !order.Suspended; retries++ {
 		var err error
 		if order.Reference == "" {
 			err = s.empty()
@@ -179,7 +180,7 @@ func (s *Stage) reconcile(ctx context.Context, order StageOrder) {
 		}
 		s.log.Warn("cannot stage a release, retrying", "release", order.Reference, "error", err)
 		s.report(order, func(status *StageStatus) { status.Error = err.Error() })
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, retries) {
 			return
 		}
 	}

@@ -100,7 +100,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		to = endpoints[0]
 	}
 	var named []string // controllers named as active since the last backoff
-	next := minBackoff
+	backoff := sleep.Backoff{First: minBackoff, Max: maxBackoff}
+	retries := 0
 	limit, isolated := time.Now().Add(searchTimeout), time.Now().Add(electionTime)
 	untried := endpoints[1:]
 	for again := false; ; again = true {
@@ -135,10 +136,10 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			named, to = append(named, active), active
 		case active == "" && len(untried) > 0 && time.Now().After(isolated):
 			to, untried = untried[0], untried[1:]
-		case !sleep.For(r.Context(), next):
+		case !backoff.Wait(r.Context(), retries):
 			return response, nil
 		default:
-			next = min(2*next, maxBackoff)
+			retries++
 			named, to = nil, t.endpoints()[0]
 		}
 	}

@@ -12,14 +12,15 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 // Watch calls each for every change after the given revision, in order, until each returns an error or ctx ends; it
 // returns that error. It reconnects and resumes after a broken connection. If the requested history is compacted, each
 // gets an event of kind "resync" and must list again. Kinds limits the events; none means all.
 func (c *Client) Watch(ctx context.Context, after int64, kinds []string, each func(api.Event) error) error {
-	backoff := time.Second
-	for {
+	backoff := sleep.Backoff{First: time.Second, Max: 15 * time.Second, Jitter: true}
+	for retries := 0; ; retries++ {
 		before := after
 		err := c.stream(ctx, &after, kinds, each)
 		var stop *stopped
@@ -31,16 +32,11 @@ func (c *Client) Watch(ctx context.Context, after int64, kinds []string, each fu
 		case api.Denied.In(err), api.Invalid.In(err), api.NotFound.In(err):
 			return err
 		case after != before:
-			backoff = time.Second
+			retries = 0
 		}
-		timer := time.NewTimer(backoff)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if !backoff.Wait(ctx, retries) {
 			return ctx.Err()
-		case <-timer.C:
 		}
-		backoff = min(2*backoff, 15*time.Second)
 	}
 }
 

@@ -139,7 +139,8 @@ func (a *Agent) Run(ctx context.Context) error {
 
 // reconcileLoop reconciles one component periodically, and with backoff after an error.
 func (a *Agent) reconcileLoop(ctx context.Context, c Component) {
-	backoff := a.Backoff
+	backoff := sleep.Backoff{First: a.Backoff, Max: a.Interval}
+	retries := 0
 	for ctx.Err() == nil {
 		config, changed := a.current()
 		within, cancel := context.WithCancel(ctx)
@@ -152,9 +153,10 @@ func (a *Agent) reconcileLoop(ctx context.Context, c Component) {
 		}()
 		wait := a.Interval
 		if err := a.Ensure(within, c, config); err != nil {
-			wait, backoff = backoff, min(2*backoff, a.Interval)
+			wait = backoff.Delay(retries)
+			retries++
 		} else {
-			backoff = a.Backoff
+			retries = 0
 		}
 		sleep.For(within, wait)
 		cancel()

@@ -138,7 +138,8 @@ func await(ctx context.Context, step Step, report func(error)) error {
 	within, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	last := ""
-	for interval := minPollInterval; ; interval = min(2*interval, maxPollInterval) {
+	backoff := sleep.Backoff{First: minPollInterval, Max: maxPollInterval}
+	for retries := 0; ; retries++ {
 		err := step.Check(within)
 		if err == nil {
 			return nil
@@ -147,7 +148,7 @@ func await(ctx context.Context, step Step, report func(error)) error {
 			last = err.Error()
 			report(err)
 		}
-		if !sleep.For(within, interval) {
+		if !backoff.Wait(within, retries) {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}

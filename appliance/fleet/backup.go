@@ -50,11 +50,13 @@ func (m *Manager) keepBackups(ctx context.Context) {
 		defer m.uploading.Unlock()
 		m.closeOutgoing()
 	}()
-	for delay := m.config.Timing.Retry; sleep.For(ctx, delay); {
+	backoff := sleep.Backoff{First: m.config.Timing.Retry, Max: time.Hour}
+	for failures := 0; backoff.Wait(ctx, failures); {
 		err := m.uploadBackup(ctx, lastSlot(m.config.Site, time.Now()))
 		m.warn(ctx, "cannot upload a backup to the hub; retrying", err)
-		if delay = min(2*delay, time.Hour); err == nil {
-			delay = m.config.Timing.Retry
+		failures++
+		if err == nil {
+			failures = 0
 		}
 	}
 }

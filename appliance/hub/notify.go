@@ -54,7 +54,8 @@ func (h *Hub) finishDelivery(ctx context.Context, r *receiver, d *delivery, err 
 	now := h.config.Now()
 	if r.sending = false; err != nil {
 		r.failures, r.Problem, r.nextHeartbeat = min(r.failures+1, 7), err.Error(), time.Time{}
-		r.next = now.Add(min(notifyRounds*h.config.Interval<<r.failures, 10*time.Minute))
+		backoff := sleep.Backoff{First: notifyRounds * h.config.Interval, Max: 10 * time.Minute}
+		r.next = now.Add(backoff.Delay(r.failures))
 		h.config.Log.Warn("cannot notify a receiver; retrying", "receiver", r.Name, "error", err)
 		return
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/vishvananda/netlink"
 
+	"roost/images/sleep"
 	"roost/pxe/client6"
 	"roost/pxe/locate"
 )
@@ -35,10 +36,11 @@ func (m *machine) fetchRoot() error { return retry(m.con, m.fetchRootOnce) }
 // because a delay and an attempt together may exceed its timeout.
 func retry(con *console, attempt func() error) error {
 	const attempts = 6
+	backoff := sleep.Backoff{First: 10 * time.Second, Max: 160 * time.Second}
 	var err error
 	for i := range attempts {
 		if i > 0 {
-			wait := time.Duration(5<<i) * time.Second
+			wait := backoff.Delay(i - 1)
 			con.warn("%v; trying again in %d s", err, int(wait.Seconds()))
 			time.Sleep(wait)
 			con.step("retrying the network boot")

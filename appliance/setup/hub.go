@@ -41,12 +41,13 @@ func (h *HubLink) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(func() { h.Server.Serve(ctx, calls) })
-	for pause := time.Second; ; pause = min(2*pause, RenewInterval/2) {
+	backoff := sleep.Backoff{First: time.Second, Max: RenewInterval / 2, Jitter: true}
+	for retries := 0; ; retries++ {
 		h.followCharter(ctx)
 		if err := h.session(ctx, calls); ctx.Err() == nil {
 			h.Report(nil, err)
 		}
-		if !sleep.For(ctx, pause) {
+		if !backoff.Wait(ctx, retries) {
 			return
 		}
 	}

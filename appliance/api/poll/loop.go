@@ -42,6 +42,7 @@ func (l *Loop[S, O]) Wake() {
 // Run polls until ctx ends. It logs no failures, because the host's reports fail for the same reasons.
 func (l *Loop[S, O]) Run(ctx context.Context) error {
 	request := api.Poll{BootID: l.BootID, Session: rand.Text()}
+	backoff := sleep.Backoff{First: 125 * time.Millisecond, Max: 2 * time.Second}
 	for failures := 0; ctx.Err() == nil; {
 		attempt, cancel := context.WithTimeout(ctx, Interval+3*time.Second)
 		l.mu.Lock()
@@ -53,7 +54,7 @@ func (l *Loop[S, O]) Run(ctx context.Context) error {
 		case api.NotFound.In(err) || api.Gone.In(err): // a controller without the topic, or a forgotten host
 			sleep.For(attempt, Interval)
 		default:
-			sleep.For(attempt, 125*time.Millisecond<<min(failures, 4))
+			backoff.Wait(attempt, failures)
 			failures++
 		}
 		cancel()

@@ -49,7 +49,8 @@ func isUnreachable(err error) bool {
 // operation, whose further requests would each wait as long.
 func (t *target) do(ctx context.Context, request func(context.Context) error) error {
 	var deadline time.Time
-	for pause := time.Second; ctx.Err() == nil; pause = min(2*pause, maxPause) {
+	backoff := sleep.Backoff{First: time.Second, Max: maxPause}
+	for retries := 0; ctx.Err() == nil; retries++ {
 		limited, cancel := context.WithTimeout(ctx, requestTimeout)
 		err := request(limited)
 		expired := limited.Err() // an interrupted list may have no error
@@ -68,7 +69,7 @@ func (t *target) do(ctx context.Context, request func(context.Context) error) er
 			abort(ctx, err)
 			return cmp.Or(context.Cause(ctx), err)
 		}
-		sleep.For(ctx, pause)
+		backoff.Wait(ctx, retries)
 	}
 	return context.Cause(ctx)
 }

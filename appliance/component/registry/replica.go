@@ -161,7 +161,8 @@ func (r *Registry) gather(ctx context.Context, peers []string, blobs []blob) {
 func (r *Registry) awaitReplica(ctx context.Context, peers []string, i *image) {
 	ctx, cancel := context.WithTimeout(ctx, replicaTimeout)
 	defer cancel()
-	for pause := 50 * time.Millisecond; ; pause = min(2*pause, time.Second) {
+	backoff := sleep.Backoff{First: 50 * time.Millisecond, Max: time.Second}
+	for retries := 0; ; retries++ {
 		var responding []string
 		inventories := r.inventories(ctx, peers)
 		for at, files := range inventories {
@@ -169,7 +170,8 @@ func (r *Registry) awaitReplica(ctx context.Context, peers []string, i *image) {
 				responding = append(responding, peers[at])
 			}
 		}
-		if peers = responding; len(peers) == 0 || slices.ContainsFunc(inventories, i.isIn) || !sleep.For(ctx, pause) {
+		peers = responding
+		if len(peers) == 0 || slices.ContainsFunc(inventories, i.isIn) || !backoff.Wait(ctx, retries) {
 			return
 		}
 	}

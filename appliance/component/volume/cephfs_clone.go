@@ -45,7 +45,8 @@ func parseCloneStatus(out []byte) (cloneStatus, error) {
 // cloneShared creates a shared volume from a source, or finds the existing one. It returns its size. If ctx ends first,
 // the copy continues, and the next call waits for it.
 func (d *Driver) cloneShared(ctx context.Context, from source, to image, r *csi.CapacityRange) (int64, error) {
-	for interval := 100 * time.Millisecond; ; interval = min(2*interval, 5*time.Second) {
+	backoff := sleep.Backoff{First: 100 * time.Millisecond, Max: 5 * time.Second}
+	for retries := 0; ; retries++ {
 		done, err := d.advanceClone(ctx, from, to, r)
 		if done && err == nil {
 			return d.Cluster.growClone(ctx, to, r)
@@ -53,7 +54,7 @@ func (d *Driver) cloneShared(ctx context.Context, from source, to image, r *csi.
 		if err != nil && !failed(err, syscall.EAGAIN) { // all cloners are busy, or one still has the snapshot
 			return 0, err
 		}
-		if !sleep.For(ctx, interval) {
+		if !backoff.Wait(ctx, retries) {
 			return 0, fmt.Errorf("volume %s is still being copied: %w", to, ctx.Err())
 		}
 	}

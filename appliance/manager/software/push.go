@@ -65,7 +65,8 @@ func (m *Manager) register(tx *store.Tx, r *api.Release, by store.Actor) *store.
 // awaitReplica waits until a second controller has a release.
 func (m *Manager) awaitReplica(ctx context.Context, r *store.Release, others []string) error {
 	deadline := time.Now().Add(cmp.Or(m.config.Peers.ReplicaTimeout, 20*time.Second))
-	for pause := 250 * time.Millisecond; ; pause = min(2*pause, 2*time.Second) { // each query slows the replica down
+	backoff := sleep.Backoff{First: 250 * time.Millisecond, Max: 2 * time.Second} // each query slows the replica down
+	for retries := 0; ; retries++ {
 		reached := 0
 		for _, controller := range others {
 			has, err := m.config.Peers.has(ctx, controller, r)
@@ -87,7 +88,7 @@ func (m *Manager) awaitReplica(ctx context.Context, r *store.Release, others []s
 		default:
 			return api.Busy.Errorf("release %s %s is on one controller only so far; the others are still fetching it", r.Name, r.Version)
 		}
-		sleep.For(ctx, pause)
+		backoff.Wait(ctx, retries)
 	}
 }
 

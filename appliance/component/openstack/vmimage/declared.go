@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/images/durable"
+	"roost/images/sleep"
 )
 
 // refusedSuffix marks the file that has the reason why a declared image was refused.
@@ -18,9 +19,9 @@ const refusedSuffix = ".refused"
 
 // backoff delays the next download of a declared image.
 type backoff struct {
-	delay time.Duration
-	until time.Time
-	cause error
+	failures int
+	until    time.Time
+	cause    error
 }
 
 // Import creates a declared image. It is for a loop that retries without end, perhaps on a metered link: a file that
@@ -53,8 +54,8 @@ func (im *Importer) Import(ctx context.Context, c *Cloud, s Source, show func(pr
 	case isRefusal(err):
 		return errors.Join(err, im.recordRefusal(s, err))
 	case transferred && ctx.Err() == nil:
-		delay := min(max(4*last.delay, 15*time.Second), 24*time.Hour)
-		im.failures.Store(s.key(), backoff{delay, time.Now().Add(delay), err})
+		delay := sleep.Backoff{First: 15 * time.Second, Max: 24 * time.Hour}.Delay(2 * last.failures) // it quadruples
+		im.failures.Store(s.key(), backoff{last.failures + 1, time.Now().Add(delay), err})
 	}
 	return err
 }

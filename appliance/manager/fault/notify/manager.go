@@ -14,6 +14,7 @@ import (
 	"roost/appliance/linux/egress"
 	"roost/appliance/manager/fault"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 const (
@@ -418,7 +419,7 @@ func backoff(failures int, since time.Duration) time.Duration {
 	if since >= day {
 		return longBackoff
 	}
-	return min(maxBackoff, minBackoff<<min(failures, 10))
+	return sleep.Backoff{First: minBackoff, Max: maxBackoff}.Delay(failures)
 }
 
 // receiverConditions returns the conditions of a receiver: first the result of its last notification, then its

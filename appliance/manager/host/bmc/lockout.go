@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 // maxRefusals is the number of consecutive refused logins after which a password counts as wrong. iLO and iDRAC
@@ -18,7 +19,7 @@ func loginPause(refusals int) time.Duration {
 	if refusals < maxRefusals {
 		return time.Duration(min(refusals, 1)) * time.Minute
 	}
-	return min(5*time.Minute<<min(refusals-maxRefusals, 4), time.Hour)
+	return sleep.Backoff{First: 5 * time.Minute, Max: time.Hour}.Delay(refusals - maxRefusals)
 }
 
 func (t *target) lockedOut() bool { return t.now.Sub(t.bmc.Checked).Abs() < loginPause(t.bmc.Refusals) }

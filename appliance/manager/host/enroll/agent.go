@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -82,10 +81,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	if err != nil {
 		return a.restartLater(ctx, err.Error())
 	}
-	pause := a.Pause
-	for {
+	backoff := sleep.Backoff{First: 2 * a.Pause, Max: 2 * time.Minute, Jitter: true}
+	for retries := 0; ; retries++ {
 		a.Expect(attemptTimeout)
-		err := a.join(ctx, key, pause+rand.N(pause))
+		err := a.join(ctx, key, backoff.Delay(retries))
 		if err == nil || ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -93,15 +92,14 @@ func (a *Agent) Run(ctx context.Context) error {
 			return fmt.Errorf("%w: %v", ErrInstalled, err)
 		}
 		if api.Gone.In(err) || api.NotFound.In(err) {
-			pause = a.Pause
+			retries = 0
 		}
 		if !errors.Is(err, errRetryNow) {
 			a.logFailure(err)
-			if !sleep.For(ctx, pause+rand.N(pause)) {
+			if !backoff.Wait(ctx, retries) {
 				return ctx.Err()
 			}
 		}
-		pause = min(2*pause, time.Minute)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images/sleep"
 )
 
 const (
@@ -277,7 +278,7 @@ func (p *placer) scheduleRetry() {
 	if !failed {
 		p.Retry = time.Time{}
 	} else if p.Retry.IsZero() {
-		p.Retry = p.now.Add(min(time.Minute<<min(p.Attempts, 5), maxRetryDelay))
+		p.Retry = p.now.Add(sleep.Backoff{First: time.Minute, Max: maxRetryDelay}.Delay(p.Attempts))
 		p.Attempts++
 	}
 }
