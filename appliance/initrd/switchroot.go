@@ -1,13 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"roost/images/subprocess"
 )
 
 // openRoot opens the root image through dm-verity and mounts it with its /etc overlay and /var.
@@ -132,11 +134,11 @@ func deleteInitrd(root string) error {
 type exitError struct {
 	program string
 	code    int
-	output  string
+	cause   error
 }
 
 func (e *exitError) Error() string {
-	return fmt.Sprintf("%s failed with exit status %d: %s", filepath.Base(e.program), e.code, e.output)
+	return fmt.Sprintf("%s failed with %v", filepath.Base(e.program), e.cause)
 }
 
 // runInRoot runs a program chrooted into the verified root image. It drops empty arguments.
@@ -157,12 +159,12 @@ func runInRoot(program string, args ...string) error {
 	cmd.SysProcAttr = &unix.SysProcAttr{Chroot: sysroot}
 	cmd.Dir = "/"
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin", "LC_ALL=C"}
-	out, err := cmd.CombinedOutput()
+	err = subprocess.Run(cmd)
 	if err == nil {
 		return nil
 	}
-	if exit, ok := err.(*exec.ExitError); ok {
-		return &exitError{program: program, code: exit.ExitCode(), output: strings.TrimSpace(string(out))}
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return &exitError{program: program, code: exit.ExitCode(), cause: err}
 	}
 	return fmt.Errorf("cannot run %s: %v", program, err)
 }

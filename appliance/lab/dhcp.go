@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os/exec"
 	"syscall"
+
+	"roost/images/subprocess"
 )
 
 // PublicName resolves to [PublicAddress] at the DNS server of [Lab.StartDHCP].
@@ -16,13 +18,13 @@ func (l *Lab) StartDHCP() error {
 		return nil
 	}
 	return l.Do(func() error { // dnsmasq detaches when it is ready
-		out, err := exec.Command("dnsmasq", "--conf-file=/dev/null", "--user=root", "--no-resolv", "--no-hosts",
+		command := exec.Command("dnsmasq", "--conf-file=/dev/null", "--user=root", "--no-resolv", "--no-hosts",
 			"--interface="+Bridge, "--except-interface=lo", "--bind-interfaces", "--no-ping", "--dhcp-authoritative",
 			"--dhcp-range=10.77.0.100,10.77.0.199,12h", "--host-record="+PublicName+","+PublicAddress, "--local=/test/",
 			"--pid-file="+l.Path("dhcp.pid"), "--dhcp-leasefile="+l.Path("dhcp.leases"),
-			"--log-facility="+l.Path("dhcp.log")).CombinedOutput()
-		if err != nil {
-			return fmt.Errorf("cannot start a DHCP server, which needs Debian's package dnsmasq-base: %v\n%s", err, out)
+			"--log-facility="+l.Path("dhcp.log"))
+		if err := subprocess.Run(command); err != nil {
+			return fmt.Errorf("cannot start a DHCP server, which needs Debian's package dnsmasq-base: %v", err)
 		}
 		return nil
 	})

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"roost/images/subprocess"
 )
 
 // medium is an ext4 file system that holds one disk of a container: its /var, or the file behind a data disk. Freezing
@@ -109,8 +111,8 @@ func (d medium) mount() error {
 	}
 	if !exists(d.image()) {
 		mkfs := exec.Command("mkfs.ext4", "-q", "-E", "lazy_journal_init", d.image(), fmt.Sprint(d.size>>10, "k"))
-		if out, err := mkfs.CombinedOutput(); err != nil {
-			return errors.Join(fmt.Errorf("cannot format %s with e2fsprogs: %v: %s", d.image(), err, out),
+		if err := subprocess.Run(mkfs); err != nil {
+			return errors.Join(fmt.Errorf("cannot format %s with e2fsprogs: %v", d.image(), err),
 				os.RemoveAll(d.image()))
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+
+	"roost/images/subprocess"
 )
 
 // Recording is a directory with a snapshot of a machine's disk and a log of all later writes.
@@ -90,9 +92,9 @@ func reopen(disk, below string) qmpCommand {
 
 // copySparse copies a disk without its holes, or shares its blocks where the file system can.
 func copySparse(ctx context.Context, from, to string) error {
-	out, err := exec.CommandContext(ctx, "cp", "--sparse=always", "--reflink=auto", from, to).CombinedOutput()
+	err := subprocess.Run(exec.CommandContext(ctx, "cp", "--sparse=always", "--reflink=auto", from, to))
 	if err != nil {
-		return fmt.Errorf("cannot copy %s: %w: %s", from, err, out)
+		return fmt.Errorf("cannot copy %s: %w", from, err)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"roost/appliance/lab/uplink"
+	"roost/images/subprocess"
 )
 
 // Addresses of a lab that has sites. Public ones are from the ranges for documentation, because hosts bypass their
@@ -120,8 +121,8 @@ func enableNAT(direct bool) error {
 	}`
 	cmd := exec.Command("nft", "-f", "-")
 	cmd.Stdin = strings.NewReader(fmt.Sprintf(rules+"\n", map[bool]string{true: "accept", false: "reject"}[direct]))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot set up NAT, which needs Debian's package nftables: %v\n%s", err, out)
+	if err := subprocess.Run(cmd); err != nil {
+		return fmt.Errorf("cannot set up NAT, which needs Debian's package nftables: %v", err)
 	}
 	return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0)
 }

@@ -1,7 +1,6 @@
 package linux
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -13,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/images"
+	"roost/images/subprocess"
 )
 
 // Labels of the container images that a release includes. containerd makes an image's name durable at once, but not
@@ -126,11 +126,10 @@ func (m Machine) ctr(ctx context.Context, args ...string) (string, error) {
 
 func runCtr(ctx context.Context, input io.Reader, args ...string) (string, error) {
 	command := exec.CommandContext(ctx, "ctr", append([]string{"--namespace", "k8s.io"}, args...)...)
-	var errs bytes.Buffer
-	command.Stdin, command.Stderr = input, &errs
-	out, err := command.Output()
+	command.Stdin = input
+	out, err := subprocess.Output(command)
 	if err != nil {
-		return "", fmt.Errorf("cannot call the container runtime: %w: %s", err, strings.TrimSpace(errs.String()))
+		return "", fmt.Errorf("cannot call the container runtime: %w", err)
 	}
 	return string(out), nil
 }

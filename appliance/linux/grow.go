@@ -13,6 +13,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"roost/images/subprocess"
 )
 
 // ResizePartition updates the kernel's view of a partition after the partition table has changed. A partition can grow
@@ -54,11 +56,9 @@ func (m Machine) GrowExt4(ctx context.Context, node string, size int64) (bool, e
 	if want := size / block * block; have >= want {
 		return false, nil
 	}
-	out, err := exec.CommandContext(ctx, "resize2fs", m.path(node), strconv.FormatInt(size>>10, 10)+"k").
-		CombinedOutput()
-	if err != nil {
-		return false, fmt.Errorf("cannot grow file system on %s: resize2fs: %w: %s",
-			node, err, strings.TrimSpace(string(out)))
+	command := exec.CommandContext(ctx, "resize2fs", m.path(node), strconv.FormatInt(size>>10, 10)+"k")
+	if err := subprocess.Run(command); err != nil {
+		return false, fmt.Errorf("cannot grow file system on %s: resize2fs: %w", node, err)
 	}
 	return true, nil
 }

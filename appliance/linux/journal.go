@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+
+	"roost/images/subprocess"
 )
 
 // Journal returns the last n lines of a boot's journal, oldest first, and the ID of that boot. boot is the kernel's
@@ -21,12 +23,9 @@ func (m Machine) Journal(ctx context.Context, boot string, n int) (lines []strin
 	}
 	command := exec.CommandContext(ctx, "journalctl", "--boot="+boot, "--lines="+strconv.Itoa(n), "--output=json",
 		"--no-pager", "--quiet")
-	var errs bytes.Buffer
-	command.Stderr = &errs
-	out, err := command.Output()
+	out, err := subprocess.Output(command)
 	if err != nil {
-		return nil, "", fmt.Errorf("cannot read journal of boot %s: %w: %s",
-			boot, err, strings.TrimSpace(errs.String()))
+		return nil, "", fmt.Errorf("cannot read journal of boot %s: %w", boot, err)
 	}
 	return parseJournal(bytes.NewReader(out))
 }

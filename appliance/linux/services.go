@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
+
+	"roost/images/subprocess"
 )
 
 // UnitStarted returns when the main process of a service started, or the zero time if it is not running.
@@ -169,11 +171,9 @@ func (m Machine) pipe(ctx context.Context, input, name string, args ...string) e
 func (m Machine) Run(ctx context.Context, input []byte, name string, args ...string) ([]byte, error) {
 	command := exec.CommandContext(ctx, name, args...)
 	command.Stdin = bytes.NewReader(input)
-	var errs bytes.Buffer
-	command.Stderr = &errs
-	out, err := command.Output()
+	out, err := subprocess.Output(command)
 	if err != nil {
-		return nil, fmt.Errorf("cannot run %s: %w: %s", name, err, strings.TrimSpace(errs.String()))
+		return nil, fmt.Errorf("cannot run %s: %w", name, err)
 	}
 	return out, nil
 }

@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"roost/images/subprocess"
 )
 
 // appArmorHelp explains how to install a profile. The Debian package has one for /usr/bin/roost.
@@ -73,9 +75,8 @@ func makeNamespace(maps []idMap) (int, error) {
 	}()
 	pid := strconv.Itoa(holder.Process.Pid)
 	for _, m := range maps {
-		if out, err := exec.Command(m.program, pid, "0", m.own, "1", "1", m.first,
-			m.count).CombinedOutput(); err != nil {
-			return 0, fmt.Errorf("cannot map IDs: %w: %s", err, bytes.TrimSpace(out))
+		if err := subprocess.Run(exec.Command(m.program, pid, "0", m.own, "1", "1", m.first, m.count)); err != nil {
+			return 0, fmt.Errorf("cannot map IDs: %w", err)
 		}
 	}
 	fd, err := unix.Open("/proc/"+pid+"/ns/user", unix.O_RDONLY, 0)

@@ -16,6 +16,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"time"
+
+	"roost/images/subprocess"
 )
 
 // architecture is the architecture of roost and of the images that it builds.
@@ -129,8 +131,8 @@ func packTree(ctx context.Context, tree, dir, name string, rev revision, flags .
 	file := rev.packageFile(dir, name)
 	cmd := exec.CommandContext(ctx, "dpkg-deb", append(flags, "--root-owner-group", "--build", tree, file)...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("SOURCE_DATE_EPOCH=%d", rev.date.Unix()))
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot build %s: %w: %s", file, err, out)
+	if err := subprocess.Run(cmd); err != nil {
+		return fmt.Errorf("cannot build %s: %w", file, err)
 	}
 	return nil
 }

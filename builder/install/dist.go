@@ -16,10 +16,12 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"time"
 
 	"roost/builder/program"
 	"roost/builder/recipe"
 	"roost/images/keys"
+	"roost/images/subprocess"
 	"roost/recipes"
 )
 
@@ -214,8 +216,9 @@ func (d dist) makeImages(ctx context.Context, dir, roost string) error {
 func run(ctx context.Context, name string, args ...string) error {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // lets it remove its temporary files
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot run %s %s: %w\n%s", filepath.Base(name), strings.Join(args, " "), err, out)
+	cmd.WaitDelay = time.Minute
+	if err := subprocess.Run(cmd); err != nil {
+		return fmt.Errorf("cannot run %s %s: %w", filepath.Base(name), strings.Join(args, " "), err)
 	}
 	return nil
 }

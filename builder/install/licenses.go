@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"roost/builder/program"
+	"roost/images/subprocess"
 )
 
 // licenses returns the license texts of everything linked into the programs: Roost, Go and each module.
@@ -28,7 +29,7 @@ func licenses(programs []string) ([]byte, error) {
 		b.WriteString("The sources have no license. Ask the authors before you redistribute it.\n")
 	}
 	users := map[string][]string{} // modules by license text
-	goroot, err := exec.Command("go", "env", "GOROOT").Output()
+	goroot, err := subprocess.Output(exec.Command("go", "env", "GOROOT"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot find Go's license: %w", err)
 	}
@@ -51,7 +52,7 @@ func licenses(programs []string) ([]byte, error) {
 			}
 		}
 	}
-	out, err := exec.Command("go", args...).Output()
+	out, err := subprocess.Output(exec.Command("go", args...))
 	if err != nil {
 		return nil, fmt.Errorf("cannot find the modules of roost: %w", err)
 	}

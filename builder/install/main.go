@@ -29,6 +29,7 @@ import (
 	"roost/builder"
 	"roost/builder/archive"
 	"roost/builder/program"
+	"roost/images/subprocess"
 	"roost/recipes"
 )
 
@@ -80,9 +81,8 @@ func install(ctx context.Context, prefix string) error {
 	if _, err := makeTree(ctx, dir, "share/zsh/site-functions"); err != nil {
 		return err
 	}
-	if out, err := exec.CommandContext(ctx, "cp", "-rT", "--remove-destination", dir,
-		prefix).CombinedOutput(); err != nil {
-		return fmt.Errorf("cannot install under %s: %w: %s", prefix, err, out)
+	if err := subprocess.Run(exec.CommandContext(ctx, "cp", "-rT", "--remove-destination", dir, prefix)); err != nil {
+		return fmt.Errorf("cannot install under %s: %w", prefix, err)
 	}
 	fmt.Printf("Installed %s. Next: roost keys init, then roost build edge\n", filepath.Join(prefix, "bin/roost"))
 	return nil
@@ -123,7 +123,7 @@ func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 		"bash": "share/bash-completion/completions/roost", "fish": "share/fish/vendor_completions.d/roost.fish",
 		"zsh": filepath.Join(zsh, "_roost"),
 	} {
-		out, err := exec.CommandContext(ctx, roost, "completion", shell).Output()
+		out, err := subprocess.Output(exec.CommandContext(ctx, roost, "completion", shell))
 		if err != nil {
 			return nil, fmt.Errorf("cannot generate completions for %s: %w", shell, err)
 		}
@@ -131,9 +131,9 @@ func makeTree(ctx context.Context, dir, zsh string) ([]string, error) {
 			return nil, err
 		}
 	}
-	if out, err := exec.CommandContext(ctx, roost, "manual",
-		filepath.Join(dir, "share/man/man1")).CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("cannot generate man pages: %w: %s", err, out)
+	manual := exec.CommandContext(ctx, roost, "manual", filepath.Join(dir, "share/man/man1"))
+	if err := subprocess.Run(manual); err != nil {
+		return nil, fmt.Errorf("cannot generate man pages: %w", err)
 	}
 	module, err := program.FindModule(".")
 	if err != nil {

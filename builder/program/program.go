@@ -48,6 +48,7 @@ import (
 	"roost/builder/archive"
 	"roost/builder/cores"
 	"roost/images"
+	"roost/images/subprocess"
 )
 
 // Section is the part of the cache that holds compiled programs.
@@ -150,7 +151,7 @@ var errNoGo = errors.New(
 func installed(ctx context.Context, dir string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", "env", "GOVERSION")
 	cmd.Dir = dir
-	out, err := cmd.Output()
+	out, err := subprocess.Output(cmd)
 	if errors.Is(err, exec.ErrNotFound) {
 		return "", errNoGo
 	}

@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"roost/images/disk"
+	"roost/images/subprocess"
 )
 
 // Inspect describes the content of a disk or disk image for an operator: its partitions, and every file system, RAID,
@@ -166,12 +167,9 @@ func displayName(kind string) string {
 
 // run runs a program and returns its standard output.
 func run(ctx context.Context, name string, args ...string) ([]byte, error) {
-	var stderr strings.Builder
-	command := exec.CommandContext(ctx, name, args...)
-	command.Stderr = &stderr
-	out, err := command.Output()
+	out, err := subprocess.Output(exec.CommandContext(ctx, name, args...))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w: %s", name, err, strings.TrimSpace(stderr.String()))
+		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return out, nil
 }

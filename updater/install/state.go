@@ -9,7 +9,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"strings"
+
+	"roost/images/subprocess"
 )
 
 // File is a file to create on the state partition, such as the identity, the site information or the slot record.
@@ -55,11 +56,11 @@ func (f Ext4) Format(ctx context.Context, device string, offset, size int64, fil
 			return fmt.Errorf("cannot format the state partition: %w", err)
 		}
 	}
-	out, err := exec.CommandContext(ctx, "mkfs.ext4", "-F", "-q", "-L", "state", "-b", "4096",
+	command := exec.CommandContext(ctx, "mkfs.ext4", "-F", "-q", "-L", "state", "-b", "4096",
 		"-E", "nodiscard,root_owner=0:0,offset="+strconv.FormatInt(offset, 10), "-d", stage,
-		device, strconv.FormatInt(size>>10, 10)+"k").CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("cannot format the state partition: mkfs.ext4: %w: %s", err, strings.TrimSpace(string(out)))
+		device, strconv.FormatInt(size>>10, 10)+"k")
+	if err := subprocess.Run(command); err != nil {
+		return fmt.Errorf("cannot format the state partition: mkfs.ext4: %w", err)
 	}
 	return nil
 }

@@ -39,6 +39,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component/ceph/rbd"
+	"roost/images/subprocess"
 )
 
 const (
@@ -98,16 +99,14 @@ func (g *Gateway) run(ctx context.Context, input []byte, out any, args []string)
 	command := exec.CommandContext(ctx, "radosgw-admin", slices.Concat(args, []string{
 		"--conf=/dev/null", "--keyring=/dev/null", "--name=" + g.ceph.User, "--mon-host=" + g.ceph.Monitors,
 	})...)
-	var stderr strings.Builder
 	command.Env = append(os.Environ(), "CEPH_ARGS=--key="+g.ceph.Key) // arguments are public
-	command.Stdin, command.Stderr = bytes.NewReader(input), &stderr
-	text, err := command.Output()
+	command.Stdin = bytes.NewReader(input)
+	text, err := subprocess.Output(command)
 	if err == nil && out != nil {
 		err = json.Unmarshal(text, out)
 	}
 	if err != nil {
-		return fmt.Errorf("cannot run radosgw-admin %s: %w: %s", strings.Join(args, " "), err,
-			api.Sanitize(strings.TrimSpace(stderr.String()), 200))
+		return fmt.Errorf("cannot run radosgw-admin %s: %s", strings.Join(args, " "), api.Sanitize(err.Error(), 200))
 	}
 	return nil
 }

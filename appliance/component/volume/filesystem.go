@@ -13,6 +13,8 @@ import (
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"roost/images/subprocess"
 )
 
 // defaultFileSystem is used if the storage class specifies none.
@@ -123,12 +125,12 @@ func fsck(device, kind string) error {
 	if kind == "xfs" {
 		return nil
 	}
-	out, err := exec.Command("e2fsck", "-p", device).CombinedOutput()
+	err := subprocess.Run(exec.Command("e2fsck", "-p", device))
 	var exitErr *exec.ExitError
 	if err == nil || errors.As(err, &exitErr) && exitErr.Exited() && exitErr.ExitCode() < fsckUnrepaired {
 		return nil
 	}
-	return fmt.Errorf("cannot repair the file system of a volume: %w: %s", err, bytes.TrimSpace(out))
+	return fmt.Errorf("cannot repair the file system of a volume: %w", err)
 }
 
 // growFileSystem grows a mounted file system to the size of its device.

@@ -11,6 +11,8 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
+
+	"roost/images/subprocess"
 )
 
 // mount is an entry of the mount table (proc_pid_mountinfo(5)).
@@ -153,9 +155,8 @@ func removeMountPoint(point string) error {
 
 // call runs a program and includes its output in the error.
 func call(program string, args ...string) error {
-	out, err := exec.Command(program, args...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("cannot %s %s: %w: %s", program, args[len(args)-1], err, strings.TrimSpace(string(out)))
+	if err := subprocess.Run(exec.Command(program, args...)); err != nil {
+		return fmt.Errorf("cannot %s %s: %w", program, args[len(args)-1], err)
 	}
 	return nil
 }

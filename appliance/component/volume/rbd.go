@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"roost/appliance/component/ceph/rbd"
+	"roost/images/subprocess"
 )
 
 // Cluster is a Ceph cluster, accessed through Ceph's command-line tools.
@@ -69,22 +70,21 @@ func (c *Cluster) options() (all []string) {
 func (c *Cluster) call(ctx context.Context, name string, input []byte, args ...string) ([]byte, error) {
 	program := cmp.Or(map[string]string{"rbd": c.Program, "rados": c.Rados, "ceph": c.Ceph}[name], name)
 	cmd := exec.CommandContext(ctx, program, append(c.options(), args...)...)
-	cmd.WaitDelay = 5 * time.Second
-	var out, stderr bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(input), &out, &stderr
-	err := cmd.Run()
+	cmd.Stdin = bytes.NewReader(input)
+	out, err := subprocess.Output(cmd)
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("cannot %s: %w", verb(args), ctx.Err())
 	}
+	var runErr *subprocess.Error
 	var exitErr *exec.ExitError
-	if errors.As(err, &exitErr) {
+	if errors.As(err, &runErr) && errors.As(err, &exitErr) {
 		return nil, &failure{program: name, verb: verb(args), errno: syscall.Errno(exitErr.ExitCode()),
-			stderr: lastLine(stderr.String())}
+			stderr: lastLine(runErr.Messages)}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot %s: %w", verb(args), err)
 	}
-	return out.Bytes(), nil
+	return out, nil
 }
 
 // verb returns the subcommand of a call: the arguments before the first option.

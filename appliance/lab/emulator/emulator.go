@@ -15,6 +15,7 @@ import (
 	"roost/appliance/lab"
 	"roost/builder"
 	"roost/builder/recipe"
+	"roost/images/subprocess"
 )
 
 // wrapper runs QEMU with the unpacked libraries and firmware.
@@ -78,8 +79,8 @@ func unpack(ctx context.Context, w *builder.Builder, dir string) error {
 		if err != nil {
 			return err
 		}
-		if out, err := exec.CommandContext(ctx, "dpkg-deb", "--extract", file, dir).CombinedOutput(); err != nil {
-			return fmt.Errorf("package %s: %w: %s", p.Name, err, out)
+		if err := subprocess.Run(exec.CommandContext(ctx, "dpkg-deb", "--extract", file, dir)); err != nil {
+			return fmt.Errorf("package %s: %w", p.Name, err)
 		}
 	}
 	w.Watch(builder.Event{Stage: "unpack", Done: true, Text: fmt.Sprintf("%d packages", len(list))})
