@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/md5"
 	"crypto/sha256"
-	"crypto/tls"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/xml"
@@ -82,16 +81,13 @@ func (m *Manager) upload(ctx context.Context, to *spec.S3Bucket, name string, co
 }
 
 func (m *Manager) s3Client(to *spec.S3Bucket) (*http.Client, error) {
-	roots, err := m.config.Egress.Roots(to.Authority)
+	transport, err := m.config.Egress.Transport(egress.Options{
+		Guard: egress.Guard{Allow: m.config.Allow}, Authority: to.Authority, HTTP2: true, KeepAlive: true,
+		FallbackProxy: http.ProxyFromEnvironment, // a recipe may have set the unit's environment
+	})
 	if err != nil {
 		return nil, err
 	}
-	proxy := m.config.Egress.ProxyOr(http.ProxyFromEnvironment) // a recipe may have set the unit's environment
-	transport := egress.Guard{Allow: m.config.Allow}.Restrict(&http.Transport{
-		Proxy:           proxy,
-		TLSClientConfig: &tls.Config{RootCAs: roots}, TLSHandshakeTimeout: 10 * time.Second,
-		ExpectContinueTimeout: time.Second, ForceAttemptHTTP2: true,
-	})
 	// Redirects are not followed, because the signature covers the address.
 	return &http.Client{
 		Transport:     transport,

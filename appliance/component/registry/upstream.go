@@ -2,7 +2,6 @@ package registry
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -157,17 +156,14 @@ func (r *Registry) upstreamSources(list []endpoint, b blob) (sources []source) {
 // request logs in to a server and sends one request. Requests share no connections, so that a change of the proxy or
 // the CAs applies to the next one.
 func (r *Registry) request(ctx context.Context, e endpoint, method, path string, offset int64) (*http.Response, error) {
-	roots, err := r.config.Egress.Roots(e.Authority)
-	if err != nil {
-		return nil, classify(e.Name, err)
-	}
 	// A registry in the site's own cluster may have this host's address. The host's own services stay out of reach:
 	// they have no certificate of these CAs, and only an admin can turn TLS off.
 	guard := egress.Guard{Allow: egress.RequireRoutable, Network: r.config.Dial}
-	var base http.RoundTripper = guard.Restrict(&http.Transport{
-		Proxy: r.config.Egress.ProxyOr(nil), DisableCompression: true, IdleConnTimeout: time.Second,
-		TLSClientConfig: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
-	})
+	guarded, err := r.config.Egress.Transport(egress.Options{Guard: guard, Authority: e.Authority, KeepAlive: true})
+	if err != nil {
+		return nil, classify(e.Name, err)
+	}
+	var base http.RoundTripper = guarded
 	options := []name.Option{name.Insecure}
 	if !e.PlainHTTP {
 		base, options = onlyTLS{base}, nil

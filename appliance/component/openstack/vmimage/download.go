@@ -3,7 +3,6 @@ package vmimage
 import (
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -113,14 +112,10 @@ func (im *Importer) copyFile(s Source, path string, report progress) error {
 
 // get sends a request through the host's proxy. Its errors do not contain the URL, which may have credentials.
 func (im *Importer) get(ctx context.Context, location string, header http.Header) (*http.Response, error) {
-	roots, err := im.Egress.Roots("")
+	transport, err := im.Egress.Transport(egress.Options{Guard: egress.Guard{Allow: im.Allow}})
 	if err != nil {
 		return nil, err
 	}
-	transport := egress.Guard{Allow: im.Allow}.Restrict(&http.Transport{
-		Proxy: im.Egress.ProxyOr(nil), DisableCompression: true, DisableKeepAlives: true,
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
-	})
 	client := http.Client{Transport: stall.Transport(transport, stall.DefaultTimeout)}
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, location, nil)
 	if err != nil {

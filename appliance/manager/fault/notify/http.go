@@ -90,15 +90,12 @@ func (m *Manager) request(
 		request.Header[name] = values
 	}
 	request.Header.Set("User-Agent", "Roost")
-	conf, err := m.tlsConfig(r)
+	transport, err := m.config.Egress.Transport(egress.Options{Guard: m.guard(), Authority: r.Authority, HTTP2: true})
 	if err != nil {
 		return nil, err
 	}
 	client := http.Client{
-		Transport: m.guard().Restrict(&http.Transport{
-			Proxy: m.config.Egress.ProxyOr(nil), TLSClientConfig: conf, TLSHandshakeTimeout: connectTimeout,
-			DisableKeepAlives: true, ForceAttemptHTTP2: true, MaxResponseHeaderBytes: 64 << 10,
-		}),
+		Transport: transport,
 		// A redirect would send the notification and its credentials to a destination that no administrator chose.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
