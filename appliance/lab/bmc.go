@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"roost/appliance/lab/redfish"
+	"roost/appliance/linux"
 )
 
 const bmcName = "roost-lab-bmc" // argv[0] of a BMC's process
@@ -59,7 +60,7 @@ func (m *Machine) StartBMC(faults ...redfish.Fault) (b BMC, err error) {
 	}
 	if err == nil {
 		text, _ := json.Marshal(b) // strings and numbers always marshal
-		err = errors.Join(os.WriteFile(m.bmcPath()+".new", text, 0o600), os.Rename(m.bmcPath()+".new", m.bmcPath()))
+		err = linux.Replace(m.bmcPath(), text, 0o600)
 	}
 	if err != nil {
 		return b, fmt.Errorf("cannot start the BMC of %s: %w", m.Name, err)

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"roost/appliance/linux"
 )
 
 // Kind is the type of a machine.
@@ -328,8 +330,5 @@ func (m *Machine) save() error {
 		return err
 	}
 	path := filepath.Join(m.dir, "machine.json") // replaced atomically, because a container reads it at each boot
-	if err := os.WriteFile(path+".new", append(b, '\n'), 0o600); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return linux.Replace(path, append(b, '\n'), 0o600)
 }

@@ -1,11 +1,12 @@
 package guarded
 
 import (
-	"cmp"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"roost/appliance/linux"
 )
 
 // A fence deletes all pods of a host, also those that are not registered. They are therefore frozen too, unless they
@@ -18,12 +19,10 @@ func (r Registry) Exempt(uids []string) error {
 	if slices.Equal(uids, r.exempt()) {
 		return nil
 	}
-	next := r.path(exemptFile + ".new")
-	err := cmp.Or(os.MkdirAll(r.path(), 0o700), os.WriteFile(next, []byte(strings.Join(uids, "\n")), 0o600))
-	if err != nil {
+	if err := os.MkdirAll(r.path(), 0o700); err != nil {
 		return err
 	}
-	return os.Rename(next, r.path(exemptFile))
+	return linux.Replace(r.path(exemptFile), []byte(strings.Join(uids, "\n")), 0o600)
 }
 
 func (r Registry) exempt() []string {

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"os"
 	"time"
+
+	"roost/appliance/linux"
 )
 
 const (
@@ -60,11 +62,7 @@ func (j *journal) compact(b *state) error {
 	if err != nil {
 		return err
 	}
-	fresh := j.path + ".new"
-	if err := os.WriteFile(fresh, text, 0o600); err != nil {
-		return err
-	}
-	if err := os.Rename(fresh, j.path); err != nil {
+	if err := linux.Replace(j.path, text, 0o600); err != nil {
 		return err
 	}
 	j.close()

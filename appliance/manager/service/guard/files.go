@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"roost/appliance/linux"
 )
 
 // The daemon and the guard communicate through files in memory, so that either can restart without the other.
@@ -35,11 +37,8 @@ func (f Files) Read(name string, v any) error {
 // Write replaces a file atomically.
 func (f Files) Write(name string, v any) error {
 	b, err := json.Marshal(v)
-	if err == nil {
-		err = os.WriteFile(f.Path(name+".new"), b, 0o600)
-	}
 	if err != nil {
 		return err
 	}
-	return os.Rename(f.Path(name+".new"), f.Path(name))
+	return linux.Replace(f.Path(name), b, 0o600)
 }
