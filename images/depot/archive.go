@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"roost/images"
+	"roost/images/download"
 	"roost/images/output"
 	"roost/images/release"
 )
@@ -126,7 +127,7 @@ func (a *archive) manifest(ctx context.Context, repository, reference string) ([
 	if m.Size > maxManifest {
 		return nil, fmt.Errorf("manifest %s has %d bytes, limit %d", m.Digest, m.Size, maxManifest)
 	}
-	body, err := a.blob(ctx, repository, m, 0)
+	body, err := a.blob(ctx, repository, m, &download.Position{})
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +141,9 @@ func (a *archive) manifest(ctx context.Context, repository, reference string) ([
 	return data, nil
 }
 
-func (a *archive) blob(_ context.Context, _ string, d release.Descriptor, offset int64) (io.ReadCloser, error) {
+func (a *archive) blob(
+	_ context.Context, _ string, d release.Descriptor, at *download.Position,
+) (io.ReadCloser, error) {
 	s, ok := a.blobs[d.Digest]
 	if !ok {
 		return nil, fmt.Errorf("blob %s is missing: %w (%w)", d.Digest, ErrNotFound, ErrIncomplete)
@@ -148,7 +151,7 @@ func (a *archive) blob(_ context.Context, _ string, d release.Descriptor, offset
 	if s.size != d.Size {
 		return nil, fmt.Errorf("blob %s has %d bytes, want %d: %w", d.Digest, s.size, d.Size, ErrCorrupt)
 	}
-	return io.NopCloser(io.NewSectionReader(a.f, s.offset+offset, s.size-offset)), nil
+	return io.NopCloser(io.NewSectionReader(a.f, s.offset+at.Offset, s.size-at.Offset)), nil
 }
 
 // Export atomically writes releases and their attachments to one archive file. The output is deterministic. It

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"roost/images"
+	"roost/images/download"
 	"roost/images/release"
 )
 
@@ -58,7 +59,7 @@ func (l *layout) checkManifest(m release.Descriptor, deep bool) error {
 	}
 	var errs []error
 	for _, b := range blobs {
-		body, err := l.blob(context.Background(), "", b, 0)
+		body, err := l.blob(context.Background(), "", b, &download.Position{})
 		if err == nil {
 			err = body.Close()
 		}

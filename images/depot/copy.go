@@ -222,9 +222,7 @@ func (d *Depot) streamFrom(
 	if offset == 0 {
 		return d.stream(ctx, repository, x), nil
 	}
-	return resume(ctx, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
-		return d.storage.blob(ctx, repository, x, offset)
-	}, offset, x.Size, d.retry), nil
+	return d.resume(ctx, repository, x, offset), nil
 }
 
 // referrers copies the manifests that refer to the release, and then updates the referrers index.

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/images"
+	"roost/images/download"
 	"roost/images/release"
 	"roost/images/stall"
 )
@@ -56,7 +57,7 @@ type Depot struct {
 type storage interface {
 	tags(ctx context.Context) ([]repoTag, error)
 	manifest(ctx context.Context, repository, reference string) ([]byte, error)
-	blob(ctx context.Context, repository string, d release.Descriptor, offset int64) (io.ReadCloser, error)
+	blob(ctx context.Context, repository string, d release.Descriptor, at *download.Position) (io.ReadCloser, error)
 }
 
 // writer is a storage that can be written to.

@@ -78,6 +78,9 @@ func (e *busyError) Error() string {
 
 func (e *busyError) Unwrap() error { return e.error }
 
+// RetryAfter implements download.Delayer.
+func (e *busyError) RetryAfter() time.Duration { return e.after }
+
 // busy adds the Retry-After delay of resp to err.
 func busy(err error, resp *http.Response) error {
 	if resp.StatusCode != http.StatusTooManyRequests && resp.StatusCode != http.StatusServiceUnavailable {

@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"roost/images"
+	"roost/images/download"
 	"roost/images/durable"
 	"roost/images/filesystem"
 	"roost/images/release"
@@ -221,7 +222,9 @@ func (l *layout) manifest(_ context.Context, repository, reference string) ([]by
 	return data, nil
 }
 
-func (l *layout) blob(_ context.Context, _ string, d release.Descriptor, offset int64) (io.ReadCloser, error) {
+func (l *layout) blob(
+	_ context.Context, _ string, d release.Descriptor, at *download.Position,
+) (io.ReadCloser, error) {
 	f, err := os.Open(l.blobPath(d.Digest))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("blob %s is missing: %w (%w)", d.Digest, ErrNotFound, ErrIncomplete)
@@ -234,7 +237,7 @@ func (l *layout) blob(_ context.Context, _ string, d release.Descriptor, offset 
 		err = fmt.Errorf("blob %s has %d bytes, want %d: %w", d.Digest, info.Size(), d.Size, ErrCorrupt)
 	}
 	if err == nil {
-		_, err = f.Seek(offset, io.SeekStart)
+		_, err = f.Seek(at.Offset, io.SeekStart)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

@@ -96,10 +96,7 @@ func (d *Depot) readSmall(ctx context.Context, repository string, x release.Desc
 
 // stream returns a verifying, resuming reader of a blob.
 func (d *Depot) stream(ctx context.Context, repository string, x release.Descriptor) *verifier {
-	open := func(ctx context.Context, offset int64) (io.ReadCloser, error) {
-		return d.storage.blob(ctx, repository, x, offset)
-	}
-	body := resume(ctx, open, 0, x.Size, d.retry)
+	body := d.resume(ctx, repository, x, 0)
 	return &verifier{r: body, close: body.Close, digest: x.Digest, size: x.Size, hash: sha256.New()}
 }
 

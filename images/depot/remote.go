@@ -18,6 +18,7 @@ import (
 
 	"roost/images"
 	"roost/images/certificates"
+	"roost/images/download"
 	"roost/images/release"
 	"roost/images/stall"
 )
@@ -248,39 +249,20 @@ func (s *remote) manifest(ctx context.Context, repository, reference string) ([]
 }
 
 func (s *remote) blob(
-	ctx context.Context, repository string, d release.Descriptor, offset int64,
+	ctx context.Context, repository string, d release.Descriptor, at *download.Position,
 ) (io.ReadCloser, error) {
 	q := request{method: http.MethodGet, repository: repository, path: repository + "/blobs/" + string(d.Digest),
-		want: []int{http.StatusOK}}
-	if offset > 0 {
-		q.header = http.Header{"Range": {fmt.Sprintf("bytes=%d-", offset)}}
-		q.want = append(q.want, http.StatusPartialContent)
-	}
+		header: http.Header{}, want: []int{http.StatusOK, http.StatusPartialContent}}
+	at.SetRange(q.header)
 	resp, err := s.do(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	if err := skipTo(resp, offset, d.Size); err != nil {
-		return nil, errors.Join(err, resp.Body.Close())
+	body, err := at.Accept(resp)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", err, ErrCorrupt)
 	}
-	return readCloser{throttle(ctx, resp.Body, s.rate), resp.Body}, nil
-}
-
-// skipTo advances the response body to offset. That is a no-op if the server honored the range.
-func skipTo(resp *http.Response, offset, size int64) error {
-	if resp.StatusCode == http.StatusPartialContent {
-		want := fmt.Sprintf("bytes %d-%d/", offset, size-1)
-		if got := resp.Header.Get("Content-Range"); !strings.HasPrefix(got, want) {
-			return fmt.Errorf("requested bytes from %d of %d, got range %q: %w",
-				offset, size, got, ErrCorrupt)
-		}
-		return nil
-	}
-	if resp.ContentLength >= 0 && resp.ContentLength != size {
-		return fmt.Errorf("response has %d bytes instead of %d: %w", resp.ContentLength, size, ErrCorrupt)
-	}
-	_, err := io.CopyN(io.Discard, resp.Body, offset)
-	return err
+	return readCloser{throttle(ctx, body, s.rate), body}, nil
 }
 
 func (s *remote) tags(ctx context.Context) ([]repoTag, error) {

@@ -26,7 +26,6 @@ var ErrStalled = errors.New("the peer stopped sending")
 // Watch cancels a connection when its peer stalls. It is not safe for concurrent use.
 type Watch struct {
 	Context context.Context // canceled when the peer stalls
-	Moved   bool            // the peer made progress at least once
 
 	cancel  context.CancelCauseFunc
 	timeout time.Duration
@@ -55,7 +54,8 @@ func (w *Watch) Stop(n int) (stalled bool) {
 	w.bytes += n
 	w.left -= time.Since(w.started)
 	if w.bytes >= minProgress {
-		w.bytes, w.left, w.Moved = 0, w.timeout, true
+		w.bytes = 0
+		w.left = w.timeout
 	}
 	return errors.Is(context.Cause(w.Context), ErrStalled)
 }
