@@ -17,6 +17,7 @@ import (
 
 	"roost/builder/deb"
 	"roost/builder/distribution"
+	"roost/images/download"
 )
 
 // aptSource is one entry of apt's sources: a base URL and a suite.
@@ -237,7 +238,7 @@ func fetchList(config aptConfig, u *url.URL) ([]byte, error) {
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, statusOf(response)
+		return nil, &download.StatusError{Code: response.StatusCode}
 	}
 	return io.ReadAll(io.LimitReader(response.Body, maxList))
 }

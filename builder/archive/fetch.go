@@ -4,20 +4,18 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"path"
 	"path/filepath"
-	"strconv"
-	"strings"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"roost/images"
+	"roost/images/download"
 	"roost/images/durable"
 	"roost/images/sleep"
 )
@@ -187,7 +185,7 @@ func (t *transfer) run(ctx context.Context) error {
 		return err
 	}
 	t.meter.add(t.name, t.partSize())
-	err := t.retry(ctx, t.urls, t.Tries, func(u *url.URL) (bool, error) { return t.attempt(ctx, u) })
+	err := t.complete(ctx)
 	if isGone(err) {
 		return fmt.Errorf("%w; the mirror no longer has this version, roost lock --update picks newer ones", err)
 	}
@@ -239,107 +237,65 @@ func (t *transfer) partSize() int64 {
 // restart empties the part file.
 func (t *transfer) restart() error {
 	t.meter.add(t.name, -t.partSize())
-	if err := t.part.Truncate(0); err != nil {
-		return &localError{err}
-	}
-	return nil
+	return t.part.Truncate(0)
 }
 
-// attempt resumes the part file from u, and commits it once it is complete.
-func (t *transfer) attempt(ctx context.Context, u *url.URL) (progress bool, err error) {
-	before := t.partSize()
-	if before > t.size {
-		if err := t.restart(); err != nil {
-			return false, err
-		}
-		before = 0
-	}
-	if before < t.size || t.size == 0 {
-		err = t.get(ctx, u, before, func(response *http.Response, body io.Reader) error {
-			return t.receive(response, body, before)
-		})
-	}
-	var status *statusError
-	if errors.As(err, &status) && status.code == http.StatusRequestedRangeNotSatisfiable {
-		return false, errors.Join(err, t.restart())
-	}
-	if err != nil {
-		return t.partSize() > before, err
-	}
-	return t.commit(before > 0)
-}
-
-// receive appends the body of a response to the part file.
-func (t *transfer) receive(response *http.Response, body io.Reader, offset int64) error {
-	if response.StatusCode == http.StatusOK && offset > 0 { // the mirror ignores ranges
+// complete fills the part file and renames it to the blob. If a resumed file is corrupt, its older part may be at
+// fault, so it is fetched again from the start. Otherwise the mirror is at fault, and the others are tried.
+func (t *transfer) complete(ctx context.Context) error {
+	if t.partSize() > t.size {
 		if err := t.restart(); err != nil {
 			return err
 		}
-		offset = 0
 	}
-	if response.StatusCode == http.StatusPartialContent && !continuesAt(response.Header.Get("Content-Range"), offset) {
-		return errors.Join(fmt.Errorf("asked for bytes from %d on, got %q", offset,
-			response.Header.Get("Content-Range")), t.restart())
-	}
-	if n := response.ContentLength; n >= 0 && offset+n != t.size {
-		return &permanentError{fmt.Errorf("the file has %d bytes, want %d: %s", offset+n, t.size, t.advice)}
-	}
-	buffer := make([]byte, 128<<10)
-	for {
-		n, err := body.Read(buffer)
-		if offset+int64(n) > t.size {
-			return errors.Join(&permanentError{fmt.Errorf("received more than the expected %d bytes", t.size)},
-				t.restart())
-		}
-		if n > 0 {
-			if _, err := t.part.WriteAt(buffer[:n], offset); err != nil {
-				return &localError{explainFull(err, t.Cache.dir)}
-			}
-			offset += int64(n)
-			t.meter.add(t.name, int64(n))
-		}
+	d := t.newDownload(t.urls, t.Tries)
+	d.Size = t.size
+	var rejected []error
+	for restarts := 0; len(d.Sources) > 0; {
+		d.Offset = t.partSize()
+		r := d.Open(ctx)
+		err := t.fill(r)
+		_, corrupt := errors.AsType[*DigestError](err)
 		switch {
-		case err == io.EOF && offset < t.size:
-			return fmt.Errorf("the transfer ended after %d of %d bytes", offset, t.size)
-		case err == io.EOF:
-			return nil
-		case err != nil:
+		case err == nil:
+			return t.commit()
+		case (errors.Is(err, download.ErrCannotResume) || corrupt && r.Resumed()) && restarts < t.Tries:
+			restarts++
+			d.Retrying(err)
+		case corrupt || errors.Is(err, errTooLong):
+			err = fmt.Errorf("%s: rejected the mirror's file: %w; %s", r.Source(), err, t.advice)
+			rejected = append(rejected, download.Permanent(err))
+			d.Sources = slices.DeleteFunc(d.Sources, func(s download.Source) bool { return s.Name == r.Source() })
+		case errors.Is(err, download.ErrSize):
+			return errors.Join(append(rejected, fmt.Errorf("%w: %s", err, t.advice))...)
+		default:
+			return errors.Join(append(rejected, err)...)
+		}
+		if err := t.restart(); err != nil {
 			return err
 		}
 	}
+	return errors.Join(rejected...)
 }
 
-// continuesAt reports whether a Content-Range header ("bytes 5-9/10") begins at offset.
-func continuesAt(header string, offset int64) bool {
-	text, ok := strings.CutPrefix(header, "bytes ")
-	first, _, found := strings.Cut(text, "-")
-	n, err := strconv.ParseInt(first, 10, 64)
-	return ok && found && err == nil && n == offset
+// fill appends the rest of the content to the part file, and verifies its digest. It closes r.
+func (t *transfer) fill(r *download.Reader) error {
+	defer r.Close()
+	w := &appender{session: t.session, name: t.name, file: t.part, offset: r.Offset(), limit: t.size}
+	if err := w.receive(r); err != nil {
+		return err
+	}
+	return checkDigest(t.part, t.digest)
 }
 
-// commit verifies the complete part file and renames it to the blob. If a resumed file is corrupt, its older part may
-// be at fault, so it is fetched again from the start. Otherwise the mirror is at fault.
-func (t *transfer) commit(resumed bool) (progress bool, err error) {
-	err = checkDigest(t.part, t.digest)
-	var other *DigestError
-	if errors.As(err, &other) {
-		if err := t.restart(); err != nil {
-			return false, err
-		}
-		if resumed {
-			return true, fmt.Errorf("the resumed download is corrupt, starting over: %w", other)
-		}
-		return false, &permanentError{fmt.Errorf("rejected the mirror's file: %w; %s", other, t.advice)}
-	}
-	if err != nil {
-		return false, &localError{err}
-	}
+// commit renames the verified part file to the blob.
+func (t *transfer) commit() error {
 	path, err := t.Cache.path(SectionBlobs, t.digest.Hex())
 	if err == nil {
 		err = durable.Move(t.partPath(), path)
 	}
 	if err != nil {
-		return false, &localError{explainFull(err, t.Cache.dir)}
+		return explainFull(err, t.Cache.dir)
 	}
-	return true, nil
+	return nil
 }

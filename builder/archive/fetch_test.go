@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -109,7 +108,7 @@ func TestFetchFaults(t *testing.T) {
 			requests: []string{"", " from 50000", " from 50000"},
 		},
 		{name: "stalls for ever", faults: []fault{stallAfter(0)}, sticky: true, requests: []string{"", "", ""},
-			want: "no data received for 100ms (after 3 attempts)", left: "partial"},
+			want: "the peer stopped sending (after 3 attempts)", left: "partial"},
 		{
 			name: "breaks for ever", faults: []fault{cutAfter(0)}, sticky: true, requests: []string{"", "", ""},
 			want: "(after 3 attempts)", left: "partial",
@@ -423,34 +422,6 @@ func TestFetchStopsAtFirstError(t *testing.T) {
 	}
 	if requests := s.taken(); len(requests) > 2 {
 		t.Errorf("%d requests after the first one failed", len(requests))
-	}
-}
-
-func TestFetchHonoursRetryAfter(t *testing.T) {
-	run := (&Source{Cache: testCache(t), Pause: func(int) time.Duration { return 0 }}).start()
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
-	defer cancel()
-	if err := run.wait(ctx, 1, &statusError{code: 503, after: time.Hour}); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("Retry-After was not waited for: %v", err)
-	}
-	if err := run.wait(t.Context(), 1, &statusError{code: 503}); err != nil {
-		t.Error(err)
-	}
-	answer := &http.Response{StatusCode: 429, Header: http.Header{"Retry-After": {"7"}}}
-	var status *statusError
-	if err := statusOf(answer); !errors.As(err, &status) || status.after != 7*time.Second {
-		t.Errorf("%+v", err)
-	}
-}
-
-func TestBackOff(t *testing.T) {
-	var all []time.Duration
-	for attempt := 1; attempt <= 10; attempt++ {
-		all = append(all, backOff(attempt))
-	}
-	if all[0] < 250*time.Millisecond || all[0] > 500*time.Millisecond || slices.Max(all) > 16*time.Second ||
-		all[9] < 8*time.Second {
-		t.Errorf("pauses %v", all)
 	}
 }
 

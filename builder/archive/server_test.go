@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"roost/images"
+	"roost/images/sleep"
 )
 
 // server is a mirror that can be told to misbehave.
@@ -179,7 +180,7 @@ func (s *server) source(t *testing.T) *Source {
 	t.Helper()
 	return &Source{
 		Mirror: s.mirror(t), Cache: testCache(t), Tries: 3,
-		Pause: func(int) time.Duration { return 0 },
+		Backoff: sleep.Backoff{First: time.Nanosecond, Max: time.Nanosecond},
 	}
 }
 

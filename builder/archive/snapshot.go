@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"net/url"
 	"os"
 	"path"
@@ -20,6 +19,7 @@ import (
 
 	"roost/builder/deb"
 	"roost/images"
+	"roost/images/download"
 )
 
 // Request selects the part of the archive that a snapshot covers.
@@ -108,8 +108,7 @@ func (s *session) suite(ctx context.Context, r Request, name string) (Suite, err
 			return Suite{}, err
 		}
 		suite.Packages, err = s.packages(ctx, r, &suite)
-		var refused *permanentError
-		if err == nil || again || suite.FromCache || !errors.As(err, &refused) {
+		if err == nil || again || suite.FromCache || !download.IsPermanent(err) {
 			return suite, err
 		}
 		s.Log.Warn("indexes do not match the release file, fetching both again", "suite", name, "cause", err)
@@ -160,8 +159,7 @@ func (s *session) release(ctx context.Context, r Request, name string) (Suite, e
 func (s *session) fetchRelease(ctx context.Context, r Request, name string, tries int) ([]byte, error) {
 	in := r.directory(name)
 	text, err := s.fetchSmall(ctx, name, path.Join(in, "InRelease"), tries)
-	var refused *permanentError
-	if _, vendor := r.Vendors[name]; !vendor || !errors.As(err, &refused) {
+	if _, vendor := r.Vendors[name]; !vendor || !download.IsPermanent(err) {
 		return text, err
 	}
 	release, plainErr := s.fetchSmall(ctx, name, path.Join(in, "Release"), tries)
@@ -284,13 +282,12 @@ func (s *session) fetchSmall(ctx context.Context, suite, name string, tries int)
 	if len(urls) == 0 {
 		return nil, errors.New("no mirror is configured")
 	}
-	err = s.retry(ctx, urls, tries, func(u *url.URL) (bool, error) {
-		return false, s.get(ctx, u, 0, func(response *http.Response, body io.Reader) (err error) {
-			if text, err = io.ReadAll(io.LimitReader(body, maxInRelease+1)); err == nil && len(text) > maxInRelease {
-				return &permanentError{fmt.Errorf("it is larger than %d bytes", maxInRelease)}
-			}
-			return err
-		})
+	err = s.readMutable(ctx, urls, tries, func(r *download.Reader) (err error) {
+		text, err = io.ReadAll(io.LimitReader(r, maxInRelease+1))
+		if len(text) > maxInRelease {
+			return download.Permanent(fmt.Errorf("%s: it is larger than %d bytes", r.Source(), maxInRelease))
+		}
+		return err
 	})
 	return text, err
 }

@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
-	"strconv"
 	"time"
+
+	"roost/images/download"
+	"roost/images/sleep"
 )
 
 // Source fetches from a mirror into a cache. Cache and Mirror are required; the other fields have usable zero values.
@@ -21,20 +23,17 @@ type Source struct {
 	Cache   *Cache
 	Offline bool // use only the cache
 	Workers int  // concurrent transfers; 0 means 8
-	// Stall is the time without data after which a transfer is aborted and retried; 0 means 30 s.
+	// Stall is the time without progress after which a transfer is aborted and retried; 0 means 30 s.
 	Stall time.Duration
 	// Tries is the maximum number of consecutive attempts without progress; 0 means 5.
 	Tries int
-	// Pause returns the backoff after attempt (1, 2, …) made no progress; nil means 0.5 s, doubling up to 16 s.
-	Pause     func(attempt int) time.Duration
+	// Backoff follows an attempt that has received nothing; zero means 0.5 s, doubling up to 16 s, with jitter.
+	Backoff   sleep.Backoff
 	Transport http.RoundTripper // nil means HTTP with the environment's proxies, and file URLs
 	Now       func() time.Time  // nil means time.Now
 	Progress  func(Progress)    // called about ten times a second, never concurrently; may be nil
 	Log       *slog.Logger      // retries and fallbacks; nil for none
 }
-
-// maxAttempts bounds a transfer from a mirror that sends a few bytes each time.
-const maxAttempts = 200
 
 // session is one call's view of a Source with the defaults filled in.
 type session struct {
@@ -48,14 +47,11 @@ func (s *Source) start() *session {
 	if run.Workers <= 0 {
 		run.Workers = 8
 	}
-	if run.Stall <= 0 {
-		run.Stall = 30 * time.Second
-	}
 	if run.Tries <= 0 {
 		run.Tries = 5
 	}
-	if run.Pause == nil {
-		run.Pause = backOff
+	if run.Backoff == (sleep.Backoff{}) {
+		run.Backoff = sleep.Backoff{First: 500 * time.Millisecond, Max: 16 * time.Second, Jitter: true}
 	}
 	if run.Now == nil {
 		run.Now = time.Now
@@ -77,7 +73,7 @@ func (s *session) close() { s.client.CloseIdleConnections() }
 func checkRedirect(next *http.Request, via []*http.Request) error {
 	from, to := via[len(via)-1].URL, next.URL
 	if len(via) >= 10 || to.Scheme != "https" && (to.Scheme != "http" || from.Scheme != "http") {
-		return &permanentError{fmt.Errorf("it redirects to %s, which is not followed", to.Redacted())}
+		return download.Permanent(fmt.Errorf("it redirects to %s, which is not followed", to.Redacted()))
 	}
 	return nil
 }
@@ -96,173 +92,93 @@ func newTransport(workers int, proxy func(*http.Request) (*url.URL, error)) *htt
 	return t
 }
 
-func backOff(attempt int) time.Duration {
-	pause := 500 * time.Millisecond << min(attempt-1, 5)
-	return pause/2 + rand.N(pause)/2 // jitter, so that workers do not retry at the same time
-}
-
-// permanentError is a failure that retrying the same URL cannot fix.
-type permanentError struct{ cause error }
-
-func (e *permanentError) Error() string { return e.cause.Error() }
-func (e *permanentError) Unwrap() error { return e.cause }
-
-// localError is a failure on this machine, which no other mirror can fix.
-type localError struct{ cause error }
-
-func (e *localError) Error() string { return e.cause.Error() }
-func (e *localError) Unwrap() error { return e.cause }
-
-// statusError is an unsuccessful HTTP response.
-type statusError struct {
-	code  int
-	after time.Duration // from Retry-After
-}
-
-func (e *statusError) Error() string { return fmt.Sprintf("%d %s", e.code, http.StatusText(e.code)) }
-
 // isGone reports whether err means that the mirror does not have the file.
 func isGone(err error) bool {
-	var status *statusError
-	return errors.As(err, &status) && (status.code == http.StatusNotFound || status.code == http.StatusGone)
+	status, ok := errors.AsType[*download.StatusError](err)
+	return ok && (status.Code == http.StatusNotFound || status.Code == http.StatusGone)
 }
 
-// retry calls attempt with each URL in turn until one succeeds. attempt reports whether it made progress. A permanent
-// error removes its URL. Attempts without progress are limited to tries per URL, with backoff.
-func (s *session) retry(
-	ctx context.Context, urls []*url.URL, tries int, attempt func(u *url.URL) (progress bool, err error),
-) error {
-	urls = slices.Clone(urls)
-	var last []error
-	idle := 0
-	for n := 0; len(urls) > 0; n++ {
-		i := n % len(urls)
-		u := urls[i]
-		progress, err := attempt(u)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-		var local *localError
-		if errors.As(err, &local) {
-			return err
-		}
-		err = fmt.Errorf("%s: %w", u.Redacted(), err)
-		var permanent *permanentError
-		if errors.As(err, &permanent) {
-			urls = slices.Delete(urls, i, i+1)
-			last = append(last, err)
-			continue
-		}
-		if idle++; progress {
-			idle = 0
-		}
-		if idle >= tries*len(urls) || n >= maxAttempts {
-			return errors.Join(append(last, fmt.Errorf("%w (after %d attempts)", err, n+1))...)
-		}
-		s.Log.Warn("transfer interrupted, trying again", "url", u.Redacted(), "cause", err, "attempt", n+1)
-		if err := s.wait(ctx, idle, err); err != nil {
-			return err
-		}
+// newDownload returns the download of a file that each of the URLs has.
+func (s *session) newDownload(urls []*url.URL, tries int) download.Download {
+	d := download.Download{
+		Stall: s.Stall, Retries: tries - 1, Backoff: s.Backoff,
+		Retrying: func(cause error) { s.Log.Warn("transfer interrupted, trying again", "cause", cause) },
 	}
-	return errors.Join(last...)
+	for _, u := range urls {
+		open := func(ctx context.Context, at *download.Position) (io.ReadCloser, error) { return s.get(ctx, u, at) }
+		d.Sources = append(d.Sources, download.Source{Name: u.Redacted(), Open: open})
+	}
+	return d
 }
 
-// wait pauses before the next attempt, longer when the mirror asked for it.
-func (s *session) wait(ctx context.Context, idle int, cause error) error {
-	var pause time.Duration
-	if idle > 0 {
-		pause = s.Pause(idle)
-	}
-	var status *statusError
-	if errors.As(cause, &status) && status.after > pause {
-		pause = min(status.after, time.Minute)
-	}
-	if pause <= 0 {
-		return nil
-	}
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-timer.C:
-		return nil
-	}
-}
-
-// get requests u from offset and passes the response to consume. It aborts if no data arrives within the stall
-// timeout.
-func (s *session) get(
-	ctx context.Context, u *url.URL, offset int64, consume func(*http.Response, io.Reader) error,
-) error {
-	stalled := fmt.Errorf("no data received for %v", s.Stall)
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	timer := time.AfterFunc(s.Stall, func() { cancel(stalled) })
-	defer timer.Stop()
+// get requests u from a position.
+func (s *session) get(ctx context.Context, u *url.URL, at *download.Position) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return &permanentError{err}
+		return nil, download.Permanent(err)
 	}
 	request.Header.Set("User-Agent", "roost")
 	if l := findLogin(s.Mirror.logins, u); l != nil && u.User == nil {
 		request.SetBasicAuth(l.user, l.password)
 	}
-	if offset > 0 {
-		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-	}
+	at.SetRange(request.Header)
 	response, err := s.client.Do(request)
+	if wrapped, ok := errors.AsType[*url.Error](err); ok { // it repeats the URL, which the reader adds
+		return nil, wrapped.Err
+	}
 	if err != nil {
-		return causeOf(ctx, err)
+		return nil, err
 	}
-	defer response.Body.Close()
-	if code := response.StatusCode; code != http.StatusOK && !(code == http.StatusPartialContent && offset > 0) {
-		return statusOf(response)
-	}
-	return causeOf(ctx, consume(response, stallReader{response.Body, timer, s.Stall}))
+	return at.Accept(response)
 }
 
-// causeOf replaces "context canceled" with the reason why a request was aborted.
-func causeOf(ctx context.Context, err error) error {
-	var wrapped *url.Error
-	switch {
-	case err == nil:
-		return nil
-	case ctx.Err() != nil:
-		return context.Cause(ctx)
-	case errors.As(err, &wrapped): // it repeats the URL, which the caller adds
-		return wrapped.Err
+// readMutable passes a file of unknown digest to consume. If its download cannot be resumed, it calls consume again
+// with the entire file, from the next URL.
+func (s *session) readMutable(
+	ctx context.Context, urls []*url.URL, tries int, consume func(*download.Reader) error,
+) error {
+	for n := 1; ; n++ {
+		d := s.newDownload(urls, tries)
+		d.Mutable = true
+		r := d.Open(ctx)
+		err := consume(r)
+		r.Close()
+		if !errors.Is(err, download.ErrCannotResume) || n >= tries*len(urls) {
+			return err
+		}
+		d.Retrying(err)
+		if !s.Backoff.Wait(ctx, n-1) {
+			return context.Cause(ctx)
+		}
+		urls = slices.Concat(urls[1:], urls[:1])
 	}
+}
+
+// appender writes a download to a file in the cache, and reports the progress.
+type appender struct {
+	*session
+	name   string
+	file   *os.File
+	offset int64
+	limit  int64 // of the file's size
+}
+
+var errTooLong = errors.New("received more than the expected")
+
+func (a *appender) Write(p []byte) (int, error) {
+	if a.offset+int64(len(p)) > a.limit {
+		return 0, download.Permanent(fmt.Errorf("%w %d bytes", errTooLong, a.limit))
+	}
+	n, err := a.file.WriteAt(p, a.offset)
+	a.offset += int64(n)
+	a.meter.add(a.name, int64(n))
+	if err != nil {
+		return n, explainFull(err, a.Cache.dir)
+	}
+	return n, nil
+}
+
+func (a *appender) receive(r io.Reader) error {
+	_, err := io.CopyBuffer(a, r, make([]byte, 128<<10))
 	return err
-}
-
-func statusOf(response *http.Response) error {
-	e := &statusError{code: response.StatusCode}
-	if seconds, err := strconv.Atoi(response.Header.Get("Retry-After")); err == nil && seconds > 0 {
-		e.after = time.Duration(min(seconds, 3600)) * time.Second
-	}
-	switch {
-	case e.code >= 500, e.code == http.StatusTooManyRequests, e.code == http.StatusRequestTimeout,
-		e.code == http.StatusRequestedRangeNotSatisfiable:
-		return e
-	}
-	return &permanentError{e}
-}
-
-// stallReader resets the stall timer whenever data arrives.
-type stallReader struct {
-	body  io.Reader
-	timer *time.Timer
-	stall time.Duration
-}
-
-func (w stallReader) Read(p []byte) (int, error) {
-	n, err := w.body.Read(p)
-	if n > 0 {
-		w.timer.Reset(w.stall)
-	}
-	return n, err
 }
