@@ -12,12 +12,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/sumdb/dirhash"
 
 	"roost/builder/archive"
-	"roost/images/stall"
+	"roost/images/download"
+	"roost/images/sleep"
 )
 
 // origin is the proxy that the module's import path points to. It is used for "direct" in GOPROXY.
@@ -129,93 +131,72 @@ func (s *Store) fetch(ctx context.Context, m module.Version) (string, error) {
 	return s.Cache.Entry(Section, m.Version)
 }
 
-// attempts is the maximum number of consecutive attempts without progress.
-const attempts = 3
-
-// download writes the content of u to f, and resumes after a broken connection.
+// download replaces the content of f with that of u.
 func (s *Store) download(ctx context.Context, u *url.URL, f *os.File) error {
-	var have int64
-	for failures := 0; ; {
-		n, err := s.attempt(ctx, u, f, have)
-		if err == nil || ctx.Err() != nil || errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		if failures++; n > have {
-			failures = 0
-		}
-		if failures == attempts {
-			return err
-		}
-		have = n
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return err
 	}
+	if err := f.Truncate(0); err != nil {
+		return err
+	}
+	r := download.Download{
+		Sources: []download.Source{source(u)}, Retries: 2,
+		Backoff: sleep.Backoff{First: 500 * time.Millisecond, Max: time.Second, Jitter: true},
+	}.Open(ctx)
+	defer r.Close()
+	_, err := io.Copy(f, progressReader{r, s.Progress})
+	return err
 }
 
-// attempt downloads the bytes after the first have into f, and returns the new size of f.
-func (s *Store) attempt(ctx context.Context, u *url.URL, f *os.File, have int64) (int64, error) {
-	body, from, total, err := open(ctx, u, have)
-	if err != nil {
-		return have, err
-	}
-	defer body.Close()
-	if _, err := f.Seek(from, io.SeekStart); err != nil {
-		return have, err
-	}
-	if err := f.Truncate(from); err != nil {
-		return have, err
-	}
-	w := &counter{w: f, done: from, total: total, progress: s.Progress}
-	if _, err = io.Copy(w, body); err == nil && total >= 0 && w.done != total {
-		err = io.ErrUnexpectedEOF
-	}
-	if err != nil {
-		err = fmt.Errorf("cannot read %s: %w", u.Redacted(), err)
-	}
-	return w.done, err
+// progressReader reports the progress of a download.
+type progressReader struct {
+	download *download.Reader
+	report   func(done, total int64) // may be nil; total is -1 if it is unknown
 }
 
-type counter struct {
-	w           io.Writer
-	done, total int64
-	progress    func(done, total int64)
-}
-
-func (c *counter) Write(p []byte) (int, error) {
-	n, err := c.w.Write(p)
-	c.done += int64(n)
-	if c.progress != nil {
-		c.progress(c.done, c.total)
+func (r progressReader) Read(p []byte) (int, error) {
+	n, err := r.download.Read(p)
+	if n > 0 && r.report != nil {
+		r.report(r.download.Offset(), cmp.Or(r.download.Size(), -1))
 	}
 	return n, err
 }
 
-// open opens u at offset, or at 0 if the server does not support ranges. It returns the actual offset and the total
-// size, which is -1 if unknown.
-func open(ctx context.Context, u *url.URL, offset int64) (body io.ReadCloser, from, total int64, err error) {
-	if u.Scheme == "file" {
-		f, err := os.Open(filepath.FromSlash(u.Path))
-		return f, 0, -1, err
+// source returns the source for a URL of a proxy. Its error for a missing file is [fs.ErrNotExist].
+func source(u *url.URL) download.Source {
+	open := func(ctx context.Context, at *download.Position) (io.ReadCloser, error) {
+		if u.Scheme == "file" {
+			return openFile(filepath.FromSlash(u.Path), at.Offset)
+		}
+		return get(ctx, u, at)
 	}
+	return download.Source{Name: u.Redacted(), Open: open}
+}
+
+func openFile(path string, offset int64) (io.ReadCloser, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, download.Permanent(err)
+	}
+	if _, err := f.Seek(offset, io.SeekStart); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+func get(ctx context.Context, u *url.URL, at *download.Position) (io.ReadCloser, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, u.String(), nil)
 	if err != nil {
-		return nil, 0, 0, err
+		return nil, download.Permanent(err)
 	}
-	if offset > 0 {
-		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
-	}
-	client := http.Client{Transport: stall.Transport(nil, stall.DefaultTimeout)}
-	response, err := client.Do(request)
+	at.SetRange(request.Header)
+	response, err := http.DefaultClient.Do(request)
 	if err != nil {
-		return nil, 0, 0, err
+		return nil, cmp.Or(errors.Unwrap(err), err) // without the URL, which the reader adds
 	}
-	switch response.StatusCode {
-	case http.StatusOK:
-		return response.Body, 0, response.ContentLength, nil
-	case http.StatusPartialContent:
-		return response.Body, offset, offset + response.ContentLength, nil
-	case http.StatusNotFound, http.StatusGone:
-		err = fs.ErrNotExist
-	default:
-		err = errors.New("the server rejected the request")
+	body, err := at.Accept(response)
+	if response.StatusCode == http.StatusNotFound || response.StatusCode == http.StatusGone {
+		return nil, fmt.Errorf("%w: %w", err, fs.ErrNotExist)
 	}
-	return nil, 0, 0, errors.Join(fmt.Errorf("%s: %s: %w", u.Redacted(), response.Status, err), response.Body.Close())
+	return body, err
 }

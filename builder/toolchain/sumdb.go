@@ -13,6 +13,8 @@ import (
 	"golang.org/x/mod/module"
 	"golang.org/x/mod/sumdb"
 	"golang.org/x/mod/sumdb/note"
+
+	"roost/images/download"
 )
 
 // databaseKey is the key of sum.golang.org, as built into the go command.
@@ -85,12 +87,9 @@ func findDatabase(ctx context.Context, name string) (*url.URL, error) {
 }
 
 func readSmall(ctx context.Context, u *url.URL) ([]byte, error) {
-	body, _, _, err := open(ctx, u, 0)
-	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(body, 1<<20))
-	return text, errors.Join(err, body.Close())
+	r := download.Download{Sources: []download.Source{source(u)}, Mutable: true}.Open(ctx)
+	defer r.Close()
+	return io.ReadAll(io.LimitReader(r, 1<<20))
 }
 
 // database implements the operations of a [sumdb.Client] for one lookup. It caches nothing, because the verified

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -86,7 +87,7 @@ func proxy(t *testing.T, have map[string][]byte) (address string, asked *[]strin
 			return
 		}
 		if r.Header.Get("Range") == "" && strings.HasSuffix(r.URL.Path, ".zip") && len(text) > 100 {
-			w.Header().Set("Content-Length", "1000000") // the first connection breaks in the middle
+			w.Header().Set("Content-Length", strconv.Itoa(len(text))) // the first connection breaks in the middle
 			_, _ = w.Write(text[:100])
 			return
 		}
