@@ -224,6 +224,7 @@ func breakingServer(t *testing.T, content []byte, piece int, ranges bool) *httpt
 				t.Errorf("range %q: %v", h, err)
 			}
 			w.Header().Set("Content-Length", fmt.Sprint(len(content)-from))
+			w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, len(content)-1, len(content)))
 			w.WriteHeader(http.StatusPartialContent)
 		} else {
 			w.Header().Set("Content-Length", fmt.Sprint(len(content)))
@@ -242,7 +243,7 @@ func TestImageResumes(t *testing.T) {
 	}
 	packed := enc.EncodeAll(want, nil)
 	s := breakingServer(t, packed, len(packed)/2+1, true)
-	f := &fetcher{client: s.Client(), con: &console{out: devNull(t), last: time.Now()}, pause: func(time.Duration) {}}
+	f := &fetcher{client: s.Client(), con: &console{out: devNull(t), last: time.Now()}}
 	path, err := f.image(s.URL+"/root/x.erofs.zst", filepath.Join(t.TempDir(), "root"))
 	if err != nil {
 		t.Fatal(err)
@@ -254,10 +255,9 @@ func TestImageResumes(t *testing.T) {
 }
 
 func TestImageGivesUp(t *testing.T) {
-	pause := func(time.Duration) {}
 	dir := t.TempDir()
 	dead := breakingServer(t, bytes.Repeat([]byte{1}, 1000), 0, false)
-	f := &fetcher{client: dead.Client(), con: &console{out: devNull(t), last: time.Now()}, pause: pause}
+	f := &fetcher{client: dead.Client(), con: &console{out: devNull(t), last: time.Now()}}
 	if _, err := f.image(dead.URL, filepath.Join(dir, "a")); err == nil {
 		t.Error("a server that never delivers gave no error")
 	}
@@ -291,7 +291,7 @@ func TestImageSurvivesForgetfulServer(t *testing.T) {
 		whole.Config.Handler.ServeHTTP(w, r)
 	}))
 	defer s.Close()
-	f := &fetcher{client: s.Client(), con: &console{out: devNull(t), last: time.Now()}, pause: func(time.Duration) {}}
+	f := &fetcher{client: s.Client(), con: &console{out: devNull(t), last: time.Now()}}
 	f.renew = func() error { asked++; known = true; return nil }
 	path, err := f.image(s.URL+"/root/x.erofs.zst", filepath.Join(t.TempDir(), "root"))
 	if err != nil {
@@ -320,8 +320,8 @@ func TestResumeFromWrongAnswer(t *testing.T) {
 	// A server that ignores Range would splice the start of the file into its middle.
 	content := bytes.Repeat([]byte{7}, 100)
 	s := breakingServer(t, content, 60, false)
-	f := &fetcher{client: s.Client(), con: &console{out: devNull(t), last: time.Now()}, pause: func(time.Duration) {}}
-	r := &resumingReader{fetcher: f, address: s.URL}
+	f := &fetcher{client: s.Client(), con: &console{out: devNull(t), last: time.Now()}}
+	r := f.open(s.URL)
 	defer r.Close()
 	got, err := io.ReadAll(r)
 	if err == nil {

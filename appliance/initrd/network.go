@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/vishvananda/netlink"
 
+	"roost/images/download"
 	"roost/images/sleep"
 	"roost/pxe/client6"
 	"roost/pxe/locate"
@@ -87,7 +88,10 @@ func (m *machine) discoverSite() (*lease, *fetcher, error) {
 	}
 	m.con.step("%s has %s, boot server %s", l.nic, l.address.String(), l.base)
 	m.record.fromLease(l)
-	f := &fetcher{client: newHTTPClient(), con: m.con, pause: time.Sleep, renew: func() error { return m.renew(l) }}
+	f := &fetcher{
+		client: newHTTPClient(), con: m.con, renew: func() error { return m.renew(l) },
+		backoff: sleep.Backoff{First: time.Second, Max: 5 * time.Second},
+	}
 	if m.record.Site, err = locate.Fetch(context.Background(), f.client, l.base); err != nil {
 		m.con.warn("%v", err)
 	}
@@ -131,23 +135,23 @@ func newHTTPClient() *http.Client {
 
 // fetcher downloads from the boot server. The data is untrusted: dm-verity later verifies every block of an image.
 type fetcher struct {
-	client *http.Client
-	con    *console
-	pause  func(time.Duration) // between attempts
-	renew  func() error        // renews the lease with the boot server
+	client  *http.Client
+	con     *console
+	backoff sleep.Backoff // between attempts; each retry prints a line, which feeds the watchdog
+	renew   func() error  // renews the lease with the boot server
 }
 
 // image streams a zstd-compressed file from address into path and returns path.
 func (f *fetcher) image(address, path string) (string, error) {
-	body := &resumingReader{fetcher: f, address: address}
+	body := f.open(address)
 	defer body.Close()
 	start := time.Now()
-	n, err := decompress(path, body)
+	n, err := decompress(path, downloadProgress{body, f.con, filepath.Base(address)})
 	if err != nil {
 		return "", fmt.Errorf("cannot fetch %s: %v", address, err)
 	}
 	f.con.step("fetched %s: %d MB, unpacked to %d MB, in %.1f s",
-		filepath.Base(path), body.offset>>20, n>>20, time.Since(start).Seconds())
+		filepath.Base(path), body.Offset()>>20, n>>20, time.Since(start).Seconds())
 	return path, nil
 }
 
@@ -166,121 +170,73 @@ func decompress(path string, r io.Reader) (int64, error) {
 	return n, errors.Join(err, out.Close())
 }
 
-// resumingReader reads one URL, and resumes at the current offset when the connection breaks or stalls.
-type resumingReader struct {
+// open starts a download that is resumed when its connection breaks or stalls.
+func (f *fetcher) open(address string) *download.Reader {
+	s := &bootFile{fetcher: f, address: address, renewedAt: -1}
+	return download.Download{
+		Sources: []download.Source{{Open: s.request}}, Stall: 20 * time.Second, Retries: 5, Backoff: f.backoff,
+		Retrying: func(cause error) { f.con.warn("%v; resuming", cause) },
+	}.Open(context.Background())
+}
+
+// bootFile is a file on the boot server.
+type bootFile struct {
 	*fetcher
-	address string
-	offset  int64
-	size    int64
-	body    io.ReadCloser
-	cancel  context.CancelFunc
-	stall   *time.Timer
-	broken  int  // failures since the last byte
-	renewed bool // the lease was renewed since the last byte
+	address   string
+	renewedAt int64 // offset at which the lease was last renewed, or -1
 }
 
-const (
-	stallTimeout = 20 * time.Second
-	maxBroken    = 5
-)
-
-func (r *resumingReader) Read(p []byte) (int, error) {
-	for {
-		if r.size > 0 && r.offset == r.size {
-			return 0, io.EOF
-		}
-		n, err := r.readOnce(p)
-		if n > 0 {
-			r.broken, r.renewed = 0, false
-			r.offset += int64(n)
-			r.con.progress("%s: %d of %d MB", filepath.Base(r.address), r.offset>>20, r.size>>20)
-			return n, nil
-		}
-		var refused *refusedError
-		if errors.As(err, &refused) {
-			return 0, err
-		}
-		r.Close()
-		if r.broken++; r.broken > maxBroken {
-			// Not wrapped, so that the decoder does not mistake a broken connection for the end of its input.
-			return 0, fmt.Errorf("the connection broke %d times at byte %d of %d: %v", r.broken, r.offset, r.size, err)
-		}
-		r.con.warn("%v; resuming at byte %d", err, r.offset)
-		r.pause(time.Duration(r.broken) * time.Second)
-	}
-}
-
-func (r *resumingReader) readOnce(p []byte) (int, error) {
-	if r.body == nil {
-		if err := r.open(); err != nil {
-			return 0, err
-		}
-	}
-	r.stall.Reset(stallTimeout)
-	n, err := r.body.Read(p)
-	if n > 0 {
-		return n, nil
-	}
-	if err == io.EOF || err == nil {
-		err = io.ErrUnexpectedEOF // the body is shorter than its declared size
-	}
-	return 0, err
-}
-
-// refusedError is a permanent error that a retry cannot fix.
-type refusedError struct{ text string }
-
-func (e *refusedError) Error() string { return e.text }
-
-func (r *resumingReader) open() error {
-	ctx, cancel := context.WithCancel(context.Background())
-	r.cancel = cancel
-	r.stall = time.AfterFunc(stallTimeout, cancel)
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.address, nil)
+func (b *bootFile) request(ctx context.Context, at *download.Position) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, b.address, nil)
 	if err != nil {
-		return &refusedError{fmt.Sprintf("cannot request %s: %v", r.address, err)}
+		return nil, download.Permanent(err)
 	}
-	want := http.StatusOK
-	if r.offset > 0 {
-		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", r.offset))
-		want = http.StatusPartialContent
-	}
-	resp, err := r.client.Do(req)
+	at.SetRange(request.Header)
+	response, err := b.client.Do(request)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r.body = resp.Body
-	switch {
-	case resp.StatusCode == http.StatusForbidden && !r.renewed:
+	if err := b.checkStatus(response, at.Offset); err != nil {
+		response.Body.Close()
+		return nil, err
+	}
+	return at.Accept(response)
+}
+
+// checkStatus returns an error unless a response is successful. It renews a lease that the boot server has lost.
+func (b *bootFile) checkStatus(response *http.Response, offset int64) error {
+	switch code := response.StatusCode; {
+	case code == http.StatusForbidden && b.renewedAt != offset:
 		// The server requires a valid lease, and this one has expired or was lost. Downloaded data is kept.
-		r.renewed = true
-		if err := r.renew(); err != nil {
-			return &refusedError{fmt.Sprintf("the boot server refuses %s: %s; %v", r.address, resp.Status, err)}
+		b.renewedAt = offset
+		if err := b.renew(); err != nil {
+			return download.Permanent(fmt.Errorf("the boot server refuses %s: %s; %v", b.address, response.Status, err))
 		}
-		r.client.CloseIdleConnections() // they may use the old address
+		b.client.CloseIdleConnections() // they may use the old address
 		return errors.New("the boot server had no lease for this machine")
-	case resp.StatusCode >= 400 && resp.StatusCode < 500 && resp.StatusCode != http.StatusTooManyRequests:
-		return &refusedError{fmt.Sprintf("the boot server refuses %s: %s", r.address, resp.Status)}
-	case resp.StatusCode != want:
-		return fmt.Errorf("the boot server returned %s", resp.Status)
-	case resp.ContentLength <= 0:
-		return &refusedError{fmt.Sprintf("the boot server did not send the size of %s", r.address)}
+	case code >= 400 && code < 500 && code != http.StatusTooManyRequests:
+		return download.Permanent(fmt.Errorf("the boot server refuses %s: %s", b.address, response.Status))
+	case code >= 300:
+		return fmt.Errorf("the boot server returned %s", response.Status)
+	case response.ContentLength <= 0:
+		return download.Permanent(fmt.Errorf("the boot server did not send the size of %s", b.address))
 	}
-	r.size = r.offset + resp.ContentLength
 	return nil
 }
 
-// Close ends the current connection; a later Read opens another.
-func (r *resumingReader) Close() error {
-	if r.stall != nil {
-		r.stall.Stop()
+// downloadProgress prints the progress of a download.
+type downloadProgress struct {
+	download *download.Reader
+	con      *console
+	name     string
+}
+
+func (r downloadProgress) Read(p []byte) (int, error) {
+	n, err := r.download.Read(p)
+	if err != nil && err != io.EOF {
+		// The error is not wrapped, so that the decoder does not mistake a broken connection for the end of its input.
+		return n, errors.New(err.Error())
 	}
-	if r.cancel != nil {
-		r.cancel()
-	}
-	if r.body != nil {
-		r.body.Close()
-		r.body = nil
-	}
-	return nil
+	r.con.progress("%s: %d of %d MB", r.name, r.download.Offset()>>20, r.download.Size()>>20)
+	return n, err
 }
