@@ -9,90 +9,84 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/linux/egress"
+	"roost/images/download"
 	"roost/images/sleep"
 	"roost/images/stall"
 )
 
-// maxFailures is the number of attempts without progress after which a download fails. They take about four minutes.
-const maxFailures = 9
-
-// statusError is an HTTP status that a retry would get again.
-type statusError struct{ error }
-
-// transfer is the state of a download between its attempts.
-type transfer struct {
-	validator string // for If-Range
-	started   bool   // the server has begun to send the file
-	restarts  int    // times that it has sent the file from its start again
-}
+const (
+	maxRetries  = 8 // without progress, after which a download fails; they take about four minutes
+	maxRestarts = 2 // times that a download starts over because it cannot be resumed
+)
 
 // download completes the staged file of a source. It resumes after a failure, as long as attempts make progress.
 func (im *Importer) download(ctx context.Context, s Source, report progress) error {
 	if u, err := url.Parse(s.Location); err == nil && u.Scheme == "file" {
 		return im.copyFile(s, u.Path, report)
 	}
-	if s.SHA256 == "" && s.SHA512 == "" { // nothing would detect that the file has changed since
+	if !s.hasChecksum() { // nothing would detect that the file has changed since
 		im.discard(s)
 	}
-	var t transfer
-	for failures, most := 0, im.staged(s); ; failures++ {
-		err := im.fetch(ctx, s, &t, report)
-		if err == nil {
-			return nil
+	err := im.fetch(ctx, s, report)
+	for restarts := 0; errors.Is(err, download.ErrCannotResume); restarts++ {
+		im.discard(s)
+		if restarts == maxRestarts {
+			break
 		}
-		if have := im.staged(s); have > most {
-			failures, most = 0, have
-		}
-		final := isRefusal(err) || errors.Is(err, errNoSpace) || errors.As(err, new(statusError)) || ctx.Err() != nil
-		if final || !t.started || t.restarts > 1 || failures == maxFailures ||
-			failures > 0 && !sleep.For(ctx, min(time.Second<<failures, time.Minute)) {
-			return fmt.Errorf("cannot download %s: %w", redact(s.Location), err)
-		}
+		err = im.fetch(ctx, s, report)
 	}
+	if err != nil {
+		return fmt.Errorf("cannot download %s: %w", redact(s.Location), err)
+	}
+	return nil
 }
 
-// fetch requests the rest of a file once.
-func (im *Importer) fetch(ctx context.Context, s Source, t *transfer, report progress) error {
-	have, header := im.staged(s), http.Header{}
-	if have > 0 {
-		header.Set("Range", fmt.Sprintf("bytes=%d-", have))
-		if t.validator != "" {
-			header.Set("If-Range", t.validator)
+func (s Source) hasChecksum() bool { return s.SHA256 != "" || s.SHA512 != "" }
+
+// fetch appends the rest of a file to the staged one. It does not retry before the server has begun to send the file,
+// so that a wrong URL or a missing route is reported at once.
+func (im *Importer) fetch(ctx context.Context, s Source, report progress) error {
+	started := false
+	open := func(ctx context.Context, at *download.Position) (io.ReadCloser, error) {
+		body, err := im.request(ctx, s.Location, at)
+		if err != nil && !started {
+			return nil, download.Permanent(err)
 		}
+		started = true
+		return body, err
 	}
-	response, err := im.get(ctx, s.Location, header)
-	if err != nil {
+	r := download.Download{
+		Sources: []download.Source{{Open: open}}, Offset: im.staged(s), Mutable: !s.hasChecksum(),
+		Retries: maxRetries, Backoff: sleep.Backoff{First: 2 * time.Second, Max: time.Minute},
+	}.Open(ctx)
+	defer r.Close()
+	if err := r.Connect(); err != nil {
 		return err
 	}
-	defer response.Body.Close()
-	switch code := response.StatusCode; {
-	case code == http.StatusRequestedRangeNotSatisfiable && have > 0:
-		return nil // it is complete, or the checksum will differ
-	case code == http.StatusOK && have > 0:
-		im.discard(s)
-		have, t.restarts = 0, t.restarts+1
-	case code == http.StatusOK:
-	case code == http.StatusPartialContent &&
-		strings.HasPrefix(response.Header.Get("Content-Range"), fmt.Sprintf("bytes %d-", have)):
-	case code >= 500 || code == http.StatusTooManyRequests:
-		return fmt.Errorf("the server returned status %d", code)
-	default:
-		return statusError{fmt.Errorf("the server returned %d %s; check the URL", code, http.StatusText(code))}
+	total := r.Size()
+	return im.stage(s, r, total, func(done int64) { report(api.VMImageDownloading, done, total) })
+}
+
+// request requests a file from a position.
+func (im *Importer) request(ctx context.Context, location string, at *download.Position) (io.ReadCloser, error) {
+	header := http.Header{}
+	at.SetRange(header)
+	response, err := im.get(ctx, location, header)
+	if err != nil {
+		return nil, err
 	}
-	t.started, t.validator = true, response.Header.Get("Last-Modified")
-	if tag := response.Header.Get("ETag"); strings.HasPrefix(tag, `"`) { // If-Range does not accept a weak one
-		t.validator = tag
+	body, err := at.Accept(response)
+	switch _, isStatus := errors.AsType[*download.StatusError](err); {
+	case isStatus && download.IsPermanent(err):
+		return nil, fmt.Errorf("the server returned %w; check the URL", err)
+	case isStatus:
+		return nil, fmt.Errorf("the server returned %w", err)
 	}
-	total := int64(0)
-	if response.ContentLength > 0 {
-		total = have + response.ContentLength
-	}
-	return im.stage(s, response.Body, total, func(done int64) { report(api.VMImageDownloading, done, total) })
+	return body, err
 }
 
 func (im *Importer) copyFile(s Source, path string, report progress) error {
