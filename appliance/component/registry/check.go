@@ -40,7 +40,7 @@ func CheckPull(ctx context.Context, through http.RoundTripper, site, image strin
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var v verdict
-	response, err := send(ctx, through, http.MethodGet, target, 0)
+	response, err := send(ctx, through, http.MethodGet, target, nil)
 	if err == nil {
 		defer response.Body.Close()
 		err = json.NewDecoder(io.LimitReader(response.Body, maxManifest)).Decode(&v)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/download"
 )
 
 const (
@@ -86,16 +87,17 @@ func (r *Registry) retryDownloads(s *state) {
 }
 
 // sources returns where a missing blob can be fetched, nearest first.
-func (r *Registry) sources(s *state, i *image, b blob, secret *secret) (list []source) {
+func (r *Registry) sources(s *state, i *image, b blob, secret *secret) (list []download.Source) {
 	if i.Source == api.ImagePrivate { // it may share layers with a public image
-		list = append(list, func(_ context.Context, offset int64) (io.ReadCloser, error) {
+		open := func(_ context.Context, at *download.Position) (io.ReadCloser, error) {
 			public, err := r.files.open(b.Digest.Hex())
 			if err != nil {
 				return nil, errNotFound
 			}
-			_, err = public.Seek(offset, io.SeekStart)
+			_, err = public.Seek(at.Offset, io.SeekStart)
 			return public, err
-		})
+		}
+		list = append(list, download.Source{Open: open})
 	} else {
 		secret = nil
 	}

@@ -5,22 +5,24 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
-	"fmt"
 	"hash"
 	"io"
 	"io/fs"
 	"os"
 	"sync"
 
+	"roost/images/download"
 	"roost/images/durable"
+	"roost/images/stall"
 )
 
-// source opens a blob at an offset.
-type source func(ctx context.Context, offset int64) (io.ReadCloser, error)
+// sourceTimeout covers all requests of a login and the one for the blob. The transport of each source has a shorter
+// limit for a single request.
+const sourceTimeout = 4 * stall.DefaultTimeout
 
-// download is a blob on its way to the disk. All requests for the blob share it, and read its file while it grows:
+// transfer is a blob on its way to the disk. All requests for the blob share it, and read its file while it grows:
 // containerd abandons a pull that makes no progress, and a layer may take an hour on a thin link.
-type download struct {
+type transfer struct {
 	size int64
 
 	mu       sync.Mutex // guards the fields below
@@ -35,7 +37,7 @@ type progress struct {
 	err     error
 }
 
-func (d *download) set(change func(*progress)) {
+func (d *transfer) set(change func(*progress)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	change(&d.progress)
@@ -44,7 +46,7 @@ func (d *download) set(change func(*progress)) {
 }
 
 // await waits until a condition holds or the download ends.
-func (d *download) await(ctx context.Context, holds func(progress) bool) (progress, error) {
+func (d *transfer) await(ctx context.Context, holds func(progress) bool) (progress, error) {
 	for {
 		d.mu.Lock()
 		p, changed := d.progress, d.changed
@@ -61,7 +63,7 @@ func (d *download) await(ctx context.Context, holds func(progress) bool) (progre
 }
 
 // download starts or joins the download of a blob. It returns nil if the blob is stored.
-func (f *files) download(key string, size int64, sources []source) (d *download, joined bool) {
+func (f *files) download(key string, size int64, sources []download.Source) (d *transfer, joined bool) {
 	f.mu.Lock()
 	if f.size(key) == size {
 		f.mu.Unlock()
@@ -71,7 +73,7 @@ func (f *files) download(key string, size int64, sources []source) (d *download,
 		f.mu.Unlock()
 		return d, true
 	}
-	d = &download{size: size, changed: make(chan struct{})}
+	d = &transfer{size: size, changed: make(chan struct{})}
 	f.downloads[key] = d
 	f.mu.Unlock()
 	f.start(func(ctx context.Context) {
@@ -87,8 +89,8 @@ func (f *files) download(key string, size int64, sources []source) (d *download,
 // awaitDownload waits until the download of a blob ends or meets a condition. If it joins one that fails, it tries
 // again, because its own sources may differ.
 func (f *files) awaitDownload(
-	ctx context.Context, key string, size int64, sources []source, holds func(progress) bool,
-) (*download, error) {
+	ctx context.Context, key string, size int64, sources []download.Source, holds func(progress) bool,
+) (*transfer, error) {
 	for first := true; ; first = false {
 		d, joined := f.download(key, size, sources)
 		if d == nil {
@@ -101,13 +103,15 @@ func (f *files) awaitDownload(
 }
 
 // fetch returns when a blob is stored.
-func (f *files) fetch(ctx context.Context, key string, size int64, sources []source) error {
+func (f *files) fetch(ctx context.Context, key string, size int64, sources []download.Source) error {
 	_, err := f.awaitDownload(ctx, key, size, sources, func(progress) bool { return false })
 	return err
 }
 
 // stream returns a blob as soon as it begins to arrive.
-func (f *files) stream(ctx context.Context, key string, size int64, sources []source) (io.ReadSeekCloser, error) {
+func (f *files) stream(
+	ctx context.Context, key string, size int64, sources []download.Source,
+) (io.ReadSeekCloser, error) {
 	d, err := f.awaitDownload(ctx, key, size, sources, func(p progress) bool { return p.started })
 	if err != nil {
 		return nil, err
@@ -126,7 +130,7 @@ func (f *files) stream(ctx context.Context, key string, size int64, sources []so
 }
 
 // fill continues the partial file of a blob from each source in turn, for as long as that makes progress.
-func (f *files) fill(ctx context.Context, key string, d *download, sources []source) error {
+func (f *files) fill(ctx context.Context, key string, d *transfer, sources []download.Source) error {
 	if err := f.makeDirs(); err != nil {
 		return err
 	}
@@ -136,26 +140,19 @@ func (f *files) fill(ctx context.Context, key string, d *download, sources []sou
 		return err
 	}
 	defer file.Close()
-	w := &partialFile{file: file, sum: sha256.New(), download: d}
+	w := &partialFile{file: file, sum: sha256.New(), transfer: d}
 	if w.written, err = io.Copy(w.sum, file); err != nil {
 		return err
 	}
 	if _, available, err := f.space(); err != nil || available < d.size-w.written {
 		return cmp.Or(err, errors.New("the controller's disk is nearly full"))
 	}
-	var failures []error
-	for _, open := range sources {
-		for before := int64(-1); before < w.written && w.written < d.size; {
-			before = w.written
-			if err := w.append(ctx, open); err != nil && before == w.written {
-				failures = append(failures, err)
-			}
+	if w.written < d.size {
+		if err := w.complete(ctx, sources); err != nil {
+			return err
 		}
 	}
-	switch {
-	case w.written < d.size:
-		return cmp.Or(errors.Join(failures...), errNotFound)
-	case !matches(key, w.sum):
+	if !matches(key, w.sum) {
 		return errors.Join(errCorrupt, os.Remove(path))
 	}
 	return durable.Move(path, f.path(blobDir, key))
@@ -166,27 +163,32 @@ type partialFile struct {
 	file     *os.File
 	sum      hash.Hash
 	written  int64
-	download *download
+	transfer *transfer
 }
 
-func (w *partialFile) append(ctx context.Context, open source) error {
-	body, err := open(ctx, w.written)
-	if err != nil {
+// complete appends the rest of the blob. It retries no source that makes no progress, because the client does.
+func (w *partialFile) complete(ctx context.Context, sources []download.Source) error {
+	if len(sources) == 0 {
+		return errNotFound
+	}
+	r := download.Download{Sources: sources, Offset: w.written, Size: w.transfer.size, Stall: sourceTimeout}.Open(ctx)
+	defer r.Close()
+	if err := r.Connect(); err != nil {
 		return err
 	}
-	defer body.Close()
-	w.download.set(func(p *progress) { p.started, p.written = true, w.written })
-	if _, err := io.CopyN(w, body, w.download.size-w.written); err != nil {
-		return fmt.Errorf("the download ended at byte %d of %d: %v", w.written, w.download.size, err)
-	}
-	return nil
+	w.transfer.set(func(p *progress) {
+		p.started = true
+		p.written = w.written
+	})
+	_, err := io.CopyN(w, r, w.transfer.size-w.written)
+	return err
 }
 
 func (w *partialFile) Write(data []byte) (int, error) {
 	n, err := w.file.Write(data)
 	w.sum.Write(data[:n])
 	w.written += int64(n)
-	w.download.set(func(p *progress) { p.written = w.written })
+	w.transfer.set(func(p *progress) { p.written = w.written })
 	return n, err
 }
 
@@ -194,13 +196,13 @@ func (w *partialFile) Write(data []byte) (int, error) {
 type growingFile struct {
 	ctx      context.Context // of the request; Read cannot take one
 	file     *os.File
-	download *download
+	transfer *transfer
 	content  *io.SectionReader
 }
 
 func (g *growingFile) Read(data []byte) (int, error) {
 	at, _ := g.content.Seek(0, io.SeekCurrent) // it cannot fail
-	p, err := g.download.await(g.ctx, func(p progress) bool { return p.written > at || at >= g.download.size })
+	p, err := g.transfer.await(g.ctx, func(p progress) bool { return p.written > at || at >= g.transfer.size })
 	if err != nil {
 		return 0, err
 	}

@@ -42,13 +42,13 @@ type files struct {
 	start  func(func(context.Context))
 
 	mu        sync.Mutex // guards the fields below
-	downloads map[string]*download
+	downloads map[string]*transfer
 	held      map[string]time.Time // blobs of pushes in progress
 	swept     bool
 }
 
 func newFiles(config Config, start func(func(context.Context))) *files {
-	return &files{config: config, start: start, downloads: map[string]*download{}, held: map[string]time.Time{}}
+	return &files{config: config, start: start, downloads: map[string]*transfer{}, held: map[string]time.Time{}}
 }
 
 func (f *files) path(dir, key string) string { return filepath.Join(f.config.Dir, dir, key) }

@@ -15,6 +15,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/images"
+	"roost/images/download"
 	"roost/images/sleep"
 	"roost/images/stall"
 )
@@ -53,20 +54,21 @@ func (r *Registry) ServeReplica(w http.ResponseWriter, request *http.Request) {
 	fail(w, refuse(http.StatusNotFound, "BLOB_UNKNOWN", "this controller does not have the blob"))
 }
 
-func (r *Registry) askPeer(ctx context.Context, peer, key string, offset int64) (io.ReadCloser, error) {
+func (r *Registry) askPeer(ctx context.Context, peer, key string, at *download.Position) (io.ReadCloser, error) {
 	through := stall.Transport(r.config.Peers, peerTimeout)
-	response, err := send(ctx, through, http.MethodGet, peer+replicaPath+key, offset)
+	response, err := send(ctx, through, http.MethodGet, peer+replicaPath+key, at)
 	if err != nil {
 		return nil, err
 	}
-	return bodyFrom(response, offset)
+	return at.Accept(response)
 }
 
-func (r *Registry) peerSources(peers []string, key string) (list []source) {
+func (r *Registry) peerSources(peers []string, key string) (list []download.Source) {
 	for _, peer := range peers {
-		list = append(list, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
-			return r.askPeer(ctx, peer, key, offset)
-		})
+		open := func(ctx context.Context, at *download.Position) (io.ReadCloser, error) {
+			return r.askPeer(ctx, peer, key, at)
+		}
+		list = append(list, download.Source{Open: open})
 	}
 	return list
 }
@@ -77,7 +79,7 @@ func (r *Registry) inventories(ctx context.Context, peers []string) []map[string
 	var group sync.WaitGroup
 	for at, peer := range peers {
 		group.Go(func() {
-			body, err := r.askPeer(ctx, peer, "", 0)
+			body, err := r.askPeer(ctx, peer, "", &download.Position{})
 			if err != nil {
 				return
 			}

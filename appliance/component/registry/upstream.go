@@ -19,6 +19,7 @@ import (
 	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/images"
+	"roost/images/download"
 	"roost/images/stall"
 )
 
@@ -86,7 +87,7 @@ func (r *Registry) resolve(ctx context.Context, list []endpoint, n Name, patient
 			timeout = stall.DefaultTimeout
 		}
 		limited, cancel := context.WithTimeout(ctx, timeout)
-		response, err := r.request(limited, e, http.MethodHead, manifestsEndpoint+"/"+n.reference(), 0)
+		response, err := r.request(limited, e, http.MethodHead, manifestsEndpoint+"/"+n.reference(), nil)
 		cancel()
 		if err != nil {
 			failures = append(failures, err)
@@ -106,7 +107,7 @@ func (r *Registry) resolve(ctx context.Context, list []endpoint, n Name, patient
 func (r *Registry) fetchManifest(ctx context.Context, list []endpoint, n Name) (*manifest, error) {
 	var failures []error
 	for _, e := range list {
-		response, err := r.request(ctx, e, http.MethodGet, manifestsEndpoint+"/"+n.reference(), 0)
+		response, err := r.request(ctx, e, http.MethodGet, manifestsEndpoint+"/"+n.reference(), nil)
 		if err != nil {
 			failures = append(failures, err)
 			continue
@@ -136,26 +137,29 @@ func readManifest(body io.Reader, header http.Header, n Name) (*manifest, error)
 }
 
 // upstreamSources returns the servers of a blob.
-func (r *Registry) upstreamSources(list []endpoint, b blob) (sources []source) {
+func (r *Registry) upstreamSources(list []endpoint, b blob) (sources []download.Source) {
 	path := blobsEndpoint + "/" + string(b.Digest)
 	if b.MediaType != "" {
 		path = manifestsEndpoint + "/" + string(b.Digest)
 	}
 	for _, e := range list {
-		sources = append(sources, func(ctx context.Context, offset int64) (io.ReadCloser, error) {
-			response, err := r.request(ctx, e, http.MethodGet, path, offset)
+		open := func(ctx context.Context, at *download.Position) (io.ReadCloser, error) {
+			response, err := r.request(ctx, e, http.MethodGet, path, at)
 			if err != nil {
 				return nil, err
 			}
-			return bodyFrom(response, offset)
-		})
+			return at.Accept(response)
+		}
+		sources = append(sources, download.Source{Open: open})
 	}
 	return sources
 }
 
 // request logs in to a server and sends one request. Requests share no connections, so that a change of the proxy or
 // the CAs applies to the next one.
-func (r *Registry) request(ctx context.Context, e endpoint, method, path string, offset int64) (*http.Response, error) {
+func (r *Registry) request(
+	ctx context.Context, e endpoint, method, path string, at *download.Position,
+) (*http.Response, error) {
 	// A registry in the site's own cluster may have this host's address. The host's own services stay out of reach:
 	// they have no certificate of these CAs, and only an admin can turn TLS off.
 	guard := egress.Guard{Allow: egress.RequireRoutable, Network: r.config.Dial}
@@ -186,18 +190,20 @@ func (r *Registry) request(ctx context.Context, e endpoint, method, path string,
 	if e.namespace != "" {
 		target.RawQuery = url.Values{"ns": {e.namespace}}.Encode()
 	}
-	return send(ctx, authorized, method, target.String(), offset)
+	return send(ctx, authorized, method, target.String(), at)
 }
 
-// send requests content from an offset, and returns an error unless the server has it.
-func send(ctx context.Context, through http.RoundTripper, method, target string, offset int64) (*http.Response, error) {
+// send requests content from a position, which may be nil, and returns an error unless the server has it.
+func send(
+	ctx context.Context, through http.RoundTripper, method, target string, at *download.Position,
+) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, method, target, nil)
 	if err != nil {
 		return nil, err
 	}
 	request.Header.Set("Accept", acceptedManifests+",*/*")
-	if offset > 0 {
-		request.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
+	if at != nil {
+		at.SetRange(request.Header)
 	}
 	response, err := (&http.Client{Transport: through}).Do(request)
 	if err != nil {
@@ -208,16 +214,6 @@ func send(ctx context.Context, through http.RoundTripper, method, target string,
 		return nil, classify(request.Host, &transport.Error{StatusCode: response.StatusCode})
 	}
 	return response, nil
-}
-
-// bodyFrom returns the body from an offset, even if the server has ignored the range.
-func bodyFrom(response *http.Response, offset int64) (io.ReadCloser, error) {
-	if response.StatusCode == http.StatusOK {
-		if _, err := io.CopyN(io.Discard, response.Body, offset); err != nil {
-			return nil, errors.Join(err, response.Body.Close())
-		}
-	}
-	return response.Body, nil
 }
 
 // classify omits URLs, because that of a redirect may be signed. A refusal of /v2/ itself comes from a firewall or a
