@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 
-	"roost/builder/deb/xz"
+	"roost/images/xz"
 )
 
 // Limits of the memory that a stream may require. xz -9 needs 64 MiB; Debian builds with -6, which needs 8 MiB.
