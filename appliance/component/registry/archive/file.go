@@ -13,10 +13,13 @@ import (
 	"runtime"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/ulikunitz/xz"
 
 	"roost/images/filesystem"
+	"roost/images/xz"
 )
+
+// maxXZDictionary is the largest dictionary that the program xz can write.
+const maxXZDictionary = 1536 << 20
 
 // seekable returns a tar file that can be read in place: f itself, or a temporary copy if f is compressed or a pipe.
 // The copy has no name, so it never outlasts the process.
@@ -30,7 +33,7 @@ func seekable(f *os.File, info fs.FileInfo) (*os.File, error) {
 	case bytes.HasPrefix(head, []byte("\x28\xb5\x2f\xfd")), bytes.HasPrefix(head, []byte("\x50\x2a\x4d\x18")): // pzstd
 		content, err = zstd.NewReader(raw, zstd.WithDecoderConcurrency(1)) // so it has no goroutine to end
 	case bytes.HasPrefix(head, []byte("\xfd7zXZ\x00")):
-		content, err = xz.NewReader(raw)
+		content, err = xz.NewReader(raw, maxXZDictionary)
 	case bytes.HasPrefix(head, []byte("BZh")) && bytes.HasSuffix(head, []byte("1AY&SY")):
 		content = bzip2.NewReader(raw)
 	case info.Mode().IsRegular():
