@@ -27,6 +27,31 @@ type apiClient struct {
 // errNotFound means that an object does not exist.
 var errNotFound = errors.New("not found")
 
+// statusError is an error response of an API server. With the status 404 it is [errNotFound].
+type statusError struct {
+	Method, Path string // request that has failed
+	Status       int    // HTTP status code
+	Message      string // the server's explanation, in one line
+}
+
+func (e *statusError) Error() string {
+	if e.Status == http.StatusNotFound {
+		return fmt.Sprintf("cannot find %s in Kubernetes: %v", e.Path, errNotFound)
+	}
+	return fmt.Sprintf("cannot %s %s in Kubernetes: %d %s", e.Method, e.Path, e.Status, e.Message)
+}
+
+// Is reports whether the response means [errNotFound].
+func (e *statusError) Is(target error) bool {
+	return target == errNotFound && e.Status == http.StatusNotFound
+}
+
+// hasStatus reports whether an error is a response with an HTTP status code.
+func hasStatus(err error, status int) bool {
+	response, ok := errors.AsType[*statusError](err)
+	return ok && response.Status == status
+}
+
 // unavailableError means that no API server has handled a request, so that it may succeed after a failover.
 type unavailableError struct{ error }
 
@@ -150,10 +175,7 @@ func (r *apiClient) send(ctx context.Context, method, path, kind string, body []
 	if json.Unmarshal(text, &status) != nil || status.Message == "" {
 		status.Message = summarize(string(text))
 	}
-	if response.StatusCode == http.StatusNotFound {
-		return nil, fmt.Errorf("cannot find %s in Kubernetes: %w", path, errNotFound)
-	}
-	err = fmt.Errorf("cannot %s %s in Kubernetes: %d %s", method, path, response.StatusCode, status.Message)
+	err = &statusError{Method: method, Path: path, Status: response.StatusCode, Message: status.Message}
 	if response.StatusCode == http.StatusTooManyRequests || response.StatusCode >= http.StatusInternalServerError {
 		return nil, unavailableError{err}
 	}

@@ -175,9 +175,9 @@ func (g nodePod) evict(ctx context.Context, r *apiClient, force bool) string {
 		}
 	}
 	if err != nil && !errors.Is(err, errNotFound) {
-		_, reason, found := strings.Cut(err.Error(), " in Kubernetes: ")
-		if !found {
-			reason = err.Error()
+		reason := err.Error()
+		if response, ok := errors.AsType[*statusError](err); ok {
+			reason = fmt.Sprintf("%d %s", response.Status, response.Message)
 		}
 		return fmt.Sprintf("pod %s cannot be evicted: %s", g, reason)
 	}

@@ -104,7 +104,7 @@ func (w apiWrite) send(ctx context.Context, r *apiClient) (err error) {
 		kind = "application/strategic-merge-patch+json"
 	}
 	err = r.do(ctx, w.method, w.path, kind, body, nil)
-	if err != nil && strings.Contains(err.Error(), fmt.Sprintf(" in Kubernetes: %d ", http.StatusConflict)) {
+	if hasStatus(err, http.StatusConflict) {
 		return nil
 	}
 	return ignoreNotFound(err)
