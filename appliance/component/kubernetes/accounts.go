@@ -98,7 +98,7 @@ func (b *reconciler) bindAccounts(ctx context.Context) error {
 			if errors.Is(err, errNotFound) || err == nil && !slices.Equal(have.Subjects, want.subjects) {
 				err = r.apply(ctx, want.object())
 			}
-			if errors.As(err, new(unavailableError)) { // each further one may take until its timeout
+			if isUnavailable(err) { // each further one may take until its timeout
 				return err
 			}
 			failures = append(failures, err)

@@ -171,7 +171,7 @@ func (b *reconciler) applyAddons(ctx context.Context) error {
 			if o["kind"] == "VolumeSnapshotClass" { // its CRD is not served yet, or is a user's without this version
 				failed = ignoreNotFound(failed)
 			}
-			if errors.As(failed, new(unavailableError)) { // each further one may take until its timeout
+			if isUnavailable(failed) { // each further one may take until its timeout
 				return failed
 			}
 			err = cmp.Or(err, failed)

@@ -88,7 +88,7 @@ func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
 	if len(dnsNodes(pods)) > 0 { // a further replica waits for a second node
-		maps.DeleteFunc(pods, func(_ string, p pod) bool { return p.isDNS() && p.unschedulable() != nil })
+		maps.DeleteFunc(pods, func(_ string, p pod) bool { return isDNS(&p) && p.unschedulable() != nil })
 	}
 	schedulable := maps.Clone(pods)
 	maps.DeleteFunc(schedulable, func(_ string, p pod) bool { return p.unschedulable() != nil })

@@ -33,7 +33,7 @@ const (
 
 // Claim is a persistent volume with its claim, as the source or the destination of a backup.
 type Claim struct {
-	Namespace, Name string // of the claim, which may have been deleted; empty if the volume has never had one
+	Namespace, Name string // name of the claim, which may be deleted; empty if the volume has never had one
 	Volume          string // name of the persistent volume
 	Storage         Storage
 	Handle          string // ID of the volume in its driver
@@ -121,7 +121,7 @@ func (c Claims) with(ctx context.Context, do func(*apiClient) error) error {
 
 // List returns the persistent volumes that are not about to be deleted.
 func (c Claims) List(ctx context.Context) (all []Claim, err error) {
-	err = c.with(ctx, func(r *apiClient) error { all, err = r.listClaims(ctx); return err })
+	err = c.with(ctx, func(r *apiClient) error { all, err = listClaims(ctx, r); return err })
 	return all, err
 }
 
@@ -139,24 +139,22 @@ type claimUser struct {
 	Status struct{ Phase string } `json:"status"`
 }
 
-func (r *apiClient) listRaw(ctx context.Context, path string) (map[string]json.RawMessage, error) {
-	all := &informer[json.RawMessage]{path: path, name: func(raw *json.RawMessage) meta {
+func listRaw(ctx context.Context, r *apiClient, path string) (map[string]json.RawMessage, error) {
+	return listByName(ctx, r, path, func(raw *json.RawMessage) meta {
 		var o struct{ Metadata meta }
 		_ = json.Unmarshal(*raw, &o) // the API server has encoded it
 		return o.Metadata
-	}}
-	_, err := all.list(ctx, r)
-	return all.items, err
+	})
 }
 
-func (r *apiClient) listClaims(ctx context.Context) (all []Claim, err error) {
-	volumes, volumesErr := r.listRaw(ctx, "/api/v1/persistentvolumes")
-	claims, claimsErr := r.listRaw(ctx, "/api/v1/persistentvolumeclaims")
-	pods := &informer[claimUser]{path: "/api/v1/pods", name: func(p *claimUser) meta { return p.Metadata }}
-	if _, err := pods.list(ctx, r); cmp.Or(volumesErr, claimsErr, err) != nil {
-		return nil, cmp.Or(volumesErr, claimsErr, err)
+func listClaims(ctx context.Context, r *apiClient) (all []Claim, err error) {
+	volumes, volumesErr := listRaw(ctx, r, "/api/v1/persistentvolumes")
+	claims, claimsErr := listRaw(ctx, r, "/api/v1/persistentvolumeclaims")
+	pods, podsErr := listByName(ctx, r, "/api/v1/pods", func(p *claimUser) meta { return p.Metadata })
+	if err := cmp.Or(volumesErr, claimsErr, podsErr); err != nil {
+		return nil, err
 	}
-	hosts := hostsOfClaims(pods.items)
+	hosts := hostsOfClaims(pods)
 	for _, key := range slices.Sorted(maps.Keys(volumes)) {
 		var pv struct {
 			Spec struct {
@@ -207,13 +205,13 @@ var ErrRefused = errors.New("the claim is refused")
 
 // CheckFree returns nil if Kubernetes would accept a new claim, or has accepted exactly this one.
 func (c Claims) CheckFree(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *apiClient) error { return r.createClaim(ctx, claim, "?dryRun=All") })
+	return c.with(ctx, func(r *apiClient) error { return createClaim(ctx, r, claim, "?dryRun=All") })
 }
 
 // Create creates a claim and its persistent volume. The driver's volume must exist, and is deleted with the claim.
 func (c Claims) Create(ctx context.Context, claim *Claim) error {
 	return c.with(ctx, func(r *apiClient) error {
-		if err := r.createClaim(ctx, claim, ""); err != nil {
+		if err := createClaim(ctx, r, claim, ""); err != nil {
 			return err
 		}
 		volume, _ := claim.newObjects()
@@ -221,7 +219,7 @@ func (c Claims) Create(ctx context.Context, claim *Claim) error {
 	})
 }
 
-func (r *apiClient) createClaim(ctx context.Context, c *Claim, query string) error {
+func createClaim(ctx context.Context, r *apiClient, c *Claim, query string) error {
 	if strings.Trim(c.Namespace, ".") == "" || strings.Trim(c.Name, ".") == "" {
 		return fmt.Errorf("%w: want NAMESPACE/NAME", ErrRefused)
 	}
@@ -240,7 +238,7 @@ func (r *apiClient) createClaim(ctx context.Context, c *Claim, query string) err
 	switch err := r.do(ctx, http.MethodPost, claims+query, "application/json", body, nil); {
 	case errors.Is(err, errNotFound):
 		return fmt.Errorf("%w: create the namespace %s first", ErrRefused, c.Namespace)
-	case err != nil && !errors.As(err, &unavailableError{}):
+	case err != nil && !isUnavailable(err):
 		return fmt.Errorf("%w: %v", ErrRefused, err)
 	default:
 		return err

@@ -52,17 +52,24 @@ func hasStatus(err error, status int) bool {
 	return ok && response.Status == status
 }
 
-// unavailableError means that no API server has handled a request, so that it may succeed after a failover.
+// unavailableError is the error of a request that no API server has handled.
 type unavailableError struct{ error }
+
+// isUnavailable reports whether no API server has handled a request, so that it may succeed after a failover.
+func isUnavailable(err error) bool { return errors.As(err, new(unavailableError)) }
 
 // Unwrap returns the cause.
 func (e unavailableError) Unwrap() error { return e.error }
 
-// newAPIClient returns a client with a CA, a client certificate and its key, all in PEM.
-func newAPIClient(
-	base string, authority, cert, key []byte, dial func(ctx context.Context, network,
-		address string) (net.Conn, error),
-) (*apiClient, error) {
+// newClient returns a client of the API at a URL.
+func newClient(server string, transport http.RoundTripper) *apiClient {
+	return &apiClient{base: server, http: &http.Client{Transport: transport}}
+}
+
+// newTransport returns a transport with a CA, a client certificate and its key, all in PEM.
+func newTransport(
+	authority, cert, key []byte, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) (*http.Transport, error) {
 	pair, err := tls.X509KeyPair(cert, key)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach Kubernetes: %w", err)
@@ -71,13 +78,12 @@ func newAPIClient(
 	if !roots.AppendCertsFromPEM(authority) {
 		return nil, errors.New("cannot reach Kubernetes: its CA certificate is missing")
 	}
-	transport := &http.Transport{
+	return &http.Transport{
 		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots,
 			Certificates: []tls.Certificate{pair}},
 		DialContext: dial, ForceAttemptHTTP2: true, IdleConnTimeout: time.Minute,
 		TLSHandshakeTimeout: 10 * time.Second,
-	}
-	return &apiClient{base: base, http: &http.Client{Transport: transport}}, nil
+	}, nil
 }
 
 // connectAs connects the site's control plane to the API, through this host's proxy.
@@ -89,7 +95,7 @@ func connectAs(user string, have component.Secrets, now time.Time) (*apiClient, 
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(have[clusterCA+".crt"])
 	config := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots, Certificates: []tls.Certificate{cert}}
-	return &apiClient{loopbackURL(proxyPort), &http.Client{Transport: &http.Transport{TLSClientConfig: config}}}, nil
+	return newClient(loopbackURL(proxyPort), &http.Transport{TLSClientConfig: config}), nil
 }
 
 // api connects to the API through the local proxy, with one of the host's certificates.
@@ -98,7 +104,15 @@ func (b *reconciler) api(cert string) (*apiClient, error) {
 }
 
 func (b *reconciler) connect(server, cert string) (*apiClient, error) {
-	return newAPIClient(server, b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
+	transport, err := b.transport(cert)
+	if err != nil {
+		return nil, err
+	}
+	return newClient(server, transport), nil
+}
+
+func (b *reconciler) transport(cert string) (*http.Transport, error) {
+	return newTransport(b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
 }
 
 // sharedClient lets consecutive steps use one connection, because a TLS handshake costs more than their requests.
@@ -116,12 +130,12 @@ func (b *reconciler) withClient(cert string, f func(*apiClient) error) error {
 	value, _ := b.clients.Load(cert)
 	c, ok := value.(*sharedClient)
 	if !ok || c.certificates != certificates {
-		r, err := b.api(cert)
+		transport, err := b.transport(cert)
 		if err != nil {
 			return err
 		}
-		r.http.Transport.(*http.Transport).IdleConnTimeout = sharedIdleTimeout
-		c = &sharedClient{r, certificates}
+		transport.IdleConnTimeout = sharedIdleTimeout
+		c = &sharedClient{newClient(loopbackURL(proxyPort), transport), certificates}
 		b.clients.Store(cert, c)
 	}
 	err := f(c.apiClient)
@@ -132,6 +146,7 @@ func (b *reconciler) withClient(cert string, f func(*apiClient) error) error {
 	return err
 }
 
+// close closes the idle connections.
 func (r *apiClient) close() { r.http.CloseIdleConnections() }
 
 // do sends one request and decodes the response into out, unless that is nil.
@@ -204,6 +219,7 @@ func (r *apiClient) ready(ctx context.Context) error {
 	return r.do(ctx, http.MethodGet, "/readyz", "", nil, nil)
 }
 
+// get decodes an object or a list into out, unless that is nil.
 func (r *apiClient) get(ctx context.Context, path string, out any) error {
 	return r.do(ctx, http.MethodGet, path, "", nil, out)
 }

@@ -13,7 +13,7 @@ func respondWith(t *testing.T, status int, message string) *apiClient {
 		http.Error(w, message, status)
 	}))
 	t.Cleanup(server.Close)
-	return &apiClient{base: server.URL, http: server.Client()}
+	return newClient(server.URL, server.Client().Transport)
 }
 
 func TestErrorsHaveStatus(t *testing.T) {
@@ -29,7 +29,7 @@ func TestErrorsHaveStatus(t *testing.T) {
 	} {
 		err := respondWith(t, test.status, "no").get(t.Context(), "/a", nil)
 		if !hasStatus(err, test.status) || err.Error() != test.text || errors.Is(err, errNotFound) != test.notFound ||
-			errors.As(err, new(unavailableError)) != test.unavailable {
+			isUnavailable(err) != test.unavailable {
 			t.Errorf("status %d: got %#v, %v", test.status, err, err)
 		}
 	}

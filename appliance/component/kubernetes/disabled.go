@@ -53,7 +53,7 @@ func (b *reconciler) removeDisabled(ctx context.Context, r *apiClient) error {
 			b.Log.Info("deleting an object of a disabled add-on", "path", path)
 			failed = r.do(ctx, http.MethodDelete, path, "", nil, nil)
 		}
-		if err = errors.Join(err, ignoreNotFound(failed)); errors.As(err, new(unavailableError)) {
+		if err = errors.Join(err, ignoreNotFound(failed)); isUnavailable(err) {
 			break
 		}
 	}

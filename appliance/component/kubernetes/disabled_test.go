@@ -57,7 +57,7 @@ func TestDisable(t *testing.T) {
 		report.Kubernetes.Ingress {
 		t.Errorf("the ingress remains: %v, %+v", m.started, report.Kubernetes)
 	}
-	if !h.Enforcer.target.open {
+	if !h.Enforcer.currentTarget().open {
 		t.Error("network policies are still enforced")
 	}
 }

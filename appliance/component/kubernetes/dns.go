@@ -53,14 +53,15 @@ func (b *reconciler) scaleDNS(ctx context.Context) error {
 		if have := d.Spec.Replicas; have == want || have != 1 && have != 2 {
 			return nil
 		}
-		return mergePatch(ctx, r, dnsDeployment+"/scale", object{"spec": object{"replicas": want}})
+		return r.mergePatch(ctx, dnsDeployment+"/scale", object{"spec": object{"replicas": want}})
 	})
 }
 
-func (p *pod) isDNS() bool {
+func isDNS(p *pod) bool {
 	return p.Metadata.Namespace == "kube-system" && p.Metadata.Labels["k8s-app"] == "kube-dns"
 }
 
+// isReady reports whether the pod is ready.
 func (p *pod) isReady() bool {
 	return p.Metadata.Deleted.IsZero() && slices.ContainsFunc(p.Status.Conditions, func(c podCondition) bool {
 		return c.Type == "Ready" && c.Status == "True"
@@ -70,7 +71,7 @@ func (p *pod) isReady() bool {
 // dnsNodes returns the sorted names of the nodes with a ready CoreDNS pod.
 func dnsNodes(pods map[string]pod) (names []string) {
 	for _, p := range pods {
-		if p.isDNS() && p.isReady() {
+		if isDNS(&p) && p.isReady() {
 			names = append(names, p.Spec.NodeName)
 		}
 	}

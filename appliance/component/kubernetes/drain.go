@@ -78,7 +78,7 @@ func cordonNode(ctx context.Context, r *apiClient, name string) error {
 	if err != nil || node.Spec.Unschedulable {
 		return err
 	}
-	return mergePatch(ctx, r, nodePath(name), object{
+	return r.mergePatch(ctx, nodePath(name), object{
 		"metadata": object{"annotations": object{cordonAnnotation: "true"}},
 		"spec":     object{"unschedulable": true},
 	})
@@ -92,12 +92,13 @@ func uncordon(ctx context.Context, r *apiClient, name string) error {
 	if err != nil {
 		return err
 	}
-	return mergePatch(ctx, r, nodePath(name), object{
+	return r.mergePatch(ctx, nodePath(name), object{
 		"metadata": object{"annotations": object{cordonAnnotation: nil}},
 		"spec":     object{"unschedulable": nil},
 	})
 }
 
+// nodePath returns the API path of a Node.
 func nodePath(name string) string { return "/api/v1/nodes/" + url.PathEscape(name) }
 
 func (h *Host) asNode(c *spec.Config, f func(*apiClient) error) error {
@@ -123,7 +124,8 @@ func cordonOf(ctx context.Context, r *apiClient, node string) (*cordon, error) {
 	return c, r.get(ctx, nodePath(node), c)
 }
 
-func mergePatch(ctx context.Context, r *apiClient, path string, change object) error {
+// mergePatch changes an object with a JSON merge patch.
+func (r *apiClient) mergePatch(ctx context.Context, path string, change object) error {
 	body, err := json.Marshal(change)
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ func TestDrain(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r := &apiClient{base: server.URL, http: server.Client()}
+	r := newClient(server.URL, server.Client().Transport)
 	none := func([]nodePod) (map[string]string, error) { return nil, nil }
 
 	left, err := drain(t.Context(), r, "one", false, none)

@@ -53,12 +53,12 @@ type Enforcer struct {
 
 // target is the cluster whose policies are enforced.
 type target struct {
-	api     *apiClient
+	api     *apiClient // authorized to watch pods, namespaces and policies
 	nodes   *apiClient // authorized to watch nodes
-	node    string
-	network string
-	open    bool   // network policies are left to another controller
-	key     string // identifies the target
+	node    string     // name of this node
+	network string     // cluster CIDR
+	open    bool       // network policies are left to another controller
+	key     string     // identifies the target
 }
 
 // setTarget sets the cluster to watch; nil stops watching.
@@ -75,7 +75,14 @@ func (e *Enforcer) setTarget(t *target) {
 	e.changed = make(chan struct{})
 }
 
-// check returns nil if the cluster's policies are enforced.
+// currentTarget returns the cluster that is watched, or nil.
+func (e *Enforcer) currentTarget() *target {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.target
+}
+
+// check returns nil if the policies of the target with a key are enforced.
 func (e *Enforcer) check(ctx context.Context, key string) error {
 	e.mu.Lock()
 	t, loaded, lastErr := e.target, e.loaded, e.lastErr
@@ -134,11 +141,11 @@ func (e *Enforcer) Run(ctx context.Context) error {
 // enforce watches one cluster until ctx is canceled.
 func (e *Enforcer) enforce(ctx context.Context, t *target) {
 	notify := make(chan struct{}, 1)
-	pods := &informer[pod]{path: "/api/v1/pods", name: func(p *pod) meta { return p.Metadata }, notify: notify}
-	namespaces := &informer[namespace]{path: "/api/v1/namespaces", name: func(n *namespace) meta { return n.Metadata },
-		notify: notify}
-	policies := &informer[policy]{path: "/apis/networking.k8s.io/v1/networkpolicies",
-		name: func(p *policy) meta { return p.Metadata }, notify: notify}
+	pods := newInformer("/api/v1/pods", func(p *pod) meta { return p.Metadata }, notify)
+	namespaces := newInformer("/api/v1/namespaces", func(n *namespace) meta { return n.Metadata }, notify)
+	policies := newInformer("/apis/networking.k8s.io/v1/networkpolicies", func(p *policy) meta {
+		return p.Metadata
+	}, notify)
 	e.mu.Lock()
 	if e.target == t {
 		e.pods = pods
@@ -259,6 +266,19 @@ type informer[T any] struct {
 
 	mu    sync.Mutex // guards items
 	items map[string]T
+}
+
+// newInformer returns an empty cache of the objects at a path. metadata returns the metadata of an object. Each change
+// sends to notify, unless that would block.
+func newInformer[T any](path string, metadata func(*T) meta, notify chan<- struct{}) *informer[T] {
+	return &informer[T]{path: path, name: metadata, notify: notify}
+}
+
+// listByName returns all objects at a path, by namespace/name or by name. It reads them in pages.
+func listByName[T any](ctx context.Context, r *apiClient, path string, metadata func(*T) meta) (map[string]T, error) {
+	all := newInformer(path, metadata, nil)
+	_, err := all.list(ctx, r)
+	return all.items, err
 }
 
 // all returns a copy of the objects, and whether the cache has synced.

@@ -7,14 +7,14 @@ import (
 
 // warning is the latest problem of an object.
 type warning struct {
-	apiVersion, kind string
-	of               meta
+	apiVersion, kind string // type of the object
+	of               meta   // the object
 	source           string // suffix of the event's name
 	reason, message  string // an empty message means that there is no problem
 }
 
 // warn records a warning as an event, and again after the event expires. kubectl describe selects events by UID.
-func (b *reconciler) warn(ctx context.Context, r *apiClient, w warning) error {
+func (r *apiClient) warn(ctx context.Context, w warning, now time.Time) error {
 	if w.message == "" {
 		return nil
 	}
@@ -38,7 +38,7 @@ func (b *reconciler) warn(ctx context.Context, r *apiClient, w warning) error {
 	if err == nil && existing.Message == w.message && existing.Object.UID == w.of.UID {
 		return nil
 	}
-	now := b.Now().UTC().Format(time.RFC3339)
-	event["firstTimestamp"], event["lastTimestamp"], event["count"] = now, now, 1
+	at := now.UTC().Format(time.RFC3339)
+	event["firstTimestamp"], event["lastTimestamp"], event["count"] = at, at, 1
 	return r.apply(ctx, event)
 }

@@ -3,6 +3,8 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"roost/appliance/component"
@@ -44,22 +46,18 @@ func checkServices(ctx context.Context, b *reconciler, f *component.Faults) erro
 			"Kubernetes").Next = "roost site status"
 		return nil
 	}
-	services, problems := list[lbService]{}, map[string]string{}
-	err := b.withClient(certRoost, func(r *apiClient) error {
-		return r.get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
-	})
-	for _, s := range services.Items {
-		if message := s.condition().Message; message != "" && !b.spec.Disables(spec.AddonLoadBalancer) {
-			problems[s.key()] = message
+	return b.withClient(certRoost, func(r *apiClient) error {
+		problems, err := unreachableServices(ctx, r)
+		if !b.spec.Disables(spec.AddonLoadBalancer) {
+			reportObjects(f, kind, "service", problems)
 		}
-	}
-	reportObjects(f, kind, "service", problems)
-	return err
+		return err
+	})
 }
 
 // reportObjects adds one condition for the problems of objects, which are keyed by namespace/name.
 func reportObjects(f *component.Faults, kind, resource string, problems map[string]string) {
-	keys := sortedKeys(problems)
+	keys := slices.Sorted(maps.Keys(problems))
 	if len(keys) == 0 {
 		return
 	}

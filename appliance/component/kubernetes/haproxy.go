@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -23,11 +26,10 @@ import (
 const (
 	ingressPart  = "kubernetes-ingress" // component of the release
 	poolPart     = api.PoolIngress
-	ingressClass = "roost"
+	ingressClass = "roost" // ingress class that Roost serves
 	ingressDir   = runDir + "/ingress"
-	ingressUnit  = "ingress.service"
-	ingressConf  = ingressDir + "/haproxy.cfg"
-	ingressList  = ingressDir + "/certificates"
+	ingressUnit  = "ingress.service" // HAProxy's unit
+	ingressConf  = ingressDir + "/" + ingressConfFile
 )
 
 func (h *Host) hasHAProxy() bool { return h.hasPart(ingressPart) || h.hasPart(poolPart) }
@@ -65,30 +67,66 @@ func (p plan) haproxy() component.Unit {
 // check.
 func (b *reconciler) syncIngresses(ctx context.Context) error {
 	return b.withClient(certRoost, func(r *apiClient) error {
-		ingresses, services, pairs := list[ingress]{}, list[backendService]{}, list[keyPair]{}
-		if err := r.get(ctx, "/apis/networking.k8s.io/v1/ingresses", &ingresses); err != nil {
-			return err
+		controller := ingressController{
+			API: r, Root: b.Root, Machine: b.Machine, Coordinates: b.coordinates, Now: b.Now, Log: b.Log,
+			Frontend: frontend{dir: ingressDir, address: b.ingressAddress, strict: b.strictIngress},
+			Address:  cmp.Or(b.ingressAddress, b.siteAddress(), b.address),
 		}
-		ours := slices.DeleteFunc(ingresses.Items, func(i ingress) bool { return i.class() != ingressClass })
-		if len(ours) > 0 {
-			if err := r.get(ctx, "/api/v1/services", &services); err != nil {
-				return err
-			}
-			if err := r.get(ctx, "/api/v1/secrets?fieldSelector=type%3Dkubernetes.io%2Ftls", &pairs); err != nil {
-				return err
-			}
-		}
-		desired := routes(ours, services.Items, pairs.Items, frontend{ingressDir, b.ingressAddress, b.strictIngress})
-		if err := b.writeRouting(ctx, desired); err != nil || !b.coordinates {
-			return err
-		}
-		for _, i := range ours {
-			if err := b.updateIngressStatus(ctx, r, &i, desired.refused[i.key()]); err != nil {
-				b.Log.Warn("cannot update an ingress", "ingress", i.key(), "error", err)
-			}
-		}
-		return nil
+		return controller.sync(ctx)
 	})
+}
+
+// Names of the files in [frontend.dir], beside the certificates.
+const (
+	ingressConfFile = "haproxy.cfg"
+	ingressListFile = "certificates"
+)
+
+// ingressMachine is the host that runs [ingressUnit].
+type ingressMachine interface {
+	UnitState(ctx context.Context, unit string) (string, error)
+	Reload(ctx context.Context, unit string) error // the unit must be running
+}
+
+// ingressController configures the HAProxy of one server.
+type ingressController struct {
+	API         *apiClient // authorized to read the TLS secrets of all namespaces
+	Root        string     // root directory; / outside of tests
+	Machine     ingressMachine
+	Frontend    frontend
+	Coordinates bool   // this server writes the status and the events of Ingress objects
+	Address     string // address in their status
+	Now         func() time.Time
+	Log         *slog.Logger
+}
+
+func (c *ingressController) path(name string) string { return filepath.Join("/", c.Root, name) }
+
+// sync runs one pass: it renders HAProxy's files from the Ingress objects of the class roost, and updates their status.
+func (c *ingressController) sync(ctx context.Context) error {
+	ingresses, services, pairs := list[ingress]{}, list[backendService]{}, list[keyPair]{}
+	if err := c.API.get(ctx, "/apis/networking.k8s.io/v1/ingresses", &ingresses); err != nil {
+		return err
+	}
+	ours := slices.DeleteFunc(ingresses.Items, func(i ingress) bool { return i.class() != ingressClass })
+	if len(ours) > 0 {
+		if err := c.API.get(ctx, "/api/v1/services", &services); err != nil {
+			return err
+		}
+		if err := c.API.get(ctx, "/api/v1/secrets?fieldSelector=type%3Dkubernetes.io%2Ftls", &pairs); err != nil {
+			return err
+		}
+	}
+	desired := routes(ours, services.Items, pairs.Items, c.Frontend)
+	if err := c.writeRouting(ctx, desired); err != nil || !c.Coordinates {
+		return err
+	}
+	for _, i := range ours {
+		if err := c.updateIngressStatus(ctx, &i, desired.refused[i.key()]); err != nil {
+			c.Log.Warn("cannot update an ingress", "ingress", i.key(), "error", err)
+		}
+	}
+	return nil
 }
 
 // list is a list response of the API.
@@ -98,56 +136,59 @@ type list[T any] struct {
 
 // writeRouting writes changed files and reloads HAProxy. If HAProxy rejects them, it keeps the previous configuration,
 // and the reload is retried.
-func (b *reconciler) writeRouting(ctx context.Context, r routing) error {
+func (c *ingressController) writeRouting(ctx context.Context, r routing) error {
+	dir := c.Frontend.dir
+	config := dir + "/" + ingressConfFile
 	files := []component.File{
-		{Path: ingressConf, Mode: 0o600, Text: r.config},
-		{Path: ingressList, Mode: 0o600, Text: r.list},
+		{Path: config, Mode: 0o600, Text: r.config},
+		{Path: dir + "/" + ingressListFile, Mode: 0o600, Text: r.list},
 	}
-	for _, name := range sortedKeys(r.certs) {
-		files = append(files, component.File{Path: ingressDir + "/" + name, Mode: 0o600, Text: r.certs[name]})
+	for _, name := range slices.Sorted(maps.Keys(r.certs)) {
+		files = append(files, component.File{Path: dir + "/" + name, Mode: 0o600, Text: r.certs[name]})
 	}
 	changed := false
 	for _, f := range slices.Backward(files) { // write referenced files first
-		if f.Written(b.Root) != nil {
+		if f.Written(c.Root) != nil {
 			changed = true
 		}
-		if err := f.Write(b.Root); err != nil {
+		if err := f.Write(c.Root); err != nil {
 			return err
 		}
 	}
-	entries, err := os.ReadDir(b.path(ingressDir))
+	entries, err := os.ReadDir(c.path(dir))
 	if err != nil {
 		return err
 	}
 	for _, e := range entries {
 		if _, wanted := r.certs[e.Name()]; strings.HasSuffix(e.Name(), ".pem") && !wanted {
-			if err := os.Remove(filepath.Join(b.path(ingressDir), e.Name())); err != nil &&
+			if err := os.Remove(filepath.Join(c.path(dir), e.Name())); err != nil &&
 				!errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}
 	}
-	state, err := b.Machine.UnitState(ctx, ingressUnit)
+	state, err := c.Machine.UnitState(ctx, ingressUnit)
 	if !changed || err != nil || state != "active" && state != "reloading" {
 		return err // it reads them when it starts
 	}
-	if err := b.Machine.Reload(ctx, ingressUnit); err != nil {
-		return errors.Join(err, os.Remove(b.path(ingressConf)))
+	if err := c.Machine.Reload(ctx, ingressUnit); err != nil {
+		return errors.Join(err, os.Remove(c.path(config)))
 	}
 	return nil
 }
 
 // updateIngressStatus publishes the address of an Ingress, and reports parts that are not served.
-func (b *reconciler) updateIngressStatus(ctx context.Context, r *apiClient, i *ingress, refused string) error {
+func (c *ingressController) updateIngressStatus(ctx context.Context, i *ingress, refused string) error {
 	metadata := object{"name": i.Metadata.Name, "namespace": i.Metadata.Namespace}
-	address := cmp.Or(b.ingressAddress, b.siteAddress(), b.address)
-	if have := i.Status.Balancer.Ingress; len(have) != 1 || have[0].IP != address {
-		status := object{"loadBalancer": object{"ingress": []any{object{"ip": address}}}}
-		err := r.applyStatus(ctx, object{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata,
-			"status": status})
+	if have := i.Status.Balancer.Ingress; len(have) != 1 || have[0].IP != c.Address {
+		status := object{"loadBalancer": object{"ingress": []any{object{"ip": c.Address}}}}
+		err := c.API.applyStatus(ctx,
+			object{"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata,
+				"status": status})
 		if err != nil {
 			return err
 		}
 	}
-	return b.warn(ctx, r, warning{"networking.k8s.io/v1", "Ingress", i.Metadata.meta, "ingress", "NotRouted", refused})
+	return c.API.warn(ctx, warning{"networking.k8s.io/v1", "Ingress", i.Metadata.meta, "ingress", "NotRouted", refused},
+		c.Now())
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -369,7 +370,7 @@ func (r *router) text() string {
 	var b strings.Builder
 	plain, secure := r.binds()
 	fmt.Fprintf(&b, configHeader, plain, secure, r.dir)
-	for _, host := range sortedKeys(r.secure) {
+	for _, host := range slices.Sorted(maps.Keys(r.secure)) {
 		b.WriteString("\thttp-request redirect scheme https code 308 if !{ ssl_fc } ")
 		fmt.Fprintf(&b, "%s %s\n", noChallenge, route{host: host}.conditions())
 	}
@@ -382,7 +383,7 @@ func (r *router) text() string {
 	b.WriteString("backend none\n\thttp-request return status 404 ")
 	b.WriteString("content-type text/plain string \"no Ingress is for this address\\n\"\n")
 	b.WriteString(unavailableBackend)
-	for _, name := range sortedKeys(r.backends) {
+	for _, name := range slices.Sorted(maps.Keys(r.backends)) {
 		fmt.Fprintf(&b, "backend %s\n\tserver service %s\n", name, r.backends[name])
 	}
 	return b.String()

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -30,7 +31,7 @@ var (
 
 // checkAnnotations returns an error if an Ingress expects access control from an annotation.
 func checkAnnotations(annotations map[string]string) error {
-	for _, key := range sortedKeys(annotations) {
+	for _, key := range slices.Sorted(maps.Keys(annotations)) {
 		domain, name, _ := strings.Cut(strings.ToLower(key), "/")
 		value := strings.ToLower(strings.Join(strings.Fields(annotations[key]), ""))
 		off := slices.Contains([]string{"", "false", "off"}, value)
@@ -72,11 +73,11 @@ func (r *router) guards() string {
 	block := func(host, condition string) {
 		fmt.Fprintf(&b, "\tuse_backend %s if %s %s\n", unavailable, route{host: host}.conditions(), condition)
 	}
-	for _, host := range sortedKeys(r.uncertified) {
+	for _, host := range slices.Sorted(maps.Keys(r.uncertified)) {
 		block(host, "!{ ssl_fc } "+noChallenge)
 		block(host, "!{ ssl_fc } "+ambiguousPath)
 	}
-	for _, host := range sortedKeys(r.guarded) {
+	for _, host := range slices.Sorted(maps.Keys(r.guarded)) {
 		block(host, ambiguousPath)
 	}
 	if b.Len() == 0 {

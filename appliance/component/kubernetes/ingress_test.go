@@ -15,11 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api/certificate"
 	"roost/appliance/spec"
 	"roost/images"
 )
 
-// parse reads objects as the API gives them.
+// parse decodes a JSON array of objects.
 func parse[T any](t *testing.T, text string) (items []T) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &items); err != nil {
@@ -28,6 +29,7 @@ func parse[T any](t *testing.T, text string) (items []T) {
 	return items
 }
 
+// sampleServices is a JSON array of Services with all kinds of ports that an Ingress may refer to.
 const sampleServices = `[
 	{"metadata":{"namespace":"a","name":"web"},"spec":{"clusterIP":"10.96.0.5","ports":[
 		{"name":"http","port":80},{"name":"grpc","port":90,"appProtocol":"kubernetes.io/h2c"}]}},
@@ -36,22 +38,38 @@ const sampleServices = `[
 	{"metadata":{"namespace":"a","name":"headless"},"spec":{"clusterIP":"None","ports":[{"port":80}]}},
 	{"metadata":{"namespace":"b","name":"web"},"spec":{"clusterIP":"10.96.0.7","ports":[{"port":80}]}}]`
 
-// pathRule is one of a rule, to a service's port.
+// pathRule returns one path of an Ingress rule, which leads to a port of a service.
 func pathRule(path, kind, name, port string) string {
 	return `{"path":"` + path + `","pathType":"` + kind +
 		`","backend":{"service":{"name":"` + name + `","port":{` + port + `}}}}`
 }
 
+// hostRule returns an Ingress rule with the results of [pathRule].
 func hostRule(host string, paths ...string) string {
 	return `{"host":"` + host + `","http":{"paths":[` + strings.Join(paths, ",") + `]}}`
 }
 
-// TestRoutes holds the configuration that ingresses give, in the order in which requests are judged.
-func TestRoutes(t *testing.T) {
-	cert, key, err := newAuthority("web", "site", time.Now())
+// selfSigned returns a certificate and its key, in PEM.
+func selfSigned(t *testing.T) (cert, key []byte) {
+	t.Helper()
+	signer, err := certificate.NewKey()
 	if err != nil {
 		t.Fatal(err)
 	}
+	self, err := certificate.SelfSign(signer, "web", "site", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err = certificate.EncodeKey(signer)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []byte(certificate.Encode(self)), key
+}
+
+// TestRoutes holds the configuration that ingresses give, in the order in which requests are judged.
+func TestRoutes(t *testing.T) {
+	cert, key := selfSigned(t)
 	secret, err := json.Marshal([]any{object{
 		"metadata": object{"namespace": "a", "name": "tls"}, "data": object{"tls.crt": cert, "tls.key": key},
 	}})

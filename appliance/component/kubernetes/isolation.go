@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	outOfService = "node.kubernetes.io/out-of-service"
-	fencedValue  = "fenced" // distinguishes Roost's taint from an admin's
+	outOfService = "node.kubernetes.io/out-of-service" // key of the taint of a node that is off
+	fencedValue  = "fenced"                            // distinguishes Roost's taint from an admin's
 	// Epoch and revision of the last placement whose isolation was applied to the node. It changes atomically with the
 	// taint, so a former coordinator can neither taint a host that has returned, nor untaint one that is fenced again.
 	placementAnnotation = "roost/placement"
@@ -30,8 +30,11 @@ type taint struct {
 	Added  string `json:"timeAdded,omitempty"`
 }
 
+// isOutOfService reports whether the taint declares the node to be off.
 func (t taint) isOutOfService() bool { return t.Key == outOfService && t.Effect == "NoExecute" }
-func (t taint) isFence() bool        { return t.isOutOfService() && t.Value == fencedValue }
+
+// isFence reports whether it is such a taint, and Roost has set it.
+func (t taint) isFence() bool { return t.isOutOfService() && t.Value == fencedValue }
 
 // toleration is a toleration of a pod.
 type toleration struct {
@@ -39,6 +42,7 @@ type toleration struct {
 	TolerationSeconds            *int64
 }
 
+// matchesFence reports whether the toleration matches the taint of a fenced node.
 func (t toleration) matchesFence() bool {
 	return (t.Key == "" || t.Key == outOfService) && (t.Effect == "" || t.Effect == "NoExecute") &&
 		(t.Operator == "Exists" || t.Value == fencedValue)
@@ -46,15 +50,15 @@ func (t toleration) matchesFence() bool {
 
 // mustFreeze reports whether a fence would replace a pod that must not run twice. Kubernetes expects a node with the
 // taint out-of-service to be off, but one that is fenced by its lease may only be cut off.
-func (p *pod) mustFreeze() bool {
+func mustFreeze(p *pod) bool {
 	kind, _ := p.workload()
-	single := kind == "StatefulSet" || kind != "DaemonSet" && p.hasClaim()
+	single := kind == "StatefulSet" || kind != "DaemonSet" && hasClaim(p)
 	i := slices.IndexFunc(p.Spec.Tolerations, toleration.matchesFence) // Kubernetes uses the first
 	stays := i >= 0 && p.Spec.Tolerations[i].TolerationSeconds == nil && p.Metadata.Deleted.IsZero()
 	return single && !stays
 }
 
-func (p *pod) hasClaim() bool {
+func hasClaim(p *pod) bool {
 	for _, v := range p.Spec.Volumes {
 		if v.Claim != nil {
 			return true
@@ -67,7 +71,7 @@ func (p *pod) hasClaim() bool {
 func (e *Enforcer) exemptPods(pods map[string]pod, node string) {
 	var uids []string
 	for _, p := range pods {
-		if p.Spec.NodeName == node && !p.mustFreeze() {
+		if p.Spec.NodeName == node && !mustFreeze(&p) {
 			uids = append(uids, p.Metadata.UID)
 		}
 	}
@@ -144,7 +148,7 @@ func setTaints(ctx context.Context, r *apiClient, n *node, taints []taint, versi
 	if slices.Equal(taints, n.Spec.Taints) && n.Metadata.Annotations[placementAnnotation] == version {
 		return nil
 	}
-	return mergePatch(ctx, r, nodePath(n.Metadata.Name), object{
+	return r.mergePatch(ctx, nodePath(n.Metadata.Name), object{
 		"metadata": object{"resourceVersion": n.Metadata.Version, "annotations": object{placementAnnotation: version}},
 		"spec":     object{"taints": taints},
 	})
@@ -194,6 +198,7 @@ func markNotReady(ctx context.Context, r *apiClient, n *node, pods []nodePod, no
 	return set(nodePath(n.Metadata.Name), n.Metadata.UID, "Unknown")
 }
 
+// ignoreNotFound returns nil for [errNotFound], and any other error unchanged.
 func ignoreNotFound(err error) error {
 	if errors.Is(err, errNotFound) {
 		return nil

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
@@ -32,7 +34,7 @@ func (b *reconciler) read(name string) []byte {
 // hasKeys returns nil if this host has all keys and certificates.
 func (b *reconciler) hasKeys(context.Context) error {
 	certs := b.certificates()
-	for _, name := range sortedKeys(certs) {
+	for _, name := range slices.Sorted(maps.Keys(certs)) {
 		key, cert, authority := b.read(name+".key"), b.read(name+".crt"), b.read(certs[name]+".crt")
 		if key == nil || cert == nil || authority == nil {
 			return fmt.Errorf("the site has not issued certificate %s yet", name)
@@ -98,7 +100,7 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 			write[encryptionFile] = rotated
 		}
 	}
-	for _, name := range sortedKeys(write) {
+	for _, name := range slices.Sorted(maps.Keys(write)) {
 		if bytes.Equal(b.read(name), write[name]) {
 			continue // a newer file would restart services
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -48,6 +49,7 @@ type lbService struct {
 
 func (s *lbService) key() string { return s.Metadata.Namespace + "/" + s.Metadata.Name }
 
+// addresses returns the addresses in the service's status.
 func (s *lbService) addresses() (list []string) {
 	for _, i := range s.Status.Balancer.Ingress {
 		list = append(list, i.IP)
@@ -193,36 +195,71 @@ func listens(host []images.Port, port int, protocol string) (unit string, taken 
 // balanceServices updates the addresses of services. Like [reconciler.signRequests], it acts in the step's check.
 func (b *reconciler) balanceServices(ctx context.Context) error {
 	return b.withClient(certRoost, func(r *apiClient) error {
-		list := struct {
-			Items []lbService `json:"items"`
-		}{}
-		if err := r.get(ctx, "/api/v1/services", &list); err != nil {
-			return err
+		controller := balancerController{
+			API: r, SiteAddress: b.siteAddress(), Pool: b.spec.Pool(), IngressAddress: b.ingressAddress,
+			ActiveNode: b.activeNode(), HostPorts: b.balancerPorts(), Now: b.Now, Log: b.Log,
 		}
-		if !slices.ContainsFunc(list.Items, func(s lbService) bool { return s.Spec.Type == "LoadBalancer" }) {
-			return nil
-		}
-		nodes, err := balancerNodes(ctx, r)
-		if err != nil {
-			return err
-		}
-		endpoints := map[string][]string{}
-		for _, s := range list.Items {
-			if s.Spec.Type == "LoadBalancer" && s.Spec.Traffic == "Local" {
-				if endpoints[s.key()], err = nodesOf(ctx, r, &s); err != nil {
-					return err
-				}
-			}
-		}
-		addresses := balancerAddresses{nodes: nodes, site: b.siteAddress(),
-			pool: b.spec.Pool(), ingress: b.ingressAddress, holder: b.activeNode()}
-		for _, v := range balance(list.Items, addresses, b.balancerPorts(), endpoints, b.Now()) {
-			if err := b.updateServiceStatus(ctx, r, v); err != nil {
-				b.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)
-			}
-		}
-		return nil
+		return controller.sync(ctx)
 	})
+}
+
+// balancerController gives addresses to the services of a cluster. Only the coordinator runs it.
+type balancerController struct {
+	API            *apiClient
+	SiteAddress    string        // the site's address; empty: services do not get it
+	Pool           []netip.Addr  // kubernetes.loadBalancerPool; nil: services get the addresses of the nodes
+	IngressAddress string        // the pool's address for the ingress controller, if it has one
+	ActiveNode     string        // the node that holds the site's address and the pool; empty: unknown
+	HostPorts      []images.Port // ports that the hosts themselves use
+	Now            func() time.Time
+	Log            *slog.Logger
+}
+
+// sync runs one pass: it updates the addresses, conditions and events of the services.
+func (c *balancerController) sync(ctx context.Context) error {
+	list := struct {
+		Items []lbService `json:"items"`
+	}{}
+	if err := c.API.get(ctx, "/api/v1/services", &list); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(list.Items, func(s lbService) bool { return s.Spec.Type == "LoadBalancer" }) {
+		return nil
+	}
+	nodes, err := balancerNodes(ctx, c.API)
+	if err != nil {
+		return err
+	}
+	endpoints := map[string][]string{}
+	for _, s := range list.Items {
+		if s.Spec.Type == "LoadBalancer" && s.Spec.Traffic == "Local" {
+			if endpoints[s.key()], err = nodesOf(ctx, c.API, &s); err != nil {
+				return err
+			}
+		}
+	}
+	addresses := balancerAddresses{nodes: nodes, site: c.SiteAddress, pool: c.Pool, ingress: c.IngressAddress,
+		holder: c.ActiveNode}
+	for _, v := range balance(list.Items, addresses, c.HostPorts, endpoints, c.Now()) {
+		if err := c.updateServiceStatus(ctx, v); err != nil {
+			c.Log.Warn("cannot set addresses of a service", "service", v.service.key(), "error", err)
+		}
+	}
+	return nil
+}
+
+// unreachableServices returns why services cannot be reached, by namespace/name. It reads the conditions that
+// [balancerController.sync] has set.
+func unreachableServices(ctx context.Context, r *apiClient) (map[string]string, error) {
+	services := list[lbService]{}
+	err := r.get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
+	problems := map[string]string{}
+	for _, s := range services.Items {
+		if message := s.condition().Message; message != "" {
+			problems[s.key()] = message
+		}
+	}
+	return problems, err
 }
 
 // balancerNodes returns the nodes with an address. Nodes with the exclusion label count as not ready.
@@ -281,25 +318,27 @@ func nodesOf(ctx context.Context, r *apiClient, s *lbService) (nodes []string, e
 }
 
 // updateServiceStatus writes an assignment if it differs from the service's status, and reports its problem.
-func (b *reconciler) updateServiceStatus(ctx context.Context, r *apiClient, v lbAssignment) error {
-	s, c := v.service, v.condition
-	if !slices.Equal(s.addresses(), v.addresses) || s.condition() != c {
+func (c *balancerController) updateServiceStatus(ctx context.Context, v lbAssignment) error {
+	s, want := v.service, v.condition
+	if !slices.Equal(s.addresses(), v.addresses) || s.condition() != want {
 		metadata := object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}
 		ingress := []any{}
 		for _, address := range v.addresses {
 			ingress = append(ingress, object{"ip": address, "ipMode": "VIP"})
 		}
 		status := object{"loadBalancer": object{"ingress": ingress}}
-		if c.Type != "" {
+		if want.Type != "" {
 			status["conditions"] = []any{object{
-				"type": c.Type, "status": c.Status, "reason": c.Reason, "message": c.Message,
-				"lastTransitionTime": b.Now().UTC().Format(time.RFC3339),
+				"type": want.Type, "status": want.Status, "reason": want.Reason, "message": want.Message,
+				"lastTransitionTime": c.Now().UTC().Format(time.RFC3339),
 			}}
 		}
-		err := r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service", "metadata": metadata, "status": status})
+		err := c.API.applyStatus(ctx,
+			object{"apiVersion": "v1", "kind": "Service", "metadata": metadata, "status": status})
 		if err != nil {
 			return err
 		}
 	}
-	return b.warn(ctx, r, warning{"v1", "Service", s.Metadata.meta, "load-balancer", c.Reason, c.Message})
+	return c.API.warn(ctx, warning{"v1", "Service", s.Metadata.meta, "load-balancer", want.Reason, want.Message},
+		c.Now())
 }

@@ -53,7 +53,7 @@ type provisioning struct {
 	orders   map[*localNode]localOrders
 	writes   []apiWrite
 	warnings []claimWarning
-	waiting  bool // for the scheduler or for a host
+	waiting  bool // the pass waits for the scheduler or for a host
 }
 
 // provision returns the next changes for a state.
@@ -169,7 +169,7 @@ func (p *provisioning) unsupported(c *localClaim, class *storageClass) string {
 			return "a local volume is on one node and cannot be " + mode + "; use ReadWriteOnce, NFS or CephFS"
 		}
 	}
-	for _, key := range sortedKeys(class.Parameters) {
+	for _, key := range slices.Sorted(maps.Keys(class.Parameters)) {
 		if value := class.Parameters[key]; key != fsTypeParameter || value != "ext4" {
 			return fmt.Sprintf("local volumes do not support %s: %s; use a class without that parameter", key, value)
 		}

@@ -7,6 +7,7 @@ import (
 	"path"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/component/volume/local"
 )
@@ -117,7 +118,7 @@ func TestLocalClaimWithoutNode(t *testing.T) {
 	checkProvision(t, s, `"volume.kubernetes.io/selected-node":"one"`)
 	c.Spec.Resources.Requests.Storage = "2Gi"
 	checkProvision(t, s, "no schedulable node has room for 2048Mi, and the most is 1024Mi")
-	s.nodes[0].Spec.Taints = []taint{{Key: witnessTaint, Effect: "NoSchedule"}}
+	s.nodes[0].Spec.Taints = []taint{{Key: "roost/witness", Effect: "NoSchedule"}}
 	checkProvision(t, s, "the most is 0Mi")
 }
 
@@ -169,7 +170,7 @@ func TestLocalVolumeIsLost(t *testing.T) {
 	s, _, v := boundLocalState(t)
 	s.setHost(keepOrder, ``)
 	checkProvision(t, s, "no longer has the volume")
-	s.nodes[0].Metadata.Labels[hostLabel], s.capacities = "reinstalled", nil
+	s.nodes[0].Metadata.Labels[local.TopologyKey], s.capacities = "reinstalled", nil
 	s.setHost(`{}`, ``)
 	checkProvision(t, s, "POST csistoragecapacities", "host h1, which has left the cluster")
 	s.claims, s.nodes, v.Status.Phase = nil, nil, "Released"
@@ -224,7 +225,7 @@ func TestTopologyIsHostLabel(t *testing.T) {
 func TestUnclaimedVolumeKeepsItsData(t *testing.T) {
 	for _, phase := range []string{"Pending", "Available"} {
 		s, _, v := boundLocalState(t)
-		s.claims, v.Status.Phase, v.Metadata.Deleted = nil, phase, faultTime
+		s.claims, v.Status.Phase, v.Metadata.Deleted = nil, phase, time.Now()
 		checkProvision(t, s) // Kubernetes is about to release it, because its claim is gone
 		v.Spec.ClaimRef.UID = ""
 		checkProvision(t, s, "$deleteFromPrimitiveList/finalizers")

@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -96,7 +97,7 @@ func (p *provisioning) publishCapacity() {
 			}
 		}
 	}
-	for _, name := range sortedKeys(have) {
+	for _, name := range slices.Sorted(maps.Keys(have)) {
 		p.writes = append(p.writes, apiWrite{http.MethodDelete, capacitiesPath + "/" + name, nil})
 	}
 }

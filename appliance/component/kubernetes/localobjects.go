@@ -140,7 +140,7 @@ type storageCapacity struct {
 	Capacity string
 }
 
-// storageAmount is a list of resources.
+// storageAmount is the storage in a list of resources.
 type storageAmount struct{ Storage string }
 
 // bytes returns the amount of storage, rounded up and capped at 1 EiB; 0 if there is none. The API server has validated

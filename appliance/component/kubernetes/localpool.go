@@ -5,9 +5,11 @@ import (
 	"encoding/json"
 	"errors"
 	"io/fs"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"roost/appliance/component"
 	"roost/appliance/component/volume/local"
@@ -47,7 +49,7 @@ type localReport struct {
 }
 
 type localRefusal struct {
-	Size   int64  `json:"size"` // of the order
+	Size   int64  `json:"size"` // size of the order
 	Reason string `json:"reason"`
 }
 
@@ -120,12 +122,18 @@ func (b *reconciler) localVolumeSteps() (steps []component.Step) {
 // syncLocalVolumes executes this host's orders, and provisions on the coordinator. A failure, such as a webhook that
 // rejects a PersistentVolume, delays only the claims.
 func (b *reconciler) syncLocalVolumes(ctx context.Context) error {
+	enabled := !b.spec.Disables(spec.AddonLocalVolumes)
 	for range 4 { // enough to take a claim on this host from its order to its volume
 		changed := false
-		err := b.withClient(certKubelet, func(r *apiClient) error { return b.syncPool(ctx, r) })
+		err := b.withClient(certKubelet, func(r *apiClient) error {
+			executor := localExecutor{API: r, Node: b.node, Host: b.ID, Pool: b.limitedPool(), Enabled: enabled}
+			return executor.sync(ctx)
+		})
 		if b.coordinates {
 			err = errors.Join(err, b.withClient(certRoost, func(r *apiClient) (err error) {
-				changed, err = b.provisionLocal(ctx, r)
+				provisioner := localProvisioner{API: r, Enabled: enabled, Ceph: b.volumes, Throttle: &b.throttle,
+					Now: b.Now}
+				changed, err = provisioner.sync(ctx)
 				return err
 			}))
 		}
@@ -142,13 +150,22 @@ func (b *reconciler) syncLocalVolumes(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// syncPool executes the orders in this host's node, and writes the report there.
-func (b *reconciler) syncPool(ctx context.Context, r *apiClient) error {
+// localExecutor creates, grows and deletes the volumes of one host, as the [localProvisioner] orders.
+type localExecutor struct {
+	API     *apiClient // authorized to change the host's node
+	Node    string     // name of the host's node
+	Host    string     // ID of the host
+	Pool    local.Pool
+	Enabled bool // new volumes may be created
+}
+
+// sync executes the orders in this host's node, and writes the report there.
+func (e *localExecutor) sync(ctx context.Context) error {
 	n := localNode{}
-	if err := r.get(ctx, nodePath(b.node), &n); err != nil || n.host() != b.ID {
+	if err := e.API.get(ctx, nodePath(e.Node), &n); err != nil || n.host() != e.Host {
 		return err
 	}
-	report, err := executeOrders(b.limitedPool(), n.orders(), !b.spec.Disables(spec.AddonLocalVolumes))
+	report, err := executeOrders(e.Pool, n.orders(), e.Enabled)
 	if err != nil {
 		return err
 	}
@@ -157,7 +174,7 @@ func (b *reconciler) syncPool(ctx context.Context, r *apiClient) error {
 	if err != nil || string(text) == n.Metadata.Annotations[localReportAnnotation] {
 		return err
 	}
-	return mergePatch(ctx, r, nodePath(b.node),
+	return e.API.mergePatch(ctx, nodePath(e.Node),
 		object{"metadata": object{"uid": n.Metadata.UID, "annotations": object{localReportAnnotation: string(text)}}})
 }
 
@@ -178,7 +195,7 @@ func executeOrders(pool local.Pool, orders localOrders, enabled bool) (localRepo
 	if err != nil {
 		return report, err
 	}
-	for _, name := range sortedKeys(orders) {
+	for _, name := range slices.Sorted(maps.Keys(orders)) {
 		var refusal error
 		switch order := orders[name]; {
 		case order.Delete || order.Size <= have[name].Size:
@@ -221,6 +238,7 @@ func pinPods(ctx context.Context, r *apiClient, pods []nodePod, volumes map[stri
 	return nil
 }
 
+// claimPath returns the API path of a PersistentVolumeClaim.
 func claimPath(namespace, name string) string {
 	return "/api/v1/namespaces/" + url.PathEscape(namespace) + "/persistentvolumeclaims/" + url.PathEscape(name)
 }

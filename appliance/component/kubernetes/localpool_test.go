@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,8 +19,8 @@ func TestExecuteOrders(t *testing.T) {
 	check := func(orders localOrders, enabled bool, have, refused string) localReport {
 		t.Helper()
 		r, err := executeOrders(pool, orders, enabled)
-		if err != nil || strings.Join(sortedKeys(r.Sizes), "") != have ||
-			strings.Join(sortedKeys(r.Refused), "") != refused {
+		if err != nil || strings.Join(slices.Sorted(maps.Keys(r.Sizes)), "") != have ||
+			strings.Join(slices.Sorted(maps.Keys(r.Refused)), "") != refused {
 			t.Fatalf("got %+v, %v; want %q, and %q refused", r, err, have, refused)
 		}
 		return r

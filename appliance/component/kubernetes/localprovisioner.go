@@ -11,42 +11,51 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/component"
 	"roost/appliance/component/volume/local"
-	"roost/appliance/spec"
 )
 
-// provisionLocal runs one pass of provisioning, and reports whether it has changed anything. While nothing is in
+// localProvisioner provisions the local volumes of a cluster. Only the coordinator runs it.
+type localProvisioner struct {
+	API      *apiClient
+	Enabled  bool                // new volumes may be created
+	Ceph     bool                // the cluster has Ceph's default class, or is about to
+	Throttle *component.Throttle // remembers the previous pass
+	Now      func() time.Time
+}
+
+// sync runs one pass of provisioning, and reports whether it has changed anything. While nothing is in
 // progress and no claim, volume or class changes, it lists the nodes only once a minute.
-func (b *reconciler) provisionLocal(ctx context.Context, r *apiClient) (changed bool, err error) {
+func (l *localProvisioner) sync(ctx context.Context) (changed bool, err error) {
 	const check = "local volumes"
-	s := &localState{enabled: !b.spec.Disables(spec.AddonLocalVolumes), ceph: b.volumes}
-	if err := s.readStorage(ctx, r); err != nil {
+	s := &localState{enabled: l.Enabled, ceph: l.Ceph}
+	if err := s.readStorage(ctx, l.API); err != nil {
 		return false, err
 	}
 	waiting := false
-	err = b.throttle.Check(check, s.versions(), b.Now, func() error {
+	err = l.Throttle.Check(check, s.versions(), l.Now, func() error {
 		// The nodes must be read before the claims (see sendOrders).
-		if err := cmp.Or(listInto(ctx, r, "/api/v1/nodes", &s.nodes), s.readStorage(ctx, r),
-			listInto(ctx, r, capacitiesPath+"?labelSelector="+url.QueryEscape(capacityLabel+"="+local.Driver),
+		if err := cmp.Or(listInto(ctx, l.API, "/api/v1/nodes", &s.nodes), s.readStorage(ctx, l.API),
+			listInto(ctx, l.API, capacitiesPath+"?labelSelector="+url.QueryEscape(capacityLabel+"="+local.Driver),
 				&s.capacities)); err != nil {
 			return err
 		}
-		if err := ensureLocalDriver(ctx, r, s.enabled); err != nil {
+		if err := ensureLocalDriver(ctx, l.API, s.enabled); err != nil {
 			return err
 		}
 		p := provision(s)
 		changed, waiting = len(p.writes) > 0, p.waiting
 		var errs []error
 		for _, w := range p.writes {
-			errs = append(errs, w.send(ctx, r))
+			errs = append(errs, w.send(ctx, l.API))
 		}
 		for _, w := range p.warnings {
-			errs = append(errs, w.record(ctx, r, b.Now()))
+			errs = append(errs, w.record(ctx, l.API, l.Now()))
 		}
 		return errors.Join(errs...)
 	})
 	if changed || waiting {
-		b.throttle.Forget(check)
+		l.Throttle.Forget(check)
 	}
 	return changed && err == nil, err
 }

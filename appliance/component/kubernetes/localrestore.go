@@ -21,8 +21,17 @@ type LocalHost struct {
 
 // LocalHosts returns the nodes that are ready and schedulable, by name.
 func (c Claims) LocalHosts(ctx context.Context) (all []LocalHost, err error) {
+	err = c.with(ctx, func(r *apiClient) error {
+		all, err = listLocalHosts(ctx, r)
+		return err
+	})
+	return all, err
+}
+
+// listLocalHosts returns the nodes that are ready and schedulable, by name.
+func listLocalHosts(ctx context.Context, r *apiClient) (all []LocalHost, err error) {
 	var nodes []localNode
-	err = c.with(ctx, func(r *apiClient) error { return listInto(ctx, r, "/api/v1/nodes", &nodes) })
+	err = listInto(ctx, r, "/api/v1/nodes", &nodes)
 	for _, n := range nodes {
 		if report, current := n.report(); current && !n.isTainted() {
 			all = append(all, LocalHost{n.host(), n.Metadata.Name, report.Available})
@@ -31,6 +40,7 @@ func (c Claims) LocalHosts(ctx context.Context) (all []LocalHost, err error) {
 	return all, err
 }
 
+// affinityTo returns the node affinity of a volume on the host with an ID.
 func affinityTo(host string) object {
 	return object{"required": object{"nodeSelectorTerms": []object{{
 		"matchExpressions": []object{{"key": local.TopologyKey, "operator": "In", "values": []string{host}}},
@@ -39,11 +49,11 @@ func affinityTo(host string) object {
 
 // Pin moves the persistent volume of a claim to the host [Claim.Pinned], if it exists.
 func (c Claims) Pin(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *apiClient) error { return r.pin(ctx, claim.Volume, claim.Pinned) })
+	return c.with(ctx, func(r *apiClient) error { return pinVolume(ctx, r, claim.Volume, claim.Pinned) })
 }
 
-// pin replaces a persistent volume, because its affinity is immutable. The claim remains, and is bound again.
-func (r *apiClient) pin(ctx context.Context, name, host string) error {
+// pinVolume replaces a persistent volume, because its affinity is immutable. The claim remains, and is bound again.
+func pinVolume(ctx context.Context, r *apiClient, name, host string) error {
 	var have struct {
 		Metadata localMeta
 		Spec     object
@@ -66,7 +76,7 @@ func (r *apiClient) pin(ctx context.Context, name, host string) error {
 	}
 	for {
 		release := object{"metadata": object{"uid": have.Metadata.UID, "finalizers": nil}}
-		err := errors.Join(ignoreNotFound(mergePatch(ctx, r, path, release)),
+		err := errors.Join(ignoreNotFound(r.mergePatch(ctx, path, release)),
 			r.do(ctx, http.MethodPost, volumesPath, "application/json", body, nil))
 		var now localVolume
 		if r.get(ctx, path, &now) == nil && now.host() == host {

@@ -22,7 +22,7 @@ import (
 
 const (
 	metricsServiceName = "roost-metrics" // name of the Service for the metrics API
-	metricsPort        = 10251           // on the loopback interface
+	metricsPort        = 10251           // port on the loopback interface
 	metricsAPI         = "/apis/metrics.k8s.io/v1beta1"
 
 	metricsResolution = 10 * time.Second // the kubelet's own sampling interval
@@ -47,7 +47,7 @@ type MetricsServer struct {
 // metricsTarget is the cluster whose metrics are served.
 type metricsTarget struct {
 	api *apiClient
-	tls *tls.Config
+	tls *tls.Config       // see [metricsTLS]
 	key [sha256.Size]byte // identifies the cluster and its certificates
 }
 
@@ -75,6 +75,7 @@ func (m *MetricsServer) Run(ctx context.Context) error {
 	return nil
 }
 
+// serve serves on a listener until ctx is canceled.
 func (m *MetricsServer) serve(ctx context.Context, listener net.Listener) error {
 	server := &http.Server{
 		Handler: m, ReadTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute,
@@ -90,6 +91,7 @@ func (m *MetricsServer) serve(ctx context.Context, listener net.Listener) error 
 	return server.ServeTLS(listener, "", "")
 }
 
+// currentTarget returns the cluster whose metrics are served, or nil.
 func (m *MetricsServer) currentTarget() *metricsTarget {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -116,17 +118,28 @@ func (b *reconciler) configureMetrics(context.Context) error {
 	if have := b.Metrics.currentTarget(); have != nil && have.key == sum {
 		return nil
 	}
-	pair, err := tls.X509KeyPair(cert, key)
+	config, err := metricsTLS(authority, cert, key)
 	if err != nil {
-		return fmt.Errorf("cannot serve the metrics API: %w", err)
+		return err
 	}
-	clients := x509.NewCertPool()
-	clients.AppendCertsFromPEM(authority)
 	api, err := b.api(certRoost)
 	if err != nil {
 		return err
 	}
-	b.Metrics.setTarget(&metricsTarget{api: api, key: sum, tls: &tls.Config{
+	b.Metrics.setTarget(&metricsTarget{api: api, key: sum, tls: config})
+	return nil
+}
+
+// metricsTLS returns the settings of a server with a certificate and its key. It accepts only [frontName], with a
+// certificate from the CA. All arguments are in PEM.
+func metricsTLS(authority, cert, key []byte) (*tls.Config, error) {
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		return nil, fmt.Errorf("cannot serve the metrics API: %w", err)
+	}
+	clients := x509.NewCertPool()
+	clients.AppendCertsFromPEM(authority)
+	return &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"},
 		ClientCAs: clients, ClientAuth: tls.RequireAndVerifyClientCert,
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -135,8 +148,7 @@ func (b *reconciler) configureMetrics(context.Context) error {
 			}
 			return nil
 		},
-	}})
-	return nil
+	}, nil
 }
 
 // summary is a kubelet's statistics for its node and pods (stats/v1alpha1).
@@ -160,7 +172,7 @@ type summary struct {
 type usage struct {
 	Time  time.Time `json:"time"`
 	Cores *uint64   `json:"usageNanoCores"`  // nil if not yet available
-	Bytes *uint64   `json:"workingSetBytes"` // likewise
+	Bytes *uint64   `json:"workingSetBytes"` // nil if not yet available
 }
 
 // summaryOf returns a node's statistics, possibly cached. They are empty if the kubelet does not respond.
@@ -348,5 +360,5 @@ func reply(w http.ResponseWriter, o object) {
 	if code, failed := o["code"].(int); failed {
 		w.WriteHeader(code)
 	}
-	_ = json.NewEncoder(w).Encode(o) // to a client that may be gone
+	_ = json.NewEncoder(w).Encode(o) // the client may be gone
 }

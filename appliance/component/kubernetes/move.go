@@ -199,6 +199,7 @@ type timedCondition struct {
 	Since        time.Time `json:"lastTransitionTime"`
 }
 
+// isReady reports whether a condition is Ready, and true.
 func isReady(c timedCondition) bool { return c.Type == "Ready" && c.Status == "True" }
 
 // cannotStart reports whether the pod fits on no node, has no image or crashes.

@@ -89,7 +89,7 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r, m := &apiClient{base: server.URL, http: server.Client()}, &move{at: time.Now(), groups: map[string]*replicas{}}
+	r, m := newClient(server.URL, server.Client().Transport), &move{at: time.Now(), groups: map[string]*replicas{}}
 	step := func(want string) {
 		t.Helper()
 		left, err := m.step(t.Context(), r, r, "one")
@@ -138,7 +138,7 @@ func TestMoveNeedsUsableNode(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, test.more, test.nodes)
 		}))
-		r := &apiClient{base: server.URL, http: server.Client()}
+		r := newClient(server.URL, server.Client().Transport)
 		got, err := hasOtherNode(t.Context(), r, "one", test.onlyServer)
 		server.Close()
 		if err != nil || got != test.want {

@@ -127,7 +127,7 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 	}
 	b.attempt(ctx, "node name", func(ctx context.Context) error {
 		return b.withClient(certKubelet, func(r *apiClient) error {
-			return mergePatch(ctx, r, nodePath(b.node),
+			return r.mergePatch(ctx, nodePath(b.node),
 				object{"metadata": object{"labels": object{hostLabel: b.ID}, "annotations": want}})
 		})
 	})

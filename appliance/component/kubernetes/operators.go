@@ -87,7 +87,7 @@ func (p permission) escalates(local bool) bool {
 
 // reachesHost reports whether commands in a pod have access to its host. Pod Security does not terminate pods that
 // were admitted before it was enforced.
-func (p *pod) reachesHost() bool {
+func reachesHost(p *pod) bool {
 	if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
 		return false
 	}
@@ -117,7 +117,7 @@ func editable(
 			!slices.Contains([]string{"kube-system", "kube-public", "kube-node-lease"}, n.Metadata.Name)
 	}
 	for _, p := range pods {
-		if p.reachesHost() {
+		if reachesHost(&p) {
 			out[p.Metadata.Namespace] = false
 		}
 	}

@@ -73,6 +73,7 @@ func settings(path string, object map[string]any) component.File {
 	return component.File{Path: runDir + "/" + path, Mode: 0o644, Text: string(b) + "\n"}
 }
 
+// object is an object of Kubernetes, or a part of one, as it is encoded in JSON.
 type object = map[string]any
 
 // files returns the configuration and units of this host. They refer to keys by path and contain none.

@@ -14,6 +14,8 @@ import (
 // address appears there before any of its containers starts, and a second or more before it appears in the API.
 const resultsDir = "var/lib/cni/results"
 
+const maxResult = 4 << 20 // bytes of a file in resultsDir
+
 // lease is the address of a pod, and the time of its assignment.
 type lease struct {
 	address string
@@ -30,7 +32,7 @@ func leases(dir string) map[string]string {
 	newest := map[string]lease{}
 	for _, entry := range entries {
 		info, err := entry.Info()
-		if err != nil || !info.Mode().IsRegular() || info.Size() > maxEvent {
+		if err != nil || !info.Mode().IsRegular() || info.Size() > maxResult {
 			continue
 		}
 		text, err := os.ReadFile(filepath.Join(dir, entry.Name()))

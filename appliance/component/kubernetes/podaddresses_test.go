@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -109,9 +110,9 @@ func TestJudgedAtOnce(t *testing.T) {
 	}))
 	defer server.Close()
 	m := &firewall{loads: make(chan string, 9)}
-	e := &Enforcer{Root: t.TempDir(), Firewall: m, Log: discard()}
+	e := &Enforcer{Root: t.TempDir(), Firewall: m, Log: slog.New(slog.DiscardHandler)}
 	e.setTarget(
-		&target{api: &apiClient{base: server.URL, http: server.Client()},
+		&target{api: newClient(server.URL, server.Client().Transport),
 			node: "one", network: "10.244.0.0/16", key: "k"},
 	)
 	ctx, cancel := context.WithCancel(t.Context())

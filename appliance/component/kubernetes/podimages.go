@@ -29,15 +29,15 @@ func PodImages(ctx context.Context, have component.Secrets, now time.Time) ([]st
 		return nil, fmt.Errorf("cannot list the images of pods: %w", err)
 	}
 	defer cluster.close()
-	return cluster.podImages(ctx)
+	return podImages(ctx, cluster)
 }
 
-func (r *apiClient) podImages(ctx context.Context) (names []string, err error) {
-	pods := &informer[imageUser]{path: "/api/v1/pods", name: func(p *imageUser) meta { return p.Metadata }}
-	if _, err := pods.list(ctx, r); err != nil {
+func podImages(ctx context.Context, r *apiClient) (names []string, err error) {
+	pods, err := listByName(ctx, r, "/api/v1/pods", func(p *imageUser) meta { return p.Metadata })
+	if err != nil {
 		return nil, err
 	}
-	for _, p := range pods.items {
+	for _, p := range pods {
 		for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers, p.Spec.EphemeralContainers) {
 			names = append(names, c.Image)
 		}

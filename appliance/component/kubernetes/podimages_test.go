@@ -20,7 +20,7 @@ func TestPodImages(t *testing.T) {
 		io.WriteString(w, page)
 	}))
 	defer server.Close()
-	got, err := (&apiClient{server.URL, server.Client()}).podImages(t.Context())
+	got, err := podImages(t.Context(), (newClient(server.URL, server.Client().Transport)))
 	if want := []string{"init:1", "model:1", "web:1", "web@sha256:11"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

@@ -2,6 +2,7 @@ package kubernetes
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -28,6 +29,7 @@ type peerNode struct {
 	} `json:"status"`
 }
 
+// nodeAddress is an address in the status of a Node.
 type nodeAddress struct {
 	Type    string `json:"type"`
 	Address string `json:"address"`
@@ -37,9 +39,7 @@ type nodeAddress struct {
 // is logged, but is not a failure of this host: the site's routers may have the routes.
 func (e *Enforcer) route(ctx context.Context, t *target) {
 	notify := make(chan struct{}, 1)
-	nodes := &informer[peerNode]{
-		path: "/api/v1/nodes", name: func(n *peerNode) meta { return n.Metadata }, notify: notify,
-	}
+	nodes := newInformer("/api/v1/nodes", func(n *peerNode) meta { return n.Metadata }, notify)
 	var group sync.WaitGroup
 	defer group.Wait()
 	group.Go(func() {
@@ -76,7 +76,7 @@ func podRoutes(nodes map[string]peerNode, self, network string) map[netip.Prefix
 	if own, err := netip.ParsePrefix(nodes[self].Spec.PodCIDR); err == nil {
 		taken = append(taken, own)
 	}
-	names := sortedKeys(nodes)
+	names := slices.Sorted(maps.Keys(nodes))
 	slices.SortStableFunc(names, func(a, b string) int {
 		return nodes[a].Metadata.Created.Compare(nodes[b].Metadata.Created)
 	})

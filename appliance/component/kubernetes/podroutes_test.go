@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
@@ -90,8 +91,8 @@ func TestRoutesFollowNodes(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	routes, api := make(routeLog, 100), &apiClient{base: server.URL, http: server.Client()}
-	e := &Enforcer{Routes: routes, Log: discard()}
+	routes, api := make(routeLog, 100), newClient(server.URL, server.Client().Transport)
+	e := &Enforcer{Routes: routes, Log: slog.New(slog.DiscardHandler)}
 	e.setTarget(&target{api: api, nodes: api, node: "one", network: "10.244.0.0/16", key: "k"})
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -62,9 +62,9 @@ func (p *pod) unschedulable() *podCondition {
 	return nil
 }
 
-// failure returns why a pod is failing and, if known, since when. The reason is empty for a pod that is healthy, has
+// podFailure returns why a pod is failing and, if known, since when. The reason is empty for a pod that is healthy, has
 // finished, or may still start.
-func (p *pod) failure(now time.Time) (cause string, since time.Time) {
+func podFailure(p *pod, now time.Time) (cause string, since time.Time) {
 	m := p.Metadata
 	switch {
 	case p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed":
@@ -85,7 +85,7 @@ func (p *pod) failure(now time.Time) (cause string, since time.Time) {
 		}
 	}
 	for _, c := range slices.Concat(p.Status.InitContainers, p.Status.Containers) {
-		if cause := c.failure(now); cause != "" {
+		if cause := containerFailure(&c, now); cause != "" {
 			return cause, since
 		}
 	}
@@ -99,8 +99,8 @@ func (p *pod) failure(now time.Time) (cause string, since time.Time) {
 	return "", since
 }
 
-// failure returns why a container is not running. The text is stable across retries.
-func (c *containerState) failure(now time.Time) string {
+// containerFailure returns why a container is not running. The text is stable across retries.
+func containerFailure(c *containerState, now time.Time) string {
 	reason, message := "", ""
 	if c.State.Waiting != nil {
 		reason, message = c.State.Waiting.Reason, c.State.Waiting.Message
@@ -174,7 +174,7 @@ func failingWorkloads(pods map[string]pod, now time.Time) []*failing {
 			found[id] = w
 		}
 		w.all++
-		cause, since := p.failure(now)
+		cause, since := podFailure(&p, now)
 		if cause == "" {
 			continue
 		}

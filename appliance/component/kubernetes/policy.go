@@ -2,14 +2,16 @@ package kubernetes
 
 import (
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
 )
 
-// These types are the subsets of core/v1 and networking.k8s.io/v1 objects that policies and alarms need.
+// These types are the subsets of core/v1 and networking.k8s.io/v1 objects that policies need.
 
+// meta is the metadata of an object.
 type meta struct {
 	Namespace string            `json:"namespace"`
 	Name      string            `json:"name"`
@@ -24,6 +26,7 @@ type meta struct {
 	} `json:"ownerReferences,omitempty"`
 }
 
+// pod is the subset of a Pod that policies, alarms and metrics need.
 type pod struct {
 	Metadata meta `json:"metadata"`
 	Spec     struct {
@@ -51,6 +54,7 @@ type pod struct {
 	} `json:"status"`
 }
 
+// container is a container in the spec of a pod.
 type container struct {
 	// Always makes an init container a sidecar, which runs as long as the pod
 	RestartPolicy string `json:"restartPolicy"`
@@ -67,8 +71,8 @@ type container struct {
 	} `json:"securityContext"`
 }
 
-// serving returns the containers whose ports belong to the pod: sidecars and regular containers.
-func (p *pod) serving() []container {
+// servingContainers returns the containers whose ports belong to the pod: sidecars and regular containers.
+func servingContainers(p *pod) []container {
 	sidecars := slices.DeleteFunc(
 		slices.Clone(p.Spec.InitContainers),
 		func(c container) bool { return c.RestartPolicy != "Always" },
@@ -76,6 +80,7 @@ func (p *pod) serving() []container {
 	return append(sidecars, p.Spec.Containers...)
 }
 
+// namespace is a Namespace.
 type namespace struct {
 	Metadata meta `json:"metadata"`
 }
@@ -112,6 +117,7 @@ type policyPort struct {
 	EndPort  int    `json:"endPort"`
 }
 
+// selector selects objects by their labels.
 type selector struct {
 	MatchLabels      map[string]string `json:"matchLabels"`
 	MatchExpressions []struct {
@@ -238,7 +244,7 @@ func (w snapshot) live() (list []pod) {
 
 // allowed returns the matches that policies allow to, or from, one pod, and whether any policy isolates it.
 func (w snapshot) allowed(d direction, p pod, pods []pod) (lines []string, isolated bool) {
-	for _, name := range sortedKeys(w.policies) {
+	for _, name := range slices.Sorted(maps.Keys(w.policies)) {
 		policy := w.policies[name]
 		if policy.Metadata.Namespace != p.Metadata.Namespace || !policy.Spec.PodSelector.matches(p.Metadata.Labels) ||
 			!policy.isolates(d.name) {
@@ -404,7 +410,7 @@ func (p policyPort) match(of pod) (list []string) {
 		}
 		return []string{fmt.Sprintf("%s dport %d", protocol, int(port))}
 	case string:
-		for _, c := range of.serving() {
+		for _, c := range servingContainers(&of) {
 			for _, declared := range c.Ports {
 				kind := strings.ToLower(declared.Protocol)
 				if kind == "" {
@@ -417,13 +423,4 @@ func (p policyPort) match(of pod) (list []string) {
 		}
 	}
 	return list
-}
-
-func sortedKeys[T any](m map[string]T) []string {
-	keys := make([]string, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	slices.Sort(keys)
-	return keys
 }

@@ -21,6 +21,7 @@ import (
 	"roost/images"
 )
 
+// testPool is a value of kubernetes.loadBalancerPool.
 const testPool = "10.77.0.40-10.77.0.42"
 
 // poolService returns a service on port 443. Services are as old as their names sort. An address that ends in + is from
@@ -30,7 +31,7 @@ func poolService(name, address, more string) string {
 	if address, ours := strings.CutSuffix(address, "+"); address != "" {
 		status = `"loadBalancer":{"ingress":[{"ip":"` + address + `"}]}`
 		if ours {
-			status += `,"conditions":[{"type":"` + poolCondition + `","status":"True","reason":"Assigned"}]`
+			status += `,"conditions":[{"type":"roost.local/PoolAddress","status":"True","reason":"Assigned"}]`
 		}
 	}
 	return fmt.Sprintf(`{"metadata":{"namespace":"a","name":%q,"creationTimestamp":"2026-01-01T00:00:00Z"},
@@ -41,6 +42,7 @@ func TestAllocate(t *testing.T) {
 	const local = `"externalTrafficPolicy":"Local",`
 	asks := func(n int) string { return fmt.Sprintf(`"loadBalancerIP":"10.77.0.%d",`, n) }
 	s := poolService
+	now := time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
 	const ingress = `"f:loadBalancer":{"f:ingress":{}}`
 	written := func(address, manager, field string) []string {
 		return []string{strings.Replace(s("a", address, ""), `"namespace"`, fmt.Sprintf(
@@ -88,7 +90,7 @@ func TestAllocate(t *testing.T) {
 		}
 		var got []string
 		list := parse[lbService](t, "["+strings.Join(test.services, ",")+"]")
-		for _, v := range balance(list, addresses, nil, endpoints, faultTime) {
+		for _, v := range balance(list, addresses, nil, endpoints, now) {
 			line := strings.Join(slices.Concat([]string{v.service.Metadata.Name}, v.addresses), " ")
 			got = append(got, strings.TrimSpace(strings.ReplaceAll(line, "10.77.0", "")+" "+v.condition.Reason))
 		}

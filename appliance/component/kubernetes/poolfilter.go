@@ -3,6 +3,7 @@ package kubernetes
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"os"
 	"slices"
 	"strings"
@@ -18,7 +19,12 @@ const (
 	poolTable = "ip roost-pool"
 	poolRules = runDir + "/pool.nft" // copy of the loaded table
 
-	poolHTTPPort, poolHTTPSPort = 10080, 10443 // HAProxy's ports at the ingress address
+)
+
+// HAProxy's ports at the address from the pool.
+const (
+	poolHTTPPort  = 10080
+	poolHTTPSPort = 10443
 )
 
 // binds returns HAProxy's addresses for HTTP and HTTPS. Only the active controller has an address from the pool.
@@ -44,7 +50,7 @@ func (p plan) poolFilter() string {
 	rules := []string{fmt.Sprintf(
 		"ip daddr %s-%s meta l4proto != icmp ct state new ct status ! dnat reject", pool[0], pool[len(pool)-1])}
 	// A foreign DHCP server may lease this host an address of the pool, at which it must stay reachable.
-	if (balancerAddresses{pool: pool}).inPool(p.address) {
+	if own, _ := netip.ParseAddr(p.address); slices.Contains(pool, own) {
 		rules = slices.Insert(rules, 0, "ip daddr "+p.address+" accept")
 	}
 	chains := chain("input", "filter", 0, rules...)

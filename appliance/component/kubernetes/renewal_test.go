@@ -50,7 +50,7 @@ func TestThreeYears(t *testing.T) {
 		if shown, err := parseLeaf(string(bringUp.read(certMetrics + ".crt"))); err != nil || !isShown(h, shown) {
 			t.Errorf("%s: the metrics API has an old certificate, %v", now.Format(time.DateOnly), err)
 		}
-		if h.Enforcer.target.key != bringUp.policyKey() {
+		if h.Enforcer.currentTarget().key != bringUp.policyKey() {
 			t.Errorf("%s: network policies are watched with an old certificate", now.Format(time.DateOnly))
 		}
 	}

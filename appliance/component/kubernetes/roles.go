@@ -106,7 +106,7 @@ func (b *reconciler) hasNoFormerRoles(context.Context) error {
 func (b *reconciler) stopFormerRoles(ctx context.Context) error {
 	if !b.control {
 		err := b.withClient(certRoost, func(r *apiClient) error {
-			return mergePatch(ctx, r, nodePath(b.node), object{"metadata": object{"labels": object{controlRole: nil}}})
+			return r.mergePatch(ctx, nodePath(b.node), object{"metadata": object{"labels": object{controlRole: nil}}})
 		})
 		if err != nil && !errors.Is(err, errNotFound) {
 			b.Log.Warn("cannot remove the role control-plane from this node", "error", err)

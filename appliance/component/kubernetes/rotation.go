@@ -123,7 +123,7 @@ func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 					patch["data"] = object{"token": nil}
 					patch["metadata"] = object{"annotations": object{tokenAnnotation: generation}}
 				}
-				err := mergePatch(ctx, r, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
+				err := r.mergePatch(ctx, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
 				if ignoreNotFound(err) != nil {
 					return fmt.Errorf("cannot rewrite the Secret %s/%s: %w", m.Namespace, m.Name, err)
 				}

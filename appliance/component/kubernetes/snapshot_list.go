@@ -29,16 +29,17 @@ type snapshotContent struct {
 
 // Snapshots returns the complete snapshots of Roost's driver that are not about to be deleted.
 func (c Claims) Snapshots(ctx context.Context) (all []Snapshot, err error) {
-	contents := &informer[snapshotContent]{
-		path: "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
-		name: func(c *snapshotContent) meta { return c.Metadata },
-	}
-	err = c.with(ctx, func(r *apiClient) error { _, err := contents.list(ctx, r); return err })
+	var contents map[string]snapshotContent
+	err = c.with(ctx, func(r *apiClient) (err error) {
+		contents, err = listByName(ctx, r, "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
+			func(c *snapshotContent) meta { return c.Metadata })
+		return err
+	})
 	if errors.Is(err, errNotFound) { // the cluster has no such CRD
 		return nil, nil
 	}
-	for _, key := range slices.Sorted(maps.Keys(contents.items)) {
-		content := contents.items[key]
+	for _, key := range slices.Sorted(maps.Keys(contents)) {
+		content := contents[key]
 		ref := content.Spec.VolumeSnapshotRef
 		volume, name, taken := strings.Cut(content.Status.SnapshotHandle, "@")
 		if taken && content.Spec.Driver == driverName && content.Metadata.Deleted.IsZero() {

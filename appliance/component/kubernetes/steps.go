@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"errors"
 	"path/filepath"
 	"slices"
 	"time"
@@ -127,7 +126,7 @@ func (b *reconciler) throughAPI(steps []component.Step) []component.Step {
 		steps[i].Check = func(ctx context.Context) error {
 			for began := time.Now(); ; {
 				err := step.Check(ctx)
-				unavailable = errors.As(err, new(unavailableError))
+				unavailable = isUnavailable(err)
 				if !unavailable || time.Since(began) >= b.FailoverTimeout || !b.runsPods(ctx) ||
 					!sleep.For(ctx, failoverPoll) {
 					return err

@@ -229,13 +229,13 @@ func (h *Host) otherNodes(ctx context.Context, c *spec.Config) (list []imageNode
 	if err != nil {
 		return nil, err
 	}
-	nodes := &informer[imageNode]{path: "/api/v1/nodes", name: func(n *imageNode) meta { return n.Metadata }}
-	err = (&reconciler{Host: h, plan: p}).withClient(certProxy, func(r *apiClient) error {
-		_, err := nodes.list(ctx, r)
+	var nodes map[string]imageNode
+	err = (&reconciler{Host: h, plan: p}).withClient(certProxy, func(r *apiClient) (err error) {
+		nodes, err = listByName(ctx, r, "/api/v1/nodes", func(n *imageNode) meta { return n.Metadata })
 		return err
 	})
-	for _, key := range slices.Sorted(maps.Keys(nodes.items)) {
-		if n := nodes.items[key]; n.Metadata.Name != h.Node {
+	for _, key := range slices.Sorted(maps.Keys(nodes)) {
+		if n := nodes[key]; n.Metadata.Name != h.Node {
 			list = append(list, n)
 		}
 	}

@@ -143,7 +143,7 @@ func reachTestPod(ctx context.Context, r *apiClient, name string) error {
 		return err
 	}
 	if !p.isReady() {
-		return fmt.Errorf("the pod is not ready, in the state %s%s", p.state(), lastWarning(ctx, r, name))
+		return fmt.Errorf("the pod is not ready, in the state %s%s", podState(&p), lastWarning(ctx, r, name))
 	}
 	dialer := net.Dialer{Timeout: 3 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(p.Status.PodIP, strconv.Itoa(testPort)))

@@ -66,7 +66,7 @@ func TestTurns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, began := &apiClient{http: &http.Client{Transport: test.api}}, time.Now()
+				r, began := newClient("", test.api), time.Now()
 				var servers sync.WaitGroup
 				for _, server := range []string{"a", "b", "c"} {
 					servers.Go(func() {
@@ -88,7 +88,7 @@ func TestTurns(t *testing.T) {
 func TestLeaseDeletedAfterConflict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &leaseAPI{holder: "x", expires: time.Now().Add(turnTimeout)}
-		if uid := takeTurn(t.Context(), &apiClient{http: &http.Client{Transport: api}}, "a"); uid == "" {
+		if uid := takeTurn(t.Context(), newClient("", api), "a"); uid == "" {
 			t.Error("the server restarts without the Lease")
 		}
 	})

@@ -34,14 +34,14 @@ func workloadsOf(pods map[string]pod, now time.Time) (list []api.Workload) {
 		prefix := api.PodEntity + p.Metadata.Namespace + "/"
 		w := api.Workload{
 			Kind: api.WorkloadPod, Name: p.Metadata.Name, Entity: prefix + p.Metadata.Name,
-			Project: p.Metadata.Namespace, Host: p.Spec.NodeName, State: p.state(),
+			Project: p.Metadata.Namespace, Host: p.Spec.NodeName, State: podState(&p),
 		}
 		kind, owner := p.workload()
 		if owner != w.Name {
 			w.Owner = api.Sanitize(prefix+owner, maxOwner)
 		}
 		w.Temporary = kind == "Job" || kind == "CronJob"
-		w.Unready = api.Sanitize(p.unready(now), maxUnready)
+		w.Unready = api.Sanitize(whyUnready(&p, now), maxUnready)
 		list = append(list, w)
 	}
 	return list
@@ -53,13 +53,13 @@ const maxOwner = 250
 // maxUnready limits a reason, so that the list of all pods fits into one request.
 const maxUnready = 160
 
-// unready returns why a pod is not ready, or "".
-func (p *pod) unready(now time.Time) string {
-	if cause, _ := p.failure(now); cause != "" {
+// whyUnready returns why a pod is not ready, or "".
+func whyUnready(p *pod, now time.Time) string {
+	if cause, _ := podFailure(p, now); cause != "" {
 		return cause
 	}
 	isReady := func(c podCondition) bool { return c.Type == "Ready" && c.Status == "True" }
-	switch state := p.state(); {
+	switch state := podState(p); {
 	case state != "Running":
 		return "it is in the state " + state
 	case !slices.ContainsFunc(p.Status.Conditions, isReady):
@@ -68,8 +68,8 @@ func (p *pod) unready(now time.Time) string {
 	return ""
 }
 
-// state returns a short form of the STATUS column of kubectl get pods.
-func (p *pod) state() string {
+// podState returns a short form of the STATUS column of kubectl get pods.
+func podState(p *pod) string {
 	if !p.Metadata.Deleted.IsZero() {
 		return "Terminating"
 	}

@@ -44,7 +44,7 @@ func TestUnreadyPods(t *testing.T) {
 		if err := json.Unmarshal([]byte(status), &p.Status); err != nil {
 			t.Fatal(err)
 		}
-		if got := p.unready(time.Now()); got != want {
+		if got := whyUnready(&p, time.Now()); got != want {
 			t.Errorf("%s: got %q, want %q", status, got, want)
 		}
 	}
