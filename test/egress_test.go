@@ -26,7 +26,7 @@ var unguardedClients = map[string]string{
 	"appliance/component/ceph.probeGateway":              "this host's S3 gateway",
 	"appliance/component/kubernetes.checkDNS":            "the cluster's name server",
 	"appliance/component/kubernetes.connectAs":           "the site's API servers",
-	"appliance/component/kubernetes.newTransport":        "the site's API servers",
+	"appliance/component/kubernetes/kube.NewTransport":   "the site's API servers",
 	"appliance/component/kubernetes.reachTestPod":        "a pod that the site has started",
 	"appliance/component/openstack.authenticate":         "the site's OpenStack",
 	"appliance/component/openstack.backlogs":             "the site's message queue",

@@ -9,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/kubernetes/localvolume"
 	"roost/appliance/spec"
 )
 
@@ -16,7 +17,7 @@ const hostFile = "host" // name of the host that had the disks. frozen: backups 
 
 // LocalCluster is the part of Kubernetes that restores local volumes; [kubernetes.Claims] implements it.
 type LocalCluster interface {
-	LocalHosts(context.Context) ([]kubernetes.LocalHost, error)
+	LocalHosts(context.Context) ([]localvolume.Host, error)
 	Pin(context.Context, *kubernetes.Claim) error
 }
 
@@ -83,9 +84,9 @@ func (r *run) chooseHost(ctx context.Context, b *api.DataBackup, size int64) (ho
 	if err != nil {
 		return host{}, err
 	}
-	i := slices.IndexFunc(all, func(h kubernetes.LocalHost) bool { return h.Name == string(name) })
+	i := slices.IndexFunc(all, func(h localvolume.Host) bool { return h.Name == string(name) })
 	if i < 0 {
-		i = slices.IndexFunc(all, func(h kubernetes.LocalHost) bool { return h.Available >= size })
+		i = slices.IndexFunc(all, func(h localvolume.Host) bool { return h.Available >= size })
 	}
 	if i < 0 {
 		return host{}, fmt.Errorf("no schedulable node has room for a local volume of %d MiB; see kubectl get nodes",

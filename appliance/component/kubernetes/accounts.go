@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/url"
 	"slices"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // Kubernetes cannot revoke a certificate. Each operator's certificate therefore has a group of its own, whose name
@@ -48,19 +50,19 @@ type grant struct {
 	subjects   []grantee
 }
 
-func (g grant) object() object {
+func (g grant) object() kube.Object {
 	subjects := []any{}
 	for _, s := range g.subjects {
-		subjects = append(subjects, object{"apiGroup": rbacGroup, "kind": s.Kind, "name": s.Name})
+		subjects = append(subjects, kube.Object{"apiGroup": rbacGroup, "kind": s.Kind, "name": s.Name})
 	}
-	kind, metadata := "ClusterRoleBinding", object{"name": g.name}
+	kind, metadata := "ClusterRoleBinding", kube.Object{"name": g.name}
 	if g.namespace != "" {
 		kind = "RoleBinding"
 		metadata["namespace"] = g.namespace
 	}
-	return object{
+	return kube.Object{
 		"apiVersion": rbacGroup + "/v1", "kind": kind, "metadata": metadata, "subjects": subjects,
-		"roleRef": object{"apiGroup": rbacGroup, "kind": "ClusterRole", "name": g.role},
+		"roleRef": kube.Object{"apiGroup": rbacGroup, "kind": "ClusterRole", "name": g.role},
 	}
 }
 
@@ -90,15 +92,15 @@ func (p plan) editorsOf(namespace string) grant {
 // bindAccounts gives the ClusterRoleBindings of operators, and their existing RoleBindings, the current subjects. One
 // that is refused does not hold up the others.
 func (b *reconciler) bindAccounts(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *apiClient) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
 		var failures []error
 		for _, want := range b.clusterGrants() {
 			var have binding
-			err := r.get(ctx, rbacPath+"/clusterrolebindings/"+want.name, &have)
-			if errors.Is(err, errNotFound) || err == nil && !slices.Equal(have.Subjects, want.subjects) {
-				err = r.apply(ctx, want.object())
+			err := r.Get(ctx, rbacPath+"/clusterrolebindings/"+want.name, &have)
+			if errors.Is(err, kube.ErrNotFound) || err == nil && !slices.Equal(have.Subjects, want.subjects) {
+				err = r.Apply(ctx, want.object())
 			}
-			if isUnavailable(err) { // each further one may take until its timeout
+			if kube.IsUnavailable(err) { // each further one may take until its timeout
 				return err
 			}
 			failures = append(failures, err)
@@ -106,7 +108,7 @@ func (b *reconciler) bindAccounts(ctx context.Context) error {
 		local, err := roleBindingsNamed(ctx, r, b.editorsOf("").name)
 		for _, have := range local {
 			if want := b.editorsOf(have.Metadata.Namespace); !slices.Equal(have.Subjects, want.subjects) {
-				failures = append(failures, r.apply(ctx, want.object()))
+				failures = append(failures, r.Apply(ctx, want.object()))
 			}
 		}
 		return errors.Join(append(failures, err)...)
@@ -114,8 +116,8 @@ func (b *reconciler) bindAccounts(ctx context.Context) error {
 }
 
 // roleBindingsNamed returns the RoleBindings with a name, in all namespaces.
-func roleBindingsNamed(ctx context.Context, r *apiClient, name string) ([]binding, error) {
-	var found list[binding]
-	err := r.get(ctx, rbacPath+"/rolebindings?fieldSelector="+url.QueryEscape("metadata.name="+name), &found)
+func roleBindingsNamed(ctx context.Context, r *kube.Client, name string) ([]binding, error) {
+	var found kube.List[binding]
+	err := r.Get(ctx, rbacPath+"/rolebindings?fieldSelector="+url.QueryEscape("metadata.name="+name), &found)
 	return found.Items, err
 }

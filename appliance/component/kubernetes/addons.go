@@ -7,6 +7,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 const (
@@ -28,16 +30,16 @@ func (h *Host) addonRevision() string {
 	return hex.EncodeToString(sum.Sum(nil)[:8])
 }
 
-func annotationsOf(o object) object {
-	meta := o["metadata"].(object)
+func annotationsOf(o kube.Object) kube.Object {
+	meta := o["metadata"].(kube.Object)
 	if meta["annotations"] == nil {
-		meta["annotations"] = object{}
+		meta["annotations"] = kube.Object{}
 	}
-	return meta["annotations"].(object)
+	return meta["annotations"].(kube.Object)
 }
 
 // objects returns the manifests of this cluster, each annotated with its revision and its digest.
-func (b *reconciler) objects() ([]object, error) {
+func (b *reconciler) objects() ([]kube.Object, error) {
 	image, err := b.container("coredns")
 	if err != nil {
 		return nil, err
@@ -68,7 +70,7 @@ func (b *reconciler) objects() ([]object, error) {
 //
 // During an update the coordinator may have either release. It leaves the objects of the other release alone while a
 // ready server runs that, so they change only once: when the last server is updated, or rolled back.
-func (b *reconciler) outdatedAddons(ctx context.Context, r *apiClient) (outdated []object, err error) {
+func (b *reconciler) outdatedAddons(ctx context.Context, r *kube.Client) (outdated []kube.Object, err error) {
 	list, err := b.objects()
 	if err != nil {
 		return nil, err
@@ -78,7 +80,7 @@ func (b *reconciler) outdatedAddons(ctx context.Context, r *apiClient) (outdated
 		have, err := readInstalled(ctx, r, o)
 		applied := have.Metadata.Annotations
 		switch {
-		case errors.Is(err, errNotFound):
+		case errors.Is(err, kube.ErrNotFound):
 			outdated = append(outdated, o)
 			continue
 		case err != nil:
@@ -98,14 +100,14 @@ func (b *reconciler) outdatedAddons(ctx context.Context, r *apiClient) (outdated
 }
 
 // otherRevisions returns the revisions of the ready servers that differ from this host's.
-func (b *reconciler) otherRevisions(ctx context.Context, r *apiClient) (map[string]bool, error) {
+func (b *reconciler) otherRevisions(ctx context.Context, r *kube.Client) (map[string]bool, error) {
 	found := map[string]bool{}
 	for _, in := range b.placement.Servers.Members() {
 		if in.Host == b.host {
 			continue
 		}
 		n := &node{}
-		if err := r.get(ctx, nodePath(in.Name), n); err != nil && !errors.Is(err, errNotFound) {
+		if err := r.Get(ctx, kube.NodePath(in.Name), n); err != nil && !errors.Is(err, kube.ErrNotFound) {
 			return nil, err
 		}
 		if n.isReady() {
@@ -121,34 +123,21 @@ func (b *reconciler) otherRevisions(ctx context.Context, r *apiClient) (map[stri
 type installed struct {
 	Metadata struct {
 		Annotations map[string]string `json:"annotations"`
-		Writers     []writer          `json:"managedFields"`
+		Writers     []kube.Writer     `json:"managedFields"`
 	} `json:"metadata"`
 }
 
-// writer is a client that has set fields of an object.
-type writer struct {
-	Manager, Subresource string
-	Fields               struct {
-		Spec   *struct{} `json:"f:spec"`
-		Status struct {
-			Balancer struct {
-				Ingress *struct{} `json:"f:ingress"`
-			} `json:"f:loadBalancer"`
-		} `json:"f:status"`
-	} `json:"fieldsV1"`
-}
-
-func readInstalled(ctx context.Context, r *apiClient, o object) (have installed, err error) {
-	path, err := pathOf(o)
+func readInstalled(ctx context.Context, r *kube.Client, o kube.Object) (have installed, err error) {
+	path, err := kube.PathOf(o)
 	if err == nil {
-		err = r.get(ctx, path, &have)
+		err = r.Get(ctx, path, &have)
 	}
 	return have, err
 }
 
 // isForeign reports whether an object belongs to software that a user installed, such as metrics-server or a snapshot
 // controller. Such an object is left alone.
-func (o *installed) isForeign(wanted object) bool {
+func (o *installed) isForeign(wanted kube.Object) bool {
 	return wanted["kind"] == "APIService" && o.Metadata.Annotations[digestAnnotation] == "" ||
 		wanted["kind"] == "CustomResourceDefinition" && o.isUsersCRD()
 }
@@ -156,22 +145,22 @@ func (o *installed) isForeign(wanted object) bool {
 // hasPolicyAccess returns nil if the network policy enforcer may read the cluster. That is the only add-on that the
 // kubelet waits for, and only a new cluster is without it.
 func (b *reconciler) hasPolicyAccess(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *apiClient) error {
-		return cmp.Or(r.get(ctx, rbacPath+"/clusterroles/"+userPolicy, nil),
-			r.get(ctx, rbacPath+"/clusterrolebindings/"+userPolicy, nil))
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		return cmp.Or(r.Get(ctx, rbacPath+"/clusterroles/"+userPolicy, nil),
+			r.Get(ctx, rbacPath+"/clusterrolebindings/"+userPolicy, nil))
 	})
 }
 
 // applyAddons reconciles the add-ons. An object that is refused does not hold up the others.
 func (b *reconciler) applyAddons(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *apiClient) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
 		list, err := b.outdatedAddons(ctx, r)
 		for _, o := range list {
-			failed := r.apply(ctx, o)
+			failed := r.Apply(ctx, o)
 			if o["kind"] == "VolumeSnapshotClass" { // its CRD is not served yet, or is a user's without this version
-				failed = ignoreNotFound(failed)
+				failed = kube.IgnoreNotFound(failed)
 			}
-			if isUnavailable(failed) { // each further one may take until its timeout
+			if kube.IsUnavailable(failed) { // each further one may take until its timeout
 				return failed
 			}
 			err = cmp.Or(err, failed)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -108,8 +109,8 @@ func (p plan) policyPlugins() []any {
 	if !p.staticPolicies {
 		return nil
 	}
-	plugin := func(name, dir string) object {
-		return object{"name": name, "configuration": object{
+	plugin := func(name, dir string) kube.Object {
+		return kube.Object{"name": name, "configuration": kube.Object{
 			"apiVersion": "apiserver.config.k8s.io/v1", "kind": name + "Configuration", "staticManifestsDir": "/" + dir,
 		}}
 	}

@@ -16,6 +16,7 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
 	"roost/appliance/component/access"
+	"roost/appliance/component/kubernetes/metrics"
 	"roost/appliance/spec"
 )
 
@@ -111,7 +112,7 @@ func hostCertificates() map[string]profile {
 		certVolumes:    {clusterCA, true, client(userVolumes, "")},
 		certMetrics:    {proxyCA, true, metricsSubject},
 		certRoost:      {clusterCA, true, client("roost:controller", "system:masters")},
-		certFront:      {proxyCA, true, client(frontName, "")},
+		certFront:      {proxyCA, true, client(metrics.ClientName, "")},
 		certToStore:    {storeCA, true, client(name, "")},
 		certProxy:      {clusterCA, false, client("system:kube-proxy", "")},
 		certNode:       {nodeCA, false, nodeSubject},

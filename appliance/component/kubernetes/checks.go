@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -55,7 +56,7 @@ func checkAPIServer(ctx context.Context, b *reconciler, _ *component.Faults) err
 	if !b.alone {
 		path += "?exclude=etcd&exclude=etcd-readiness"
 	}
-	if err := b.withClient(certKubelet, func(r *apiClient) error { return r.get(ctx, path, nil) }); err != nil {
+	if err := b.withClient(certKubelet, func(r *kube.Client) error { return r.Get(ctx, path, nil) }); err != nil {
 		return fmt.Errorf("the API server is not ready: %w", err)
 	}
 	return nil
@@ -83,15 +84,15 @@ func checkDNS(ctx context.Context, b *reconciler, _ *component.Faults) error {
 
 // checkPods detects failing pods. It uses the network policy enforcer's pod cache.
 func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
-	pods, ok := b.Enforcer.cachedPods()
+	pods, ok := b.Enforcer.Pods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
 	if len(dnsNodes(pods)) > 0 { // a further replica waits for a second node
-		maps.DeleteFunc(pods, func(_ string, p pod) bool { return isDNS(&p) && p.unschedulable() != nil })
+		maps.DeleteFunc(pods, func(_ string, p kube.Pod) bool { return isDNS(&p) && p.Unschedulable() != nil })
 	}
 	schedulable := maps.Clone(pods)
-	maps.DeleteFunc(schedulable, func(_ string, p pod) bool { return p.unschedulable() != nil })
+	maps.DeleteFunc(schedulable, func(_ string, p kube.Pod) bool { return p.Unschedulable() != nil })
 	if len(schedulable) < len(pods) {
 		locked, err := b.areLocked(ctx)
 		if err != nil {
@@ -112,7 +113,7 @@ func (b *reconciler) areLocked(ctx context.Context) (bool, error) {
 	list := struct {
 		Items []nodeState `json:"items"`
 	}{}
-	err := b.withClient(certRoost, func(r *apiClient) error { return r.get(ctx, "/api/v1/nodes", &list) })
+	err := b.withClient(certRoost, func(r *kube.Client) error { return r.Get(ctx, "/api/v1/nodes", &list) })
 	return areLocked(list.Items), err
 }
 
@@ -142,7 +143,7 @@ type volumeStats struct {
 
 // checkVolumes detects volumes that are almost full. It queries only nodes whose pods have persistent volumes.
 func checkVolumes(ctx context.Context, b *reconciler, f *component.Faults) error {
-	pods, ok := b.Enforcer.cachedPods()
+	pods, ok := b.Enforcer.Pods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
@@ -158,10 +159,10 @@ func checkVolumes(ctx context.Context, b *reconciler, f *component.Faults) error
 		return nil
 	}
 	all := &volumeStats{}
-	err := b.withClient(certRoost, func(r *apiClient) error {
+	err := b.withClient(certRoost, func(r *kube.Client) error {
 		for _, node := range slices.Sorted(maps.Keys(nodes)) {
 			one := volumeStats{}
-			if err := r.get(ctx, nodePath(node)+"/proxy/stats/summary", &one); err != nil {
+			if err := r.Get(ctx, kube.NodePath(node)+"/proxy/stats/summary", &one); err != nil {
 				return err
 			}
 			all.Pods = append(all.Pods, one.Pods...)
@@ -208,7 +209,7 @@ type nodeState struct {
 		} `json:"taints"`
 	} `json:"spec"`
 	Status struct {
-		Conditions []podCondition `json:"conditions"`
+		Conditions []kube.PodCondition `json:"conditions"`
 	} `json:"status"`
 }
 
@@ -234,7 +235,7 @@ func (n *nodeState) hasTaint(key string) bool {
 // findNode reports the conditions of this host's Node.
 func (h *Host) findNode(ctx context.Context, c *spec.Config, f *component.Faults) error {
 	node := &nodeState{}
-	err := h.asNode(c, func(r *apiClient) error { return r.get(ctx, nodePath(h.Node), node) })
+	err := h.asNode(c, func(r *kube.Client) error { return r.Get(ctx, kube.NodePath(h.Node), node) })
 	if err == nil {
 		node.report(f)
 	}

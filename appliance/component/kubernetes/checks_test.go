@@ -20,6 +20,7 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/componenttest"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // faultTime is when the answers in testdata/faults were given.
@@ -42,9 +43,9 @@ func loadAnswer(t *testing.T, name string, into any) {
 
 // TestPods judges pods as an API server describes them.
 func TestPods(t *testing.T) {
-	list := struct{ Items []pod }{}
+	list := struct{ Items []kube.Pod }{}
 	loadAnswer(t, "pods.json", &list)
-	pods := map[string]pod{}
+	pods := map[string]kube.Pod{}
 	for _, p := range list.Items {
 		pods[p.Metadata.Namespace+"/"+p.Metadata.Name] = p
 	}

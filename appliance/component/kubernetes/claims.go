@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/localvolume"
 	"roost/appliance/component/volume/local"
 )
 
@@ -59,9 +61,9 @@ func (c *Claim) String() string { return cmp.Or(path.Join(c.Namespace, c.Name), 
 func ParseClaim(definition []byte) (*Claim, error) {
 	c := &Claim{Definition: definition}
 	var pv struct {
-		Metadata meta
+		Metadata kube.Meta
 		Spec     struct {
-			Capacity   storageAmount
+			Capacity   kube.StorageAmount
 			ClaimRef   struct{ Namespace, Name string }
 			CSI        struct{ Driver, VolumeHandle, FSType string }
 			VolumeMode string
@@ -74,15 +76,15 @@ func ParseClaim(definition []byte) (*Claim, error) {
 	}
 	c.Namespace, c.Name, c.Volume = pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name, pv.Metadata.Name
 	c.Handle, c.Format = pv.Spec.CSI.VolumeHandle, cmp.Or(pv.Spec.CSI.FSType, "ext4")
-	c.Size, c.ReadOnly = pv.Spec.Capacity.bytes(), slices.Contains(pv.Spec.Modes, "ReadOnlyMany")
+	c.Size, c.ReadOnly = pv.Spec.Capacity.Bytes(), slices.Contains(pv.Spec.Modes, "ReadOnlyMany")
 	if pv.Spec.VolumeMode == "Block" {
 		c.Format = "Block"
 	}
 	switch driver := pv.Spec.CSI.Driver; {
 	case driver == local.Driver:
-		var v localVolume
+		var v localvolume.PersistentVolume
 		_ = json.Unmarshal(c.objects.Volume, &v) // without a host, it counts as lost
-		c.Storage, c.Pinned = OnHost, v.host()
+		c.Storage, c.Pinned = OnHost, v.Host()
 	case driver == driverName:
 		c.Storage = storageInCeph(c.Handle)
 	}
@@ -106,7 +108,7 @@ type Claims struct {
 	Secrets func(context.Context) (component.Secrets, error)
 }
 
-func (c Claims) with(ctx context.Context, do func(*apiClient) error) error {
+func (c Claims) with(ctx context.Context, do func(*kube.Client) error) error {
 	secrets, err := c.Secrets(ctx)
 	if err != nil {
 		return err
@@ -115,19 +117,19 @@ func (c Claims) with(ctx context.Context, do func(*apiClient) error) error {
 	if err != nil {
 		return err
 	}
-	defer cluster.close()
+	defer cluster.Close()
 	return do(cluster)
 }
 
 // List returns the persistent volumes that are not about to be deleted.
 func (c Claims) List(ctx context.Context) (all []Claim, err error) {
-	err = c.with(ctx, func(r *apiClient) error { all, err = listClaims(ctx, r); return err })
+	err = c.with(ctx, func(r *kube.Client) error { all, err = listClaims(ctx, r); return err })
 	return all, err
 }
 
 // claimUser is the part of a pod that refers to claims.
 type claimUser struct {
-	Metadata meta `json:"metadata"`
+	Metadata kube.Meta `json:"metadata"`
 	Spec     struct {
 		NodeName string
 		Volumes  []struct {
@@ -139,18 +141,18 @@ type claimUser struct {
 	Status struct{ Phase string } `json:"status"`
 }
 
-func listRaw(ctx context.Context, r *apiClient, path string) (map[string]json.RawMessage, error) {
-	return listByName(ctx, r, path, func(raw *json.RawMessage) meta {
-		var o struct{ Metadata meta }
+func listRaw(ctx context.Context, r *kube.Client, path string) (map[string]json.RawMessage, error) {
+	return kube.ListByName(ctx, r, path, func(raw *json.RawMessage) kube.Meta {
+		var o struct{ Metadata kube.Meta }
 		_ = json.Unmarshal(*raw, &o) // the API server has encoded it
 		return o.Metadata
 	})
 }
 
-func listClaims(ctx context.Context, r *apiClient) (all []Claim, err error) {
+func listClaims(ctx context.Context, r *kube.Client) (all []Claim, err error) {
 	volumes, volumesErr := listRaw(ctx, r, "/api/v1/persistentvolumes")
 	claims, claimsErr := listRaw(ctx, r, "/api/v1/persistentvolumeclaims")
-	pods, podsErr := listByName(ctx, r, "/api/v1/pods", func(p *claimUser) meta { return p.Metadata })
+	pods, podsErr := kube.ListByName(ctx, r, "/api/v1/pods", func(p *claimUser) kube.Meta { return p.Metadata })
 	if err := cmp.Or(volumesErr, claimsErr, podsErr); err != nil {
 		return nil, err
 	}
@@ -205,40 +207,40 @@ var ErrRefused = errors.New("the claim is refused")
 
 // CheckFree returns nil if Kubernetes would accept a new claim, or has accepted exactly this one.
 func (c Claims) CheckFree(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *apiClient) error { return createClaim(ctx, r, claim, "?dryRun=All") })
+	return c.with(ctx, func(r *kube.Client) error { return createClaim(ctx, r, claim, "?dryRun=All") })
 }
 
 // Create creates a claim and its persistent volume. The driver's volume must exist, and is deleted with the claim.
 func (c Claims) Create(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *apiClient) error {
+	return c.with(ctx, func(r *kube.Client) error {
 		if err := createClaim(ctx, r, claim, ""); err != nil {
 			return err
 		}
 		volume, _ := claim.newObjects()
-		return r.apply(ctx, volume)
+		return r.Apply(ctx, volume)
 	})
 }
 
-func createClaim(ctx context.Context, r *apiClient, c *Claim, query string) error {
+func createClaim(ctx context.Context, r *kube.Client, c *Claim, query string) error {
 	if strings.Trim(c.Namespace, ".") == "" || strings.Trim(c.Name, ".") == "" {
 		return fmt.Errorf("%w: want NAMESPACE/NAME", ErrRefused)
 	}
 	claims := "/api/v1/namespaces/" + url.PathEscape(c.Namespace) + "/persistentvolumeclaims"
 	var have struct{ Spec struct{ VolumeName string } }
-	switch err := r.get(ctx, claims+"/"+url.PathEscape(c.Name), &have); {
+	switch err := r.Get(ctx, claims+"/"+url.PathEscape(c.Name), &have); {
 	case err == nil && have.Spec.VolumeName == c.Volume:
 		return nil
 	case err == nil:
 		return fmt.Errorf("%w: %s exists already; choose another name, or use --replace", ErrRefused, c)
-	case !errors.Is(err, errNotFound):
+	case !errors.Is(err, kube.ErrNotFound):
 		return err
 	}
 	_, claim := c.newObjects()
 	body, _ := json.Marshal(claim) // it was decoded from JSON
-	switch err := r.do(ctx, http.MethodPost, claims+query, "application/json", body, nil); {
-	case errors.Is(err, errNotFound):
+	switch err := r.Do(ctx, http.MethodPost, claims+query, "application/json", body, nil); {
+	case errors.Is(err, kube.ErrNotFound):
 		return fmt.Errorf("%w: create the namespace %s first", ErrRefused, c.Namespace)
-	case err != nil && !isUnavailable(err):
+	case err != nil && !kube.IsUnavailable(err):
 		return fmt.Errorf("%w: %v", ErrRefused, err)
 	default:
 		return err
@@ -248,12 +250,12 @@ func createClaim(ctx context.Context, r *apiClient, c *Claim, query string) erro
 // savedObject is the part of a persistent volume or a claim that a new one takes.
 type savedObject struct {
 	Metadata struct{ Labels, Annotations map[string]string }
-	Spec     object
+	Spec     kube.Object
 }
 
 // annotations omits those with which Kubernetes has recorded how it provisioned and bound the original.
-func (o savedObject) annotations() object {
-	kept := object{}
+func (o savedObject) annotations() kube.Object {
+	kept := kube.Object{}
 	for key, value := range o.Metadata.Annotations {
 		domain, _, _ := strings.Cut(key, "/")
 		if !slices.Contains([]string{"pv.kubernetes.io", "volume.kubernetes.io", "volume.beta.kubernetes.io"}, domain) {
@@ -264,32 +266,33 @@ func (o savedObject) annotations() object {
 }
 
 // newObjects returns a persistent volume and a claim that are bound to each other, with the saved settings.
-func (c *Claim) newObjects() (volume, claim object) {
+func (c *Claim) newObjects() (volume, claim kube.Object) {
 	var savedVolume, savedClaim savedObject
 	_ = json.Unmarshal(c.objects.Volume, &savedVolume) // ParseClaim has read it
 	_ = json.Unmarshal(c.objects.Claim, &savedClaim)   // the volume may have had none
-	size, pv := object{"storage": formatSize(c.Size)}, object{}
+	size, pv := kube.Object{"storage": formatSize(c.Size)}, kube.Object{}
 	maps.Copy(pv, savedVolume.Spec)
-	csi, _ := pv["csi"].(object)
-	pv["csi"] = object{"driver": csi["driver"], "fsType": csi["fsType"], "volumeHandle": c.Handle}
-	pv["capacity"], pv["claimRef"] = size, object{"namespace": c.Namespace, "name": c.Name}
+	csi, _ := pv["csi"].(kube.Object)
+	pv["csi"] = kube.Object{"driver": csi["driver"], "fsType": csi["fsType"], "volumeHandle": c.Handle}
+	pv["capacity"], pv["claimRef"] = size, kube.Object{"namespace": c.Namespace, "name": c.Name}
 	annotations := savedVolume.annotations()
 	annotations["pv.kubernetes.io/provisioned-by"] = csi["driver"]
-	volume = object{"apiVersion": "v1", "kind": "PersistentVolume", "spec": pv, "metadata": object{
+	volume = kube.Object{"apiVersion": "v1", "kind": "PersistentVolume", "spec": pv, "metadata": kube.Object{
 		"name": c.Volume, "labels": savedVolume.Metadata.Labels, "annotations": annotations,
 	}}
 	if c.Storage == OnHost {
-		pv["nodeAffinity"], volume["metadata"].(object)["finalizers"] = affinityTo(c.Pinned), []string{reclaimFinalizer}
+		pv["nodeAffinity"], volume["metadata"].(kube.Object)["finalizers"] = localvolume.AffinityTo(c.Pinned),
+			[]string{localvolume.ReclaimFinalizer}
 	}
-	claim = object{
+	claim = kube.Object{
 		"apiVersion": "v1", "kind": "PersistentVolumeClaim",
-		"metadata": object{
+		"metadata": kube.Object{
 			"namespace": c.Namespace, "name": c.Name, "labels": savedClaim.Metadata.Labels,
 			"annotations": savedClaim.annotations(),
 		},
-		"spec": object{
+		"spec": kube.Object{
 			"accessModes": pv["accessModes"], "volumeMode": pv["volumeMode"], "volumeName": c.Volume,
-			"storageClassName": cmp.Or(pv["storageClassName"], any("")), "resources": object{"requests": size},
+			"storageClassName": cmp.Or(pv["storageClassName"], any("")), "resources": kube.Object{"requests": size},
 		},
 	}
 	return volume, claim
@@ -300,4 +303,18 @@ func formatSize(bytes int64) string {
 		return strconv.FormatInt(bytes>>20, 10) + "Mi"
 	}
 	return strconv.FormatInt(bytes, 10)
+}
+
+// LocalHosts returns the nodes that are ready and schedulable, by name.
+func (c Claims) LocalHosts(ctx context.Context) (all []localvolume.Host, err error) {
+	err = c.with(ctx, func(r *kube.Client) error {
+		all, err = localvolume.Hosts(ctx, r)
+		return err
+	})
+	return all, err
+}
+
+// Pin moves the persistent volume of a claim to the host [Claim.Pinned], if it exists.
+func (c Claims) Pin(ctx context.Context, claim *Claim) error {
+	return c.with(ctx, func(r *kube.Client) error { return localvolume.Pin(ctx, r, claim.Volume, claim.Pinned) })
 }

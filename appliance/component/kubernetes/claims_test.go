@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // Helm refuses to upgrade a release with a claim that has lost its annotations.
@@ -17,7 +19,7 @@ func TestNewClaimKeepsMetadataOfUsers(t *testing.T) {
 		t.Fatal(err)
 	}
 	volume, claim := c.newObjects()
-	text, _ := json.Marshal([]object{volume, claim})
+	text, _ := json.Marshal([]kube.Object{volume, claim})
 	for part, want := range map[string]bool{
 		`"tier":"gold"`: true, `"example.com/cost":"7"`: true, `"meta.helm.sh/release-name":"shop"`: true,
 		"provisioned-by": true, "bound-by-controller": false, "bind-completed": false, "selected-node": false,

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // Users and programs get client certificates in the standard way (Kubernetes documentation, "Certificates and
@@ -19,17 +20,9 @@ const (
 	requestsPath = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
 )
 
-// condition is a condition of a CertificateSigningRequest or a Service (meta/v1).
-type condition struct {
-	Type    string `json:"type"`
-	Status  string `json:"status"`
-	Reason  string `json:"reason"`
-	Message string `json:"message"`
-}
-
 // signingRequest is a certificates.k8s.io/v1 CertificateSigningRequest.
 type signingRequest struct {
-	Metadata meta `json:"metadata"`
+	Metadata kube.Meta `json:"metadata"`
 	Spec     struct {
 		Request []byte   `json:"request"` // PEM
 		Signer  string   `json:"signerName"`
@@ -37,15 +30,15 @@ type signingRequest struct {
 		Usages  []string `json:"usages"`
 	} `json:"spec"`
 	Status struct {
-		Certificate []byte      `json:"certificate"`
-		Conditions  []condition `json:"conditions"`
+		Certificate []byte           `json:"certificate"`
+		Conditions  []kube.Condition `json:"conditions"`
 	} `json:"status"`
 }
 
 // pending reports whether a request is approved, but neither signed nor rejected.
 func (r *signingRequest) pending() bool {
 	has := func(kind string) bool {
-		return slices.ContainsFunc(r.Status.Conditions, func(c condition) bool { return c.Type == kind })
+		return slices.ContainsFunc(r.Status.Conditions, func(c kube.Condition) bool { return c.Type == kind })
 	}
 	return r.Spec.Signer == signerName && len(r.Status.Certificate) == 0 &&
 		has("Approved") && !has("Denied") && !has("Failed")
@@ -68,11 +61,11 @@ func (r *signingRequest) check() error {
 // signRequests signs the approved certificate requests. It acts in the step's check, because a pending request must
 // not make the component unready.
 func (b *reconciler) signRequests(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *apiClient) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
 		list := struct {
 			Items []signingRequest `json:"items"`
 		}{}
-		if err := r.get(ctx, requestsPath, &list); err != nil {
+		if err := r.Get(ctx, requestsPath, &list); err != nil {
 			return err
 		}
 		for _, csr := range list.Items {
@@ -87,22 +80,22 @@ func (b *reconciler) signRequests(ctx context.Context) error {
 	})
 }
 
-func (b *reconciler) completeRequest(ctx context.Context, r *apiClient, csr *signingRequest) error {
+func (b *reconciler) completeRequest(ctx context.Context, r *kube.Client, csr *signingRequest) error {
 	status, err := b.sign(ctx, csr)
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(object{"status": status})
+	body, err := json.Marshal(kube.Object{"status": status})
 	if err != nil {
 		return err
 	}
 	// Server-side apply does not work here: the API server ignores changes of a request's conditions.
 	path := requestsPath + "/" + url.PathEscape(csr.Metadata.Name) + "/status"
-	return r.do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
+	return r.Do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
 }
 
 // sign returns the new status of a request: a certificate, or the reason for its rejection.
-func (b *reconciler) sign(ctx context.Context, csr *signingRequest) (object, error) {
+func (b *reconciler) sign(ctx context.Context, csr *signingRequest) (kube.Object, error) {
 	err := csr.check()
 	if err == nil {
 		var material *api.Credentials
@@ -112,12 +105,12 @@ func (b *reconciler) sign(ctx context.Context, csr *signingRequest) (object, err
 			Seconds:  csr.Spec.Seconds,
 		})
 		if err == nil {
-			return object{"certificate": []byte(material.Certificates[certCSR])}, nil
+			return kube.Object{"certificate": []byte(material.Certificates[certCSR])}, nil
 		}
 		if !api.Invalid.In(err) && !api.Denied.In(err) {
 			return nil, err // the site is unavailable; retry later
 		}
 	}
-	failed := condition{Type: "Failed", Status: "True", Reason: "SignerValidationFailure", Message: err.Error()}
-	return object{"conditions": append(csr.Status.Conditions, failed)}, nil
+	failed := kube.Condition{Type: "Failed", Status: "True", Reason: "SignerValidationFailure", Message: err.Error()}
+	return kube.Object{"conditions": append(csr.Status.Conditions, failed)}, nil
 }

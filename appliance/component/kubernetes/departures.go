@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // owns reports whether a node belongs to a departed host. A stored node of release 0.2 may have no label.
@@ -24,9 +25,9 @@ func (b *reconciler) removeDeparted(ctx context.Context) error {
 		if d.State != api.Removing && d.State != api.Removed {
 			continue
 		}
-		err := b.withClient(certRoost, func(r *apiClient) error { return b.removeNode(ctx, r, &d) })
+		err := b.withClient(certRoost, func(r *kube.Client) error { return b.removeNode(ctx, r, &d) })
 		switch {
-		case err == nil || errors.Is(err, errNotFound):
+		case err == nil || errors.Is(err, kube.ErrNotFound):
 			removed = append(removed, d.Host)
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -39,35 +40,37 @@ func (b *reconciler) removeDeparted(ctx context.Context) error {
 }
 
 // removeNode deletes the pods before the node, because a successor may register as soon as the node is gone.
-func (b *reconciler) removeNode(ctx context.Context, r *apiClient, d *api.Departure) error {
+func (b *reconciler) removeNode(ctx context.Context, r *kube.Client, d *api.Departure) error {
 	if d.Replaced {
 		return nil
 	}
-	n, pods := &node{}, list[node]{} // only the metadata of the pods is used
-	if err := r.get(ctx, nodePath(d.Name), n); err != nil || !owns(d, n) {
+	n, pods := &node{}, kube.List[node]{} // only the metadata of the pods is used
+	if err := r.Get(ctx, kube.NodePath(d.Name), n); err != nil || !owns(d, n) {
 		return err
 	}
-	if err := r.get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+d.Name), &pods); err != nil {
+	if err := r.Get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+d.Name), &pods); err != nil {
 		return err
 	}
 	for _, p := range pods.Items {
 		m := p.Metadata
 		path := "/api/v1/namespaces/" + url.PathEscape(m.Namespace) + "/pods/" + url.PathEscape(m.Name)
-		if err := forceDelete(ctx, r, path, object{"uid": m.UID}); err != nil && !errors.Is(err, errNotFound) {
+		if err := forceDelete(ctx, r, path, kube.Object{"uid": m.UID}); err != nil &&
+			!errors.Is(err, kube.ErrNotFound) {
 			return err
 		}
 	}
 	b.Log.Info("removing the node of a forgotten host", "node", d.Name, "pods", len(pods.Items))
-	return forceDelete(ctx, r, nodePath(d.Name), object{"uid": n.Metadata.UID, "resourceVersion": n.Metadata.Version})
+	return forceDelete(ctx, r, kube.NodePath(d.Name),
+		kube.Object{"uid": n.Metadata.UID, "resourceVersion": n.Metadata.Version})
 }
 
 // forceDelete deletes an object without waiting for a kubelet, unless it was replaced.
-func forceDelete(ctx context.Context, r *apiClient, path string, preconditions object) error {
-	body, err := json.Marshal(object{
+func forceDelete(ctx context.Context, r *kube.Client, path string, preconditions kube.Object) error {
+	body, err := json.Marshal(kube.Object{
 		"apiVersion": "v1", "kind": "DeleteOptions", "gracePeriodSeconds": 0, "preconditions": preconditions,
 	})
 	if err != nil {
 		return err
 	}
-	return r.do(ctx, http.MethodDelete, path, "application/json", body, nil)
+	return r.Do(ctx, http.MethodDelete, path, "application/json", body, nil)
 }

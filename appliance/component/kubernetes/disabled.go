@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // This file removes what an add-on leaves behind when kubernetes.disable switches it off. Its replacement may use the
@@ -13,7 +15,7 @@ import (
 // managed is an object with the record of its writers.
 type managed struct {
 	Metadata struct {
-		meta
+		kube.Meta
 		Fields []struct{ Manager, Subresource string } `json:"managedFields"`
 	} `json:"metadata"`
 }
@@ -32,8 +34,8 @@ func disabledPaths(a addonValues) (paths []string, err error) {
 	a.disabled, a.ingress = nil, true
 	all, err := addons(a)
 	for _, o := range all {
-		path, _ := pathOf(o) // applying it reports the error
-		if !slices.ContainsFunc(wanted, func(w object) bool { other, _ := pathOf(w); return other == path }) {
+		path, _ := kube.PathOf(o) // applying it reports the error
+		if !slices.ContainsFunc(wanted, func(w kube.Object) bool { other, _ := kube.PathOf(w); return other == path }) {
 			paths = append(paths, path)
 		}
 	}
@@ -41,19 +43,19 @@ func disabledPaths(a addonValues) (paths []string, err error) {
 }
 
 // removeDisabled deletes the objects of disabled add-ons.
-func (b *reconciler) removeDisabled(ctx context.Context, r *apiClient) error {
+func (b *reconciler) removeDisabled(ctx context.Context, r *kube.Client) error {
 	if len(b.spec.Disable) == 0 && b.ingress == b.hasHAProxy() { // the ingress also goes with its pool
 		return nil
 	}
 	paths, err := disabledPaths(addonValues{disabled: b.spec.Disable, ingress: b.ingress || !b.hasHAProxy()})
 	for _, path := range paths {
 		have := &managed{}
-		failed := r.get(ctx, path, have)
+		failed := r.Get(ctx, path, have)
 		if failed == nil && have.byRoost("") {
 			b.Log.Info("deleting an object of a disabled add-on", "path", path)
-			failed = r.do(ctx, http.MethodDelete, path, "", nil, nil)
+			failed = r.Do(ctx, http.MethodDelete, path, "", nil, nil)
 		}
-		if err = errors.Join(err, ignoreNotFound(failed)); isUnavailable(err) {
+		if err = errors.Join(err, kube.IgnoreNotFound(failed)); kube.IsUnavailable(err) {
 			break
 		}
 	}
@@ -62,13 +64,14 @@ func (b *reconciler) removeDisabled(ctx context.Context, r *apiClient) error {
 
 // releaseServices withdraws the addresses and conditions that Roost's load balancer has given to services.
 func (b *reconciler) releaseServices(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *apiClient) error {
-		services := list[managed]{}
-		err := r.get(ctx, "/api/v1/services", &services)
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		services := kube.List[managed]{}
+		err := r.Get(ctx, "/api/v1/services", &services)
 		for _, s := range services.Items {
 			if s.byRoost("status") {
-				err = errors.Join(err, ignoreNotFound(r.applyStatus(ctx, object{"apiVersion": "v1", "kind": "Service",
-					"metadata": object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}})))
+				err = errors.Join(err,
+					kube.IgnoreNotFound(r.ApplyStatus(ctx, kube.Object{"apiVersion": "v1", "kind": "Service",
+						"metadata": kube.Object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}})))
 			}
 		}
 		return err

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/ingress"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -42,7 +44,9 @@ func TestDisable(t *testing.T) {
 	if err := ensure(t, h, off); err != nil {
 		t.Fatal(err)
 	}
-	changes := slices.DeleteFunc(c.takeChanges(""), func(s string) bool { return strings.Contains(s, nodePath("one")) })
+	changes := slices.DeleteFunc(c.takeChanges(""), func(s string) bool {
+		return strings.Contains(s, kube.NodePath("one"))
+	})
 	if want := []string{"DELETE " + class + " ", "DELETE " + metrics + " "}; !slices.Equal(changes, want) ||
 		!strings.Contains(c.get(dnsDeployment), "helm") {
 		t.Errorf("changed %q; DNS is %s", changes, c.get(dnsDeployment))
@@ -53,11 +57,11 @@ func TestDisable(t *testing.T) {
 	}
 	report := api.ServiceStatus{}
 	h.Report(off, &report)
-	if _, err := os.Stat(m.root + "/" + ingressDir); err == nil || !m.started[ingressUnit].IsZero() ||
+	if _, err := os.Stat(m.root + "/" + ingressDir); err == nil || !m.started[ingress.Unit].IsZero() ||
 		report.Kubernetes.Ingress {
 		t.Errorf("the ingress remains: %v, %+v", m.started, report.Kubernetes)
 	}
-	if !h.Enforcer.currentTarget().open {
+	if !h.Enforcer.Target().Open {
 		t.Error("network policies are still enforced")
 	}
 }

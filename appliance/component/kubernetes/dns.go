@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -26,7 +27,7 @@ type deployment struct {
 
 func (b *reconciler) dnsReady(ctx context.Context) error {
 	d := deployment{}
-	err := b.withClient(certRoost, func(r *apiClient) error { return r.get(ctx, dnsDeployment, &d) })
+	err := b.withClient(certRoost, func(r *kube.Client) error { return r.Get(ctx, dnsDeployment, &d) })
 	if err != nil || d.Status.AvailableReplicas > 0 {
 		return err
 	}
@@ -36,16 +37,16 @@ func (b *reconciler) dnsReady(ctx context.Context) error {
 // scaleDNS runs two replicas of CoreDNS once the cluster has two nodes, and reports where they are. The manifest has no
 // number, so that an admin can scale the Deployment further.
 func (b *reconciler) scaleDNS(ctx context.Context) error {
-	if pods, ok := b.Enforcer.cachedPods(); ok {
+	if pods, ok := b.Enforcer.Pods(); ok {
 		b.observe(func(s *api.KubernetesStatus) { s.DNS = dnsNodes(pods) })
 	}
 	if b.spec.Disables(spec.AddonDNS) {
 		return nil
 	}
-	return b.withClient(certRoost, func(r *apiClient) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
 		const enough = "?limit=10" // at most a few of them are witnesses
-		d, nodes := deployment{}, list[nodeState]{}
-		if err := errors.Join(r.get(ctx, dnsDeployment, &d), r.get(ctx, "/api/v1/nodes"+enough, &nodes)); err != nil {
+		d, nodes := deployment{}, kube.List[nodeState]{}
+		if err := errors.Join(r.Get(ctx, dnsDeployment, &d), r.Get(ctx, "/api/v1/nodes"+enough, &nodes)); err != nil {
 			return err
 		}
 		usable := slices.DeleteFunc(nodes.Items, func(n nodeState) bool { return n.hasTaint(witnessTaint) })
@@ -53,25 +54,18 @@ func (b *reconciler) scaleDNS(ctx context.Context) error {
 		if have := d.Spec.Replicas; have == want || have != 1 && have != 2 {
 			return nil
 		}
-		return r.mergePatch(ctx, dnsDeployment+"/scale", object{"spec": object{"replicas": want}})
+		return r.MergePatch(ctx, dnsDeployment+"/scale", kube.Object{"spec": kube.Object{"replicas": want}})
 	})
 }
 
-func isDNS(p *pod) bool {
+func isDNS(p *kube.Pod) bool {
 	return p.Metadata.Namespace == "kube-system" && p.Metadata.Labels["k8s-app"] == "kube-dns"
 }
 
-// isReady reports whether the pod is ready.
-func (p *pod) isReady() bool {
-	return p.Metadata.Deleted.IsZero() && slices.ContainsFunc(p.Status.Conditions, func(c podCondition) bool {
-		return c.Type == "Ready" && c.Status == "True"
-	})
-}
-
 // dnsNodes returns the sorted names of the nodes with a ready CoreDNS pod.
-func dnsNodes(pods map[string]pod) (names []string) {
+func dnsNodes(pods map[string]kube.Pod) (names []string) {
 	for _, p := range pods {
-		if isDNS(&p) && p.isReady() {
+		if isDNS(&p) && p.IsReady() {
 			names = append(names, p.Spec.NodeName)
 		}
 	}

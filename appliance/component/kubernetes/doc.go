@@ -1,5 +1,8 @@
-// Package kubernetes runs Kubernetes on the hosts of a site ([Host]), issues its certificates ([Authority]) and
-// enforces network policies ([Enforcer]).
+// Package kubernetes runs Kubernetes on the hosts of a site ([Host]), and issues its certificates ([Authority]).
+//
+// The daemon itself runs five controllers, each a package on the client in package kube: networkpolicy on every node,
+// metrics and ingress on the servers, loadbalancer on the coordinator, and localvolume on every node and the
+// coordinator. This package gives them their settings and certificates, and renders their units.
 //
 // The servers of the placement run the API server, the controller manager and the scheduler as systemd services
 // (roles.go). One of them, the coordinator, also runs the cluster-wide tasks, such as add-ons and load balancers. Every
@@ -14,14 +17,6 @@
 // manager therefore cannot sign certificate requests: hosts renew their certificates through Roost, and a controller
 // forwards approved user requests (kubernetes.io/kube-apiserver-client) to the site.
 //
-// The pods of a node are routed, not bridged (CNI plugin ptp), so every packet between pods passes the forward hook,
-// where one nftables table enforces network policies. A pure function of pods, namespaces and policies generates that
-// table, which is replaced in one transaction. A pod has no network until its rules exist. Its address is read from
-// the CNI result cache before its first container starts, so it waits only for the transaction.
-//
-// Pods on different nodes communicate over plain routes, one for each node's pod CIDR, without encapsulation. The
-// nodes must therefore be in one layer-2 network, or routers must have routes for the pod CIDRs.
-//
 // The API server writes its audit log to the journal. In the configuration, kubernetes.audit sets the audit policy,
 // kubernetes.oidc enables tokens in addition to certificates, and kubernetes.kubelet sets limits for pods.
 //
@@ -35,17 +30,6 @@
 // of one Deployment share one alarm, which reports how many fail and why. Each host reports the conditions of its own
 // Node. Every server reports all other faults, and the site merges them, so an alarm outlives any one of its sources.
 //
-// This daemon provisions local volumes itself (localpool.go). The upstream provisioner would need 70 MB of the image,
-// and on every node a process with the right to create any PersistentVolume.
-//
-// On a server, this daemon serves the metrics API ([MetricsServer]) from the kubelets' statistics.
-//
-// If the release has HAProxy (parts/kubernetes-ingress.yaml), each server serves Ingress objects of the default
-// class, roost, on ports 80 and 443. A pure function generates HAProxy's configuration from them.
-//
-// With kubernetes.loadBalancerPool, the coordinator gives each LoadBalancer service an address (pool.go). The active
-// controller holds all of them, like the site's address, and its kube-proxy translates them.
-//
 // If the configuration reserves CPUs for the platform, the kubelet runs on those, and gives pods that request integer
 // CPUs exclusive use of others (static CPU manager policy). The CPU manager's state file is deleted when the
 // reservation changes, because the kubelet would not start with it.
@@ -57,15 +41,10 @@
 // The cluster's data is in the site's store, under one prefix that a gateway serves (package store). It survives a
 // rollback of the release, so a control plane starts only if the previous one was at most one minor version away.
 //
-// Rejected: metrics-server (79 MB of each image and 66 MB of memory, for statistics that the kubelets already have);
-// keeping all other pods off the platform's CPUs too (strict-cpu-reservation: they would have no CPU left once all
-// others are assigned); kubeadm (interactive and token-based; Roost has its own enrollment); static pods (images would
-// have to be imported before anything can start, and units are easier to inspect); kubectl to apply manifests (a
-// process and 100 MB for one HTTP request); bridge with br_netfilter (policies would depend on a module and two
-// settings); existing policy controllers (none is published as a Go module that can be built here, and those that
-// queue packets to user space stop traffic when they stop); existing ingress controllers (Traefik needs forks of
-// modules, those for HAProxy are not published as Go modules, others need Envoy, which Debian does not have, and
-// ingress-nginx is retired).
+// Rejected: keeping all other pods off the platform's CPUs too (strict-cpu-reservation: they would have no CPU left
+// once all others are assigned); kubeadm (interactive and token-based; Roost has its own enrollment); static pods
+// (images would have to be imported before anything can start, and units are easier to inspect); kubectl to apply
+// manifests (a process and 100 MB for one HTTP request).
 package kubernetes
 
 import (

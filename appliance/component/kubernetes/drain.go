@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -20,7 +21,7 @@ const cordonAnnotation = "roost/locked"
 // without a controller, as well as stranded ones. With force, it deletes them all. The kubelet's certificate is
 // sufficient for its own node.
 func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
-	err = h.asNode(c, func(r *apiClient) (err error) {
+	err = h.asNode(c, func(r *kube.Client) (err error) {
 		left, err = drain(ctx, r, h.Node, force, func(pods []nodePod) (map[string]string, error) {
 			return h.findStranded(ctx, c, r, pods)
 		})
@@ -39,14 +40,15 @@ func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []st
 
 // Uncordon lets pods run on the node again if Drain cordoned it.
 func (h *Host) Uncordon(ctx context.Context, c *spec.Config) error {
-	return h.asNode(c, func(r *apiClient) error { return uncordon(ctx, r, h.Node) })
+	return h.asNode(c, func(r *kube.Client) error { return uncordon(ctx, r, h.Node) })
 }
 
 func drain(
-	ctx context.Context, r *apiClient, name string, force bool, findStranded func([]nodePod) (map[string]string, error),
+	ctx context.Context, r *kube.Client, name string, force bool,
+	findStranded func([]nodePod) (map[string]string, error),
 ) (left []string, err error) {
 	err = cordonNode(ctx, r, name)
-	if errors.Is(err, errNotFound) {
+	if errors.Is(err, kube.ErrNotFound) {
 		return nil, nil // it has not joined the cluster, so it has no pods
 	}
 	if err != nil {
@@ -73,35 +75,32 @@ func drain(
 }
 
 // cordonNode cordons a node, unless it is cordoned already.
-func cordonNode(ctx context.Context, r *apiClient, name string) error {
+func cordonNode(ctx context.Context, r *kube.Client, name string) error {
 	node, err := cordonOf(ctx, r, name)
 	if err != nil || node.Spec.Unschedulable {
 		return err
 	}
-	return r.mergePatch(ctx, nodePath(name), object{
-		"metadata": object{"annotations": object{cordonAnnotation: "true"}},
-		"spec":     object{"unschedulable": true},
+	return r.MergePatch(ctx, kube.NodePath(name), kube.Object{
+		"metadata": kube.Object{"annotations": kube.Object{cordonAnnotation: "true"}},
+		"spec":     kube.Object{"unschedulable": true},
 	})
 }
 
-func uncordon(ctx context.Context, r *apiClient, name string) error {
+func uncordon(ctx context.Context, r *kube.Client, name string) error {
 	node, err := cordonOf(ctx, r, name)
-	if errors.Is(err, errNotFound) || err == nil && node.Metadata.Annotations[cordonAnnotation] == "" {
+	if errors.Is(err, kube.ErrNotFound) || err == nil && node.Metadata.Annotations[cordonAnnotation] == "" {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return r.mergePatch(ctx, nodePath(name), object{
-		"metadata": object{"annotations": object{cordonAnnotation: nil}},
-		"spec":     object{"unschedulable": nil},
+	return r.MergePatch(ctx, kube.NodePath(name), kube.Object{
+		"metadata": kube.Object{"annotations": kube.Object{cordonAnnotation: nil}},
+		"spec":     kube.Object{"unschedulable": nil},
 	})
 }
 
-// nodePath returns the API path of a Node.
-func nodePath(name string) string { return "/api/v1/nodes/" + url.PathEscape(name) }
-
-func (h *Host) asNode(c *spec.Config, f func(*apiClient) error) error {
+func (h *Host) asNode(c *spec.Config, f func(*kube.Client) error) error {
 	p, err := h.plan(c)
 	if err != nil {
 		return err
@@ -119,25 +118,16 @@ type cordon struct {
 	} `json:"spec"`
 }
 
-func cordonOf(ctx context.Context, r *apiClient, node string) (*cordon, error) {
+func cordonOf(ctx context.Context, r *kube.Client, node string) (*cordon, error) {
 	c := &cordon{}
-	return c, r.get(ctx, nodePath(node), c)
+	return c, r.Get(ctx, kube.NodePath(node), c)
 }
 
-// mergePatch changes an object with a JSON merge patch.
-func (r *apiClient) mergePatch(ctx context.Context, path string, change object) error {
-	body, err := json.Marshal(change)
-	if err != nil {
-		return err
-	}
-	return r.do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
-}
-
-func podsOf(ctx context.Context, r *apiClient, node string) ([]nodePod, error) {
+func podsOf(ctx context.Context, r *kube.Client, node string) ([]nodePod, error) {
 	list := struct {
 		Items []nodePod `json:"items"`
 	}{}
-	err := r.get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+node), &list)
+	err := r.Get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+node), &list)
 	return list.Items, err
 }
 
@@ -156,29 +146,29 @@ func (g nodePod) finished() bool { return g.Status.Phase == "Succeeded" || g.Sta
 const terminatingSuffix = " is terminating" // suffix of evict's result for a pod that accepted the eviction
 
 // evict evicts or deletes a pod, and returns why it is still on the node.
-func (g nodePod) evict(ctx context.Context, r *apiClient, force bool) string {
+func (g nodePod) evict(ctx context.Context, r *kube.Client, force bool) string {
 	path := g.path()
 	var err error
 	switch {
 	case g.Metadata.Deleted != "":
 	case force:
-		err = r.do(ctx, http.MethodDelete, path, "", nil, nil)
+		err = r.Do(ctx, http.MethodDelete, path, "", nil, nil)
 	case len(g.Metadata.OwnerReferences) == 0:
 		return fmt.Sprintf("pod %s has no controller such as a Deployment, so nothing would start it again: "+
 			"delete it, or lock with --force", g)
 	default:
 		var body []byte
-		body, err = json.Marshal(object{
+		body, err = json.Marshal(kube.Object{
 			"apiVersion": "policy/v1", "kind": "Eviction",
-			"metadata": object{"name": g.Metadata.Name, "namespace": g.Metadata.Namespace},
+			"metadata": kube.Object{"name": g.Metadata.Name, "namespace": g.Metadata.Namespace},
 		})
 		if err == nil {
-			err = r.do(ctx, http.MethodPost, path+"/eviction", "application/json", body, nil)
+			err = r.Do(ctx, http.MethodPost, path+"/eviction", "application/json", body, nil)
 		}
 	}
-	if err != nil && !errors.Is(err, errNotFound) {
+	if err != nil && !errors.Is(err, kube.ErrNotFound) {
 		reason := err.Error()
-		if response, ok := errors.AsType[*statusError](err); ok {
+		if response, ok := errors.AsType[*kube.StatusError](err); ok {
 			reason = fmt.Sprintf("%d %s", response.Status, response.Message)
 		}
 		return fmt.Sprintf("pod %s cannot be evicted: %s", g, reason)

@@ -9,6 +9,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // TestDrain locks a node with pods of every kind, and unlocks it.
@@ -49,7 +51,7 @@ func TestDrain(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r := newClient(server.URL, server.Client().Transport)
+	r := kube.NewClient(server.URL, server.Client().Transport)
 	none := func([]nodePod) (map[string]string, error) { return nil, nil }
 
 	left, err := drain(t.Context(), r, "one", false, none)

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/loadbalancer"
 	"roost/appliance/spec"
 )
 
@@ -28,7 +30,7 @@ func (h *Host) ingressAddressOf(k *spec.Kubernetes) string {
 
 // withNodePorts adds nodePortAddresses to kube-proxy's configuration. A list with the site's address would not do:
 // kube-proxy compares it with the host's addresses only once an hour, and so would miss a failover.
-func (e exposure) withNodePorts(settings object) object {
+func (e exposure) withNodePorts(settings kube.Object) kube.Object {
 	switch e.nodePorts {
 	case spec.AllAddresses:
 		settings["nodePortAddresses"] = []string{"0.0.0.0/0"}
@@ -46,8 +48,8 @@ func checkServices(ctx context.Context, b *reconciler, f *component.Faults) erro
 			"Kubernetes").Next = "roost site status"
 		return nil
 	}
-	return b.withClient(certRoost, func(r *apiClient) error {
-		problems, err := unreachableServices(ctx, r)
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		problems, err := loadbalancer.Unreachable(ctx, r)
 		if !b.spec.Disables(spec.AddonLoadBalancer) {
 			reportObjects(f, kind, "service", problems)
 		}
@@ -68,4 +70,15 @@ func reportObjects(f *component.Faults, kind, resource string, problems map[stri
 	}
 	f.Add(kind, name, component.Names{"NAMESPACE": namespace, "NAME": first, "SERVICE": first},
 		text+": "+problems[keys[0]])
+}
+
+// balanceServices updates the addresses of services. Like [reconciler.signRequests], it acts in the step's check.
+func (b *reconciler) balanceServices(ctx context.Context) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		controller := loadbalancer.Controller{
+			API: r, SiteAddress: b.siteAddress(), Pool: b.spec.Pool(), IngressAddress: b.ingressAddress,
+			ActiveNode: b.activeNode(), HostPorts: b.balancerPorts(), Now: b.Now, Log: b.Log,
+		}
+		return controller.Sync(ctx)
+	})
 }

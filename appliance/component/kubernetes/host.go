@@ -9,6 +9,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/metrics"
+	"roost/appliance/component/kubernetes/networkpolicy"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -16,7 +18,7 @@ import (
 // Machine is the host interface that Kubernetes needs; linux.Machine implements it.
 type Machine interface {
 	component.Machine
-	Firewall
+	networkpolicy.Firewall
 	Reload(ctx context.Context, unit string) error // the unit must be running
 	Containers(ctx context.Context) ([]string, error)
 	ImportContainers(ctx context.Context, archives, names []string) error
@@ -39,10 +41,10 @@ type Host struct {
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	// like Join, for the site's Ceph
 	Ceph          func(context.Context, api.CredentialRequest) (*api.Credentials, error)
-	Enforcer      *Enforcer
-	Metrics       *MetricsServer // on a controller
-	Store         Store          // on a controller; nil elsewhere
-	ID, Node      string         // ID and name of this host
+	Enforcer      *networkpolicy.Enforcer
+	Metrics       *metrics.Server // on a controller
+	Store         Store           // on a controller; nil elsewhere
+	ID, Node      string          // ID and name of this host
 	Placement     func() *api.Placement
 	EpochOf       func(*api.Placement) int64               // the site's epoch in which a placement arrived
 	Complete      func(api.Isolation)                      // reports that the work of a stage is done

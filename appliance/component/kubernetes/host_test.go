@@ -25,6 +25,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/metrics"
+	"roost/appliance/component/kubernetes/networkpolicy"
 	"roost/appliance/spec"
 	"roost/images"
 	"roost/images/durable"
@@ -97,7 +100,7 @@ func TestAddons(t *testing.T) {
 		}
 		seen := map[string]bool{}
 		for _, o := range list {
-			path, err := pathOf(o)
+			path, err := kube.PathOf(o)
 			if err != nil || seen[path] {
 				t.Errorf("%s: %v", path, err)
 			}
@@ -356,8 +359,8 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 		t.Fatal(err)
 	}
 	h := &Host{
-		Root: m.root, Machine: m, Keys: keys, Enforcer: &Enforcer{Root: m.root, Firewall: m},
-		Metrics: NewMetricsServer(discard()),
+		Root: m.root, Machine: m, Keys: keys, Enforcer: &networkpolicy.Enforcer{Root: m.root, Firewall: m},
+		Metrics: metrics.NewServer(discard()),
 		Store:   &fakeStore{}, Node: "one", ID: "h1",
 		Placement: func() *api.Placement { return servers("h1") }, Now: time.Now, Log: discard(),
 		Image: []images.Component{{Name: "kubernetes", Version: "1.37.1", Containers: []string{"roost.local/pause:1.0",
@@ -477,7 +480,7 @@ func TestBringUp(t *testing.T) {
 	if len(m.started) > 0 || h.isUninstalled(t.Context()) != nil {
 		t.Errorf("left %v", m.started)
 	}
-	for _, name := range []string{table, "ip kube-proxy", "ip6 kube-proxy"} {
+	for _, name := range []string{networkpolicy.Table, "ip kube-proxy", "ip6 kube-proxy"} {
 		if !strings.Contains(m.program, "delete table "+name+"\n") {
 			t.Errorf("left table %s: %s", name, m.program)
 		}
@@ -545,7 +548,7 @@ func TestShare(t *testing.T) {
 		if err != nil || p.reserved != test.want {
 			t.Errorf("%+v: got %d, %v", test, p.reserved, err)
 		}
-		if kept, _ := p.kubelet()["systemReserved"].(object); (kept == nil) != (test.want == 0) ||
+		if kept, _ := p.kubelet()["systemReserved"].(kube.Object); (kept == nil) != (test.want == 0) ||
 			kept != nil && kept["memory"] != fmt.Sprintf("%dMi", test.want) {
 			t.Errorf("%+v: the kubelet is told %v", test, kept)
 		}
@@ -573,7 +576,7 @@ func TestStorage(t *testing.T) {
 	// Ceph's monitor does not start at 2 %
 	for space, want := range map[int64]string{10 << 30: "1024Mi", 200 << 30: "12288Mi"} {
 		p := plan{space: space}
-		if got := p.kubelet()["evictionHard"].(object)["imagefs.available"]; got != want {
+		if got := p.kubelet()["evictionHard"].(kube.Object)["imagefs.available"]; got != want {
 			t.Errorf("%d bytes: pods leave %s", space, got)
 		}
 	}

@@ -1,16 +1,12 @@
 package kubernetes
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/linux/guarded"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 func TestIsolation(t *testing.T) {
@@ -20,8 +16,8 @@ func TestIsolation(t *testing.T) {
 		{"metadata":{"namespace":"n","name":"agent"},"spec":{"tolerations":[{"operator":"Exists"}]}}]}`)
 	const (
 		other  = `{"key":"a","effect":"NoSchedule"}`
-		fenced = other + `,{"key":"` + outOfService + `","value":"fenced","effect":"NoExecute"`
-		admins = `{"key":"` + outOfService + `","value":"nodeshutdown","effect":"NoExecute"}`
+		fenced = other + `,{"key":"` + kube.OutOfService + `","value":"fenced","effect":"NoExecute"`
+		admins = `{"key":"` + kube.OutOfService + `","value":"nodeshutdown","effect":"NoExecute"}`
 	)
 	for name, test := range map[string]struct {
 		stage             api.State
@@ -39,11 +35,11 @@ func TestIsolation(t *testing.T) {
 		"admin's taint":   {api.Untainting, "h2", 1, admins, admins + "]", false, true},
 		"late untainting": {api.Untainting, "h2", 10, fenced + "}", "", false, false},
 	} {
-		c.put(nodePath("two"), fmt.Sprintf(`{"metadata":{"name":"two","resourceVersion":"7","labels":{%q:%q},
+		c.put(kube.NodePath("two"), fmt.Sprintf(`{"metadata":{"name":"two","resourceVersion":"7","labels":{%q:%q},
 			"annotations":{%q:"%019d.0"}},"spec":{"taints":[%s]},
 			"status":{"conditions":[{"type":"Ready","status":"True"}]}}`,
 			hostLabel, test.owner, placementAnnotation, test.epoch, test.taints))
-		statuses := []string{nodePath("two") + "/status", "/api/v1/namespaces/n/pods/agent/status"}
+		statuses := []string{kube.NodePath("two") + "/status", "/api/v1/namespaces/n/pods/agent/status"}
 		for _, path := range statuses {
 			c.put(path, "")
 		}
@@ -60,40 +56,6 @@ func TestIsolation(t *testing.T) {
 		for _, path := range statuses {
 			if strings.Contains(c.get(path), "HostFenced") != (name == "cleared") {
 				t.Errorf("%s: %s is %q", name, path, c.get(path))
-			}
-		}
-	}
-}
-
-func TestPodsThatALostLeaseFreezes(t *testing.T) {
-	const claim = `"volumes":[{"persistentVolumeClaim":{"claimName":"nas"}}]`
-	for name, test := range map[string]struct {
-		owner, spec string
-		frozen      bool
-	}{
-		"stateless":  {"ReplicaSet", "", false},
-		"stateful":   {"StatefulSet", "", true},
-		"claim":      {"ReplicaSet", claim, true},
-		"daemon":     {"DaemonSet", claim, false},
-		"tolerates":  {"StatefulSet", `"tolerations":[{"operator":"Exists"}]`, false},
-		"for a time": {"StatefulSet", `"tolerations":[{"operator":"Exists","tolerationSeconds":5}]`, true},
-		"not seen":   {"ReplicaSet", `"nodeName":""`, true},
-	} {
-		for _, class := range []string{"kubepods", "kubepods-burstable.slice/kubepods-burstable"} {
-			e, p := &Enforcer{Root: t.TempDir()}, pod{}
-			p.Spec.NodeName = "one"
-			cgroup := filepath.Join(e.Root, "sys/fs/cgroup/kubepods.slice", class+"-pod0a_1b.slice")
-			err := errors.Join(os.MkdirAll(cgroup, 0o700), json.Unmarshal(fmt.Appendf(nil,
-				`{"metadata":{"uid":"0a-1b","ownerReferences":[{"kind":%q}]},"spec":{%s}}`, test.owner, test.spec), &p))
-			e.exemptPods(map[string]pod{"n/p": p}, "one")
-			registry := guarded.Registry{Root: e.Root}
-			frozen := func() bool { b, _ := os.ReadFile(cgroup + "/cgroup.freeze"); return string(b) == "1" }
-			if err := errors.Join(err, registry.Freeze()); err != nil || frozen() != test.frozen {
-				t.Errorf("%s: frozen: %v, %v", name, frozen(), err)
-			}
-			err = errors.Join(registry.Exempt([]string{"0a-1b"}), registry.Thaw())
-			if arming, _ := registry.List(); err != nil || frozen() || len(arming) > 0 {
-				t.Errorf("%s: after the thaw: frozen: %v, registered: %v, %v", name, frozen(), arming, err)
 			}
 		}
 	}

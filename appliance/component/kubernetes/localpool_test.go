@@ -1,43 +1,18 @@
 package kubernetes
 
 import (
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/localvolume"
 	"roost/appliance/component/volume/local"
 	"roost/appliance/component/volume/local/localtest"
 	"roost/appliance/spec"
 )
-
-func TestExecuteOrders(t *testing.T) {
-	pool := local.Pool{Dir: filepath.Join(localtest.Mount(t, t.TempDir()).Dir, "volumes")}
-	check := func(orders localOrders, enabled bool, have, refused string) localReport {
-		t.Helper()
-		r, err := executeOrders(pool, orders, enabled)
-		if err != nil || strings.Join(slices.Sorted(maps.Keys(r.Sizes)), "") != have ||
-			strings.Join(slices.Sorted(maps.Keys(r.Refused)), "") != refused {
-			t.Fatalf("got %+v, %v; want %q, and %q refused", r, err, have, refused)
-		}
-		return r
-	}
-	create := localOrder{Size: 128 << 20, Create: true}
-	check(localOrders{"a": create, "b": create, "c": create, "lost": {Size: 1 << 20}}, true, "ab", "c")
-	if _, err := pool.Use("a", func(local.Volume) error { return nil }); err != nil {
-		t.Fatal(err)
-	}
-	check(nil, true, "ab", "")          // the node has registered again
-	check(localOrders{}, true, "a", "") // the cluster was restored from an older backup
-	r := check(localOrders{"a": {Size: 160 << 20}, "b": create}, false, "a", "b")
-	if r.Available != 0 || r.Sizes["a"] != 160<<20 {
-		t.Errorf("while it is disabled: %+v", r)
-	}
-	check(localOrders{"a": {Delete: true}}, true, "", "")
-}
 
 // addLocalVolume gives a host the driver and a used volume.
 func addLocalVolume(t *testing.T, h *Host, name string) {
@@ -84,7 +59,7 @@ func TestPinnedPodsDoNotMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	addLocalVolume(t, h, "pvc-u")
-	c.put(claimPath("n", "data"), `{"spec":{"volumeName":"pvc-u"}}`)
+	c.put(kube.ClaimPath("n", "data"), `{"spec":{"volumeName":"pvc-u"}}`)
 	c.put("/api/v1/pods", `{"items":[{"metadata":{"namespace":"n","name":"db-0",
 		"ownerReferences":[{"kind":"StatefulSet","uid":"s","controller":true}]},"spec":{"nodeName":"one","volumes":[
 		{"persistentVolumeClaim":{"claimName":"data"}},{"persistentVolumeClaim":{"claimName":"other"}}]}}]}`)
@@ -102,9 +77,16 @@ func TestLocalVolumesLeaveRoomForVMs(t *testing.T) {
 	for _, withVMs := range []bool{false, true} {
 		b := &reconciler{Host: &Host{Root: localtest.Mount(t, t.TempDir()).Dir}}
 		b.space, b.withVMs = 256<<20, withVMs
-		r, err := executeOrders(b.limitedPool(), localOrders{"a": {Size: 128 << 20, Create: true}}, true)
+		r, err := localvolume.ExecuteOrders(b.limitedPool(),
+			localvolume.Orders{"a": {Size: 128 << 20, Create: true}}, true)
 		if _, refused := r.Refused["a"]; err != nil || refused != withVMs {
 			t.Errorf("with VMs %v: %+v, %v", withVMs, r, err)
 		}
+	}
+}
+
+func TestTopologyIsHostLabel(t *testing.T) {
+	if local.TopologyKey != hostLabel {
+		t.Error("volumes are pinned to a label that the kubelet does not set")
 	}
 }

@@ -14,6 +14,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/metrics"
 	"roost/appliance/spec"
 )
 
@@ -51,7 +53,7 @@ type addonValues struct {
 
 // addons returns the objects that Roost maintains in every cluster: RBAC for its users, the cluster DNS and, if
 // applicable, the storage classes for Ceph and the ingress class.
-func addons(a addonValues) ([]object, error) {
+func addons(a addonValues) ([]kube.Object, error) {
 	forward := ""
 	if len(a.upstream) > 0 {
 		forward = "forward . " + strings.Join(a.upstream, " ")
@@ -61,7 +63,7 @@ func addons(a addonValues) ([]object, error) {
 	values := strings.NewReplacer(
 		"{{dns}}", a.dns, "{{domain}}", a.domain, "{{coredns}}", a.coredns, "{{forward}}", forward,
 		"{{pool}}", volumesPool,
-		"{{metricsPort}}", strconv.Itoa(metricsPort),
+		"{{metricsPort}}", strconv.Itoa(metrics.Port),
 		"{{metricsAuthority}}", base64.StdEncoding.EncodeToString(a.metrics),
 		"{{kubeletAuthority}}", strconv.Quote(string(a.kubelets)),
 	)
@@ -69,7 +71,7 @@ func addons(a addonValues) ([]object, error) {
 		"manifests/ingress.yaml": !a.ingress, "manifests/snapshots.yaml": !a.snapshots}
 	absent["manifests/dns.yaml"] = slices.Contains(a.disabled, spec.AddonDNS)
 	absent["manifests/metrics.yaml"] = slices.Contains(a.disabled, spec.AddonMetrics)
-	var out []object
+	var out []kube.Object
 	for _, name := range manifestNames() {
 		if absent[name] || !a.snapshots && strings.HasPrefix(name, "manifests/crds/volumesnapshot") {
 			continue
@@ -80,7 +82,7 @@ func addons(a addonValues) ([]object, error) {
 		}
 		decoder := yaml.NewDecoder(bytes.NewReader([]byte(values.Replace(string(text)))))
 		for {
-			o := object{}
+			o := kube.Object{}
 			err := decoder.Decode(&o)
 			if errors.Is(err, io.EOF) {
 				break

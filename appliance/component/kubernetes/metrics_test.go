@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"roost/appliance/component/kubernetes/metrics"
 )
 
 // TestMetrics asks for metrics as the API server does: with its certificate, trusting the authority that is
@@ -42,13 +44,13 @@ func TestMetrics(t *testing.T) {
 
 	api := meterClient(t, h, c, certFront)
 	for path, want := range map[string]string{
-		metricsAPI: `"kind":"PodMetrics","name":"pods","namespaced":true`,
-		metricsAPI + "/nodes": `"name":"one"},"timestamp":"2026-12-20T12:00:00Z",` +
+		metrics.APIPath: `"kind":"PodMetrics","name":"pods","namespaced":true`,
+		metrics.APIPath + "/nodes": `"name":"one"},"timestamp":"2026-12-20T12:00:00Z",` +
 			`"usage":{"cpu":"250000000n","memory":"2048Ki"},"window":"10s"}]`,
-		metricsAPI + "/namespaces/a/pods":     `"containers":[{"name":"x","usage":{"cpu":"5n","memory":"1Ki"}}]`,
-		metricsAPI + "/namespaces/a/pods/non": `"code":404`,
-		metricsAPI + "/services":              `"code":404`,
-		"/openapi/v3":                         `{"paths":{}}`,
+		metrics.APIPath + "/namespaces/a/pods":     `"containers":[{"name":"x","usage":{"cpu":"5n","memory":"1Ki"}}]`,
+		metrics.APIPath + "/namespaces/a/pods/non": `"code":404`,
+		metrics.APIPath + "/services":              `"code":404`,
+		"/openapi/v3":                              `{"paths":{}}`,
 	} {
 		answer, err := api.Get(at + path)
 		if err != nil {
@@ -62,7 +64,7 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	for _, other := range []string{certRoost, certMetrics} {
-		if answer, err := meterClient(t, h, c, other).Get(at + metricsAPI); err == nil {
+		if answer, err := meterClient(t, h, c, other).Get(at + metrics.APIPath); err == nil {
 			answer.Body.Close()
 			t.Errorf("who shows the certificate %s gets an answer", other)
 		}
@@ -96,7 +98,7 @@ func meterAt(t *testing.T, h *Host) string {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- h.Metrics.serve(ctx, listener) }()
+	go func() { ended <- h.Metrics.Serve(ctx, listener) }()
 	t.Cleanup(func() {
 		cancel()
 		<-ended

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -56,9 +57,9 @@ func (h *Host) Move(ctx context.Context, c *spec.Config) (left []string) {
 	p, err := h.plan(c)
 	if err == nil {
 		b := &reconciler{Host: h, plan: p}
-		err = b.withClient(certKubelet, func(node *apiClient) error {
+		err = b.withClient(certKubelet, func(node *kube.Client) error {
 			// The kubelet may list only the pods of its node.
-			return b.withClient(certPolicy, func(cluster *apiClient) (err error) {
+			return b.withClient(certPolicy, func(cluster *kube.Client) (err error) {
 				left, err = m.step(ctx, node, cluster, h.Node)
 				return err
 			})
@@ -78,7 +79,7 @@ func (h *Host) Move(ctx context.Context, c *spec.Config) (left []string) {
 	return []string{err.Error()}
 }
 
-func (m *move) step(ctx context.Context, node, cluster *apiClient, name string) (left []string, err error) {
+func (m *move) step(ctx context.Context, node, cluster *kube.Client, name string) (left []string, err error) {
 	if err := cordonNode(ctx, node, name); err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func (m *move) step(ctx context.Context, node, cluster *apiClient, name string) 
 		pods, listed := namespaces[g.namespace]
 		if !listed {
 			list := struct{ Items []nodePod }{}
-			if err := cluster.get(ctx, "/api/v1/namespaces/"+url.PathEscape(g.namespace)+"/pods", &list); err != nil {
+			if err := cluster.Get(ctx, "/api/v1/namespaces/"+url.PathEscape(g.namespace)+"/pods", &list); err != nil {
 				return nil, err
 			}
 			pods, namespaces[g.namespace] = list.Items, list.Items
@@ -184,23 +185,14 @@ func (g nodePod) controller() podOwner {
 
 // serves reports whether services send requests to the pod.
 func (g nodePod) serves() bool {
-	return g.Metadata.Deleted == "" && !g.finished() && slices.ContainsFunc(g.Status.Conditions, isReady)
+	return g.Metadata.Deleted == "" && !g.finished() && slices.ContainsFunc(g.Status.Conditions, kube.IsReady)
 }
 
 // starts reports whether a pod that is not ready can be expected to become so.
 func (g nodePod) starts(now time.Time) bool {
-	overdue := func(c timedCondition) bool { return c.Type == "Ready" && now.Sub(c.Since) > startGrace }
+	overdue := func(c kube.TimedCondition) bool { return c.Type == "Ready" && now.Sub(c.Since) > startGrace }
 	return g.Metadata.Deleted == "" && !g.finished() && !slices.ContainsFunc(g.Status.Conditions, overdue)
 }
-
-// timedCondition is a condition of a pod or node.
-type timedCondition struct {
-	Type, Status string
-	Since        time.Time `json:"lastTransitionTime"`
-}
-
-// isReady reports whether a condition is Ready, and true.
-func isReady(c timedCondition) bool { return c.Type == "Ready" && c.Status == "True" }
 
 // cannotStart reports whether the pod fits on no node, has no image or crashes.
 func (g nodePod) cannotStart() bool {
@@ -210,7 +202,7 @@ func (g nodePod) cannotStart() bool {
 			return true
 		}
 	}
-	return slices.ContainsFunc(g.Status.Conditions, func(c timedCondition) bool {
+	return slices.ContainsFunc(g.Status.Conditions, func(c kube.TimedCondition) bool {
 		return c.Type == "PodScheduled" && c.Status == "False"
 	})
 }
@@ -218,14 +210,14 @@ func (g nodePod) cannotStart() bool {
 // hasOtherNode reports whether a node other than the named one is ready and accepts pods without tolerations. It reads
 // only a few nodes, because every host calls it twice a minute; a larger cluster is assumed to have one. The only
 // server assumes nothing: its node stays cordoned during a trial, whose health gate needs a pod of the cluster DNS.
-func hasOtherNode(ctx context.Context, r *apiClient, name string, onlyServer bool) (bool, error) {
+func hasOtherNode(ctx context.Context, r *kube.Client, name string, onlyServer bool) (bool, error) {
 	list := struct {
 		Metadata struct{ Continue string }
 		Items    []nodeState
 	}{}
 	selector := url.QueryEscape("spec.unschedulable=false,metadata.name!=" + name)
-	err := r.get(ctx, "/api/v1/nodes?limit=5&fieldSelector="+selector, &list)
-	ready := func(c podCondition) bool { return c.Type == "Ready" && c.Status == "True" }
+	err := r.Get(ctx, "/api/v1/nodes?limit=5&fieldSelector="+selector, &list)
+	ready := func(c kube.PodCondition) bool { return c.Type == "Ready" && c.Status == "True" }
 	for _, n := range list.Items {
 		if n.isSchedulable() && slices.ContainsFunc(n.Status.Conditions, ready) {
 			return true, nil

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 func replica(name, node, kind string, ready bool) (p nodePod) {
@@ -19,7 +21,7 @@ func replica(name, node, kind string, ready bool) (p nodePod) {
 		p.Metadata.OwnerReferences = []podOwner{{Kind: kind, Name: "web", UID: kind, Controller: true}}
 	}
 	if ready {
-		p.Status.Conditions = []timedCondition{{Type: "Ready", Status: "True"}}
+		p.Status.Conditions = []kube.TimedCondition{{Type: "Ready", Status: "True"}}
 	}
 	return p
 }
@@ -83,13 +85,13 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 		case r.Method != http.MethodGet:
 			calls = append(calls, path.Base(strings.TrimSuffix(r.URL.Path, "/eviction")))
 		case strings.HasSuffix(r.URL.Path, "/pods"):
-			_ = json.NewEncoder(w).Encode(object{"items": pods})
+			_ = json.NewEncoder(w).Encode(kube.Object{"items": pods})
 		default:
 			fmt.Fprintf(w, `{"spec":{"unschedulable":%v}}`, len(calls) > 0)
 		}
 	}))
 	defer server.Close()
-	r, m := newClient(server.URL, server.Client().Transport), &move{at: time.Now(), groups: map[string]*replicas{}}
+	r, m := kube.NewClient(server.URL, server.Client().Transport), &move{at: time.Now(), groups: map[string]*replicas{}}
 	step := func(want string) {
 		t.Helper()
 		left, err := m.step(t.Context(), r, r, "one")
@@ -99,7 +101,7 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 	}
 	step("[one web-1] [pod a/web-1 is terminating]")
 	pods[0] = replica("web-3", "", "ReplicaSet", false)
-	pods[0].Status.Conditions = []timedCondition{{Type: "PodScheduled", Status: "False"}}
+	pods[0].Status.Conditions = []kube.TimedCondition{{Type: "PodScheduled", Status: "False"}}
 	step("[one web-1] [ReplicaSet web in a has 1 of 2 pods ready]")
 	m.at = m.at.Add(stuckGrace)
 	step("[one web-1] []")
@@ -109,7 +111,7 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 func TestMoveWaitsForStartingReplica(t *testing.T) {
 	now := time.Now()
 	pods := []nodePod{replica("web-1", "one", "ReplicaSet", true), replica("web-2", "two", "ReplicaSet", false)}
-	pods[1].Status.Conditions = []timedCondition{{Type: "Ready", Status: "False", Since: now}}
+	pods[1].Status.Conditions = []kube.TimedCondition{{Type: "Ready", Status: "False", Since: now}}
 	if evict, waits := new(replicas).next(pods, "one", now); len(evict) > 0 || len(waits) == 0 {
 		t.Errorf("evicts %v, and waits for %q", evict, waits)
 	}
@@ -138,7 +140,7 @@ func TestMoveNeedsUsableNode(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, test.more, test.nodes)
 		}))
-		r := newClient(server.URL, server.Client().Transport)
+		r := kube.NewClient(server.URL, server.Client().Transport)
 		got, err := hasOtherNode(t.Context(), r, "one", test.onlyServer)
 		server.Close()
 		if err != nil || got != test.want {

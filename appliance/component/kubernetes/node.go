@@ -11,34 +11,35 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // node is the subset of a Node that the steps need.
 type node struct {
 	Metadata struct {
-		meta
+		kube.Meta
 		UID         string            `json:"uid"`
 		Version     string            `json:"resourceVersion"`
 		Annotations map[string]string `json:"annotations"`
 	} `json:"metadata"`
 	Spec struct {
-		PodCIDR string  `json:"podCIDR"`
-		Taints  []taint `json:"taints"`
+		PodCIDR string       `json:"podCIDR"`
+		Taints  []kube.Taint `json:"taints"`
 	} `json:"spec"`
 	Status struct {
-		Conditions []condition `json:"conditions"`
+		Conditions []kube.Condition `json:"conditions"`
 	} `json:"status"`
 }
 
 func (n *node) isReady() bool {
-	return slices.ContainsFunc(n.Status.Conditions, func(c condition) bool {
+	return slices.ContainsFunc(n.Status.Conditions, func(c kube.Condition) bool {
 		return c.Type == "Ready" && c.Status == "True"
 	})
 }
 
 func (b *reconciler) getNode(ctx context.Context) (*node, error) {
 	out := &node{}
-	err := b.withClient(certKubelet, func(r *apiClient) error { return r.get(ctx, "/api/v1/nodes/"+b.node, out) })
+	err := b.withClient(certKubelet, func(r *kube.Client) error { return r.Get(ctx, "/api/v1/nodes/"+b.node, out) })
 	return out, err
 }
 
@@ -69,10 +70,10 @@ func (b *reconciler) setRole(ctx context.Context) error {
 	if _, ok := node.Metadata.Labels[controlRole]; ok {
 		return nil
 	}
-	return b.withClient(certRoost, func(r *apiClient) error {
-		return r.apply(ctx, object{
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		return r.Apply(ctx, kube.Object{
 			"apiVersion": "v1", "kind": "Node",
-			"metadata": object{"name": b.node, "labels": object{controlRole: ""}},
+			"metadata": kube.Object{"name": b.node, "labels": kube.Object{controlRole: ""}},
 		})
 	})
 }
@@ -101,14 +102,14 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 		}
 	}
 	node, err := b.getNode(ctx)
-	if errors.Is(err, errNotFound) {
+	if errors.Is(err, kube.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	owner, have := node.Metadata.Labels[hostLabel], node.Metadata.Annotations
-	want := object{joinedAnnotation: joined, revisionAnnotation: b.addonRevision()}
+	want := kube.Object{joinedAnnotation: joined, revisionAnnotation: b.addonRevision()}
 	if former := b.formerHosts(node); len(former) > 0 {
 		want[formerAnnotation] = strings.Join(former, ",")
 	}
@@ -126,9 +127,9 @@ func (b *reconciler) claimNode(ctx context.Context) error {
 		return nil
 	}
 	b.attempt(ctx, "node name", func(ctx context.Context) error {
-		return b.withClient(certKubelet, func(r *apiClient) error {
-			return r.mergePatch(ctx, nodePath(b.node),
-				object{"metadata": object{"labels": object{hostLabel: b.ID}, "annotations": want}})
+		return b.withClient(certKubelet, func(r *kube.Client) error {
+			return r.MergePatch(ctx, kube.NodePath(b.node),
+				kube.Object{"metadata": kube.Object{"labels": kube.Object{hostLabel: b.ID}, "annotations": want}})
 		})
 	})
 	return nil

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -30,7 +31,7 @@ const (
 
 // binding is a RoleBinding, or without a namespace a ClusterRoleBinding.
 type binding struct {
-	Metadata meta                        `json:"metadata"`
+	Metadata kube.Meta                   `json:"metadata"`
 	Role     struct{ Kind, Name string } `json:"roleRef"`
 	Subjects []grantee                   `json:"subjects"`
 }
@@ -87,7 +88,7 @@ func (p permission) escalates(local bool) bool {
 
 // reachesHost reports whether commands in a pod have access to its host. Pod Security does not terminate pods that
 // were admitted before it was enforced.
-func reachesHost(p *pod) bool {
+func reachesHost(p *kube.Pod) bool {
 	if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
 		return false
 	}
@@ -109,7 +110,8 @@ func reachesHost(p *pod) bool {
 
 // editable returns for each namespace whether operators may edit it.
 func editable(
-	namespaces []namespace, pods map[string]pod, bindings []binding, rules func(*binding) ([]permission, error),
+	namespaces []kube.Namespace, pods map[string]kube.Pod, bindings []binding,
+	rules func(*binding) ([]permission, error),
 ) (map[string]bool, error) {
 	out := map[string]bool{}
 	for _, n := range namespaces {
@@ -141,26 +143,26 @@ func editable(
 // namespace must not make the component unready.
 func (b *reconciler) bindOperators(ctx context.Context) error {
 	if !b.confines() { // the ClusterRoleBinding applies
-		return b.withClient(certRoost, func(r *apiClient) error {
+		return b.withClient(certRoost, func(r *kube.Client) error {
 			have, err := roleBindingsNamed(ctx, r, groupBinding)
 			return errors.Join(err, b.reconcileBindings(ctx, r, nil, have))
 		})
 	}
-	pods, ok := b.Enforcer.cachedPods()
+	pods, ok := b.Enforcer.Pods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
-	return b.withClient(certRoost, func(r *apiClient) error {
-		namespaces, local, global := list[namespace]{}, list[binding]{}, list[binding]{}
-		err := errors.Join(r.get(ctx, "/api/v1/namespaces", &namespaces),
-			r.get(ctx, rbacPath+"/rolebindings", &local), r.get(ctx, rbacPath+"/clusterrolebindings", &global))
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		namespaces, local, global := kube.List[kube.Namespace]{}, kube.List[binding]{}, kube.List[binding]{}
+		err := errors.Join(r.Get(ctx, "/api/v1/namespaces", &namespaces),
+			r.Get(ctx, rbacPath+"/rolebindings", &local), r.Get(ctx, rbacPath+"/clusterrolebindings", &global))
 		if err != nil {
 			return err
 		}
 		want, err := editable(namespaces.Items, pods, slices.Concat(local.Items, global.Items),
 			func(b *binding) ([]permission, error) {
 				var role struct{ Rules []permission }
-				if err := r.get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, errNotFound) {
+				if err := r.Get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, kube.ErrNotFound) {
 					return nil, err
 				}
 				return role.Rules, nil
@@ -175,7 +177,7 @@ func (b *reconciler) bindOperators(ctx context.Context) error {
 // reconcileBindings fails only if a binding cannot be deleted. A namespace can refuse new objects, for example by a
 // webhook, and must not block the others.
 func (b *reconciler) reconcileBindings(
-	ctx context.Context, r *apiClient, want map[string]bool, have []binding,
+	ctx context.Context, r *kube.Client, want map[string]bool, have []binding,
 ) (err error) {
 	for _, bound := range have {
 		switch m := bound.Metadata; {
@@ -184,14 +186,14 @@ func (b *reconciler) reconcileBindings(
 		case m.Name == editorsBinding || m.Name == groupBinding:
 			b.Log.Info("removing a RoleBinding of operators", "namespace", m.Namespace, "name", m.Name)
 			path := rbacPath + "/namespaces/" + m.Namespace + "/rolebindings/" + m.Name
-			err = errors.Join(err, r.do(ctx, http.MethodDelete, path, "", nil, nil))
+			err = errors.Join(err, r.Do(ctx, http.MethodDelete, path, "", nil, nil))
 		}
 	}
 	for name, edit := range want {
 		if !edit {
 			continue
 		}
-		if err := r.apply(ctx, b.editorsOf(name).object()); err != nil {
+		if err := r.Apply(ctx, b.editorsOf(name).object()); err != nil {
 			b.Log.Warn("cannot let operators edit a namespace", "namespace", name, "error", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -44,9 +45,9 @@ func TestEditable(t *testing.T) {
 		"binds any role": {boundIn: "shop", subjects: account,
 			rule: `{"apiGroups":["` + rbacGroup + `"],"resources":["clusterroles"],"verbs":["bind"]}`},
 	} {
-		var p pod
+		var p kube.Pod
 		var rules []permission
-		b := binding{Metadata: meta{Namespace: test.boundIn}}
+		b := binding{Metadata: kube.Meta{Namespace: test.boundIn}}
 		for text, into := range map[string]any{
 			`{"metadata":{"namespace":"shop"},"spec":{` + test.pod + `}}`: &p,
 			`[` + test.rule + `]`: &rules,
@@ -56,10 +57,10 @@ func TestEditable(t *testing.T) {
 				t.Fatal(name, err)
 			}
 		}
-		got, err := editable([]namespace{
-			{meta{Name: "shop", Labels: map[string]string{enforceLabel: test.level}}},
-			{meta{Name: "default"}}, {meta{Name: "kube-system"}},
-		}, map[string]pod{"p": p}, []binding{b}, func(*binding) ([]permission, error) { return rules, nil })
+		got, err := editable([]kube.Namespace{
+			{Metadata: kube.Meta{Name: "shop", Labels: map[string]string{enforceLabel: test.level}}},
+			{Metadata: kube.Meta{Name: "default"}}, {Metadata: kube.Meta{Name: "kube-system"}},
+		}, map[string]kube.Pod{"p": p}, []binding{b}, func(*binding) ([]permission, error) { return rules, nil })
 		if err != nil || got["shop"] != test.want || !got["default"] || got["kube-system"] {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}

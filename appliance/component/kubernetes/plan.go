@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/metrics"
+	"roost/appliance/component/kubernetes/networkpolicy"
 	"roost/appliance/spec"
 )
 
@@ -61,9 +64,6 @@ const (
 	runtimeAt = "unix:///run/containerd/containerd.sock"
 )
 
-// networkName is the CNI name of the pod network.
-const networkName = "roost"
-
 // settings renders an object as a configuration file. JSON is valid YAML.
 func settings(path string, object map[string]any) component.File {
 	b, err := json.MarshalIndent(object, "", "  ")
@@ -72,9 +72,6 @@ func settings(path string, object map[string]any) component.File {
 	}
 	return component.File{Path: runDir + "/" + path, Mode: 0o644, Text: string(b) + "\n"}
 }
-
-// object is an object of Kubernetes, or a part of one, as it is encoded in JSON.
-type object = map[string]any
 
 // files returns the configuration and units of this host. They refer to keys by path and contain none.
 func (p plan) files() []component.File {
@@ -110,24 +107,25 @@ func keyAt(name string) string { return "/" + keyDir + "/" + name }
 
 // kubeconfig returns a kubeconfig for a port of the loopback interface, with the CA file authority and the client files
 // cert.crt and cert.key. The control plane uses its own API server, which must not be older than it.
-func kubeconfig(port int, authority, cert string) object {
-	return object{
+func kubeconfig(port int, authority, cert string) kube.Object {
+	return kube.Object{
 		"apiVersion": "v1", "kind": "Config", "current-context": "roost",
-		"clusters": []any{object{"name": "roost", "cluster": object{"server": loopbackURL(port),
+		"clusters": []any{kube.Object{"name": "roost", "cluster": kube.Object{"server": loopbackURL(port),
 			"certificate-authority": authority}}},
-		"users": []any{object{"name": "roost", "user": object{"client-certificate": cert + ".crt",
+		"users": []any{kube.Object{"name": "roost", "user": kube.Object{"client-certificate": cert + ".crt",
 			"client-key": cert + ".key"}}},
-		"contexts": []any{object{"name": "roost", "context": object{"cluster": "roost", "user": "roost"}}},
+		"contexts": []any{kube.Object{"name": "roost", "context": kube.Object{"cluster": "roost", "user": "roost"}}},
 	}
 }
 
 // kubelet returns the KubeletConfiguration (kubelet.config.k8s.io/v1beta1).
-func (p plan) kubelet() object {
-	settings := object{
+func (p plan) kubelet() kube.Object {
+	settings := kube.Object{
 		"apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration",
-		"authentication": object{"anonymous": object{"enabled": false}, "webhook": object{"enabled": true},
-			"x509": object{"clientCAFile": keyAt(clusterCA + ".crt")}},
-		"authorization": object{"mode": "Webhook"},
+		"authentication": kube.Object{"anonymous": kube.Object{"enabled": false},
+			"webhook": kube.Object{"enabled": true},
+			"x509":    kube.Object{"clientCAFile": keyAt(clusterCA + ".crt")}},
+		"authorization": kube.Object{"mode": "Webhook"},
 		"tlsCertFile":   keyAt(certNode + ".crt"), "tlsPrivateKeyFile": keyAt(certNode + ".key"),
 		"containerRuntimeEndpoint": runtimeAt, "cgroupDriver": "systemd",
 		"clusterDNS": []string{p.dns}, "clusterDomain": p.spec.Domain, "resolvConf": "/" + resolved,
@@ -139,7 +137,7 @@ func (p plan) kubelet() object {
 		// are evicted, both long before the Ceph monitor and the databases stop (see mon_data_avail_crit in package
 		// ceph). The release's own images are pinned.
 		"imageGCHighThresholdPercent": 80, "imageGCLowThresholdPercent": 75,
-		"evictionHard": object{
+		"evictionHard": kube.Object{
 			"memory.available":  "100Mi",
 			"nodefs.available":  p.spare(),
 			"imagefs.available": p.spare(),
@@ -151,7 +149,7 @@ func (p plan) kubelet() object {
 	}
 	overrideKubelet(settings, p.spec.Kubelet)
 	if p.witness {
-		settings["registerWithTaints"] = []any{object{"key": witnessTaint, "effect": "NoSchedule"}}
+		settings["registerWithTaints"] = []any{kube.Object{"key": witnessTaint, "effect": "NoSchedule"}}
 	}
 	p.limitPods(settings)
 	if p.aligned {
@@ -161,7 +159,7 @@ func (p plan) kubelet() object {
 		// Guaranteed pods with integer CPU requests get exclusive CPUs; all others share the rest.
 		settings["cpuManagerPolicy"], settings["reservedSystemCPUs"] = "static", p.reservedCPUs
 		if p.strictCPUs {
-			settings["cpuManagerPolicyOptions"] = object{"strict-cpu-reservation": "true"}
+			settings["cpuManagerPolicyOptions"] = kube.Object{"strict-cpu-reservation": "true"}
 		}
 	}
 	return settings
@@ -172,30 +170,31 @@ func (p plan) spare() string { return fmt.Sprintf("%dMi", max(p.space/100*6, 1<<
 
 // proxy returns the KubeProxyConfiguration (kubeproxy.config.k8s.io/v1alpha1). The kernel sizes the conntrack table by
 // memory, so kube-proxy's sizing by CPU count is disabled.
-func (p plan) proxy() object {
-	return p.withNodePorts(object{
+func (p plan) proxy() kube.Object {
+	return p.withNodePorts(kube.Object{
 		"apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration",
 		"mode": "nftables", "clusterCIDR": p.spec.Pods, "hostnameOverride": p.node,
-		"clientConnection":   object{"kubeconfig": "/" + runDir + "/kube-proxy.conf"},
+		"clientConnection":   kube.Object{"kubeconfig": "/" + runDir + "/kube-proxy.conf"},
 		"healthzBindAddress": "127.0.0.1:10256", "metricsBindAddress": p.metricsAddress() + ":10249",
-		"conntrack": object{"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
+		"conntrack": kube.Object{"maxPerCore": 0, "min": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"},
 	})
 }
 
 // encryption returns the EncryptionConfiguration for Secrets (apiserver.config.k8s.io/v1). It contains the keys of all
 // generations. The current one is first, and so encrypts.
 func encryption(keys [][]byte, current int) ([]byte, error) {
-	var list []object
+	var list []kube.Object
 	for i, key := range keys {
-		list = append(list, object{"name": fmt.Sprint("site-", i), "secret": base64.StdEncoding.EncodeToString(key)})
+		list = append(list, kube.Object{"name": fmt.Sprint("site-", i),
+			"secret": base64.StdEncoding.EncodeToString(key)})
 	}
 	list[0]["name"] = "site" // frozen: stored Secrets name their key
 	list[0], list[current] = list[current], list[0]
-	return json.Marshal(object{
+	return json.Marshal(kube.Object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "EncryptionConfiguration",
-		"resources": []any{object{"resources": []string{"secrets"}, "providers": []any{
-			object{"secretbox": object{"keys": list}},
-			object{"identity": object{}},
+		"resources": []any{kube.Object{"resources": []string{"secrets"}, "providers": []any{
+			kube.Object{"secretbox": kube.Object{"keys": list}},
+			kube.Object{"identity": kube.Object{}},
 		}}},
 	})
 }
@@ -203,12 +202,13 @@ func encryption(keys [][]byte, current int) ([]byte, error) {
 // network returns the CNI configuration of this node: routed, with addresses from the node's pod CIDR (CNI 1.0.0: ptp,
 // host-local, portmap).
 func (p plan) network(pods string) string {
-	f := settings("", object{
-		"cniVersion": "1.0.0", "name": networkName,
+	f := settings("", kube.Object{
+		"cniVersion": "1.0.0", "name": networkpolicy.NetworkName,
 		"plugins": []any{
-			object{"type": "ptp", "ipam": object{"type": "host-local", "ranges": []any{[]any{object{"subnet": pods}}},
-				"routes": []any{object{"dst": "0.0.0.0/0"}}}, "mtu": podMTU(p.spec.PodMTU, p.address)},
-			object{"type": "portmap", "capabilities": object{"portMappings": true}},
+			kube.Object{"type": "ptp",
+				"ipam": kube.Object{"type": "host-local", "ranges": []any{[]any{kube.Object{"subnet": pods}}},
+					"routes": []any{kube.Object{"dst": "0.0.0.0/0"}}}, "mtu": podMTU(p.spec.PodMTU, p.address)},
+			kube.Object{"type": "portmap", "capabilities": kube.Object{"portMappings": true}},
 		},
 	})
 	return f.Text
@@ -326,7 +326,8 @@ func (p plan) apiserver() component.Unit {
 			"--kubelet-certificate-authority=%d/" + nodeCA + ".crt", "--kubelet-client-certificate=%d/" +
 				certToKubelet + ".crt",
 			"--kubelet-client-key=%d/" + certToKubelet + ".key", "--kubelet-preferred-address-types=InternalIP",
-			"--requestheader-client-ca-file=%d/" + proxyCA + ".crt", "--requestheader-allowed-names=" + frontName,
+			"--requestheader-client-ca-file=%d/" + proxyCA + ".crt",
+			"--requestheader-allowed-names=" + metrics.ClientName,
 			"--requestheader-username-headers=X-Remote-User", "--requestheader-group-headers=X-Remote-Group",
 			"--requestheader-extra-headers-prefix=X-Remote-Extra-",
 			"--proxy-client-cert-file=%d/" + certFront + ".crt", "--proxy-client-key-file=%d/" + certFront + ".key",

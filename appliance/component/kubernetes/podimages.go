@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // imageUser is the part of a pod that refers to images.
 type imageUser struct {
-	Metadata meta `json:"metadata"`
+	Metadata kube.Meta `json:"metadata"`
 	Spec     struct {
 		Containers, InitContainers, EphemeralContainers []struct{ Image string }
 		Volumes                                         []struct{ Image struct{ Reference string } }
@@ -28,12 +29,12 @@ func PodImages(ctx context.Context, have component.Secrets, now time.Time) ([]st
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the images of pods: %w", err)
 	}
-	defer cluster.close()
+	defer cluster.Close()
 	return podImages(ctx, cluster)
 }
 
-func podImages(ctx context.Context, r *apiClient) (names []string, err error) {
-	pods, err := listByName(ctx, r, "/api/v1/pods", func(p *imageUser) meta { return p.Metadata })
+func podImages(ctx context.Context, r *kube.Client) (names []string, err error) {
+	pods, err := kube.ListByName(ctx, r, "/api/v1/pods", func(p *imageUser) kube.Meta { return p.Metadata })
 	if err != nil {
 		return nil, err
 	}

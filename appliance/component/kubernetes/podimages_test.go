@@ -6,6 +6,8 @@ import (
 	"net/http/httptest"
 	"slices"
 	"testing"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 func TestPodImages(t *testing.T) {
@@ -20,7 +22,7 @@ func TestPodImages(t *testing.T) {
 		io.WriteString(w, page)
 	}))
 	defer server.Close()
-	got, err := podImages(t.Context(), (newClient(server.URL, server.Client().Transport)))
+	got, err := podImages(t.Context(), (kube.NewClient(server.URL, server.Client().Transport)))
 	if want := []string{"init:1", "model:1", "web:1", "web@sha256:11"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %q, %v; want %q", got, err, want)
 	}

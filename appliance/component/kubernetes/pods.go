@@ -4,43 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 )
-
-// podCondition is one of the conditions of a pod (core/v1).
-type podCondition struct {
-	Type    string    `json:"type"`
-	Status  string    `json:"status"`
-	Reason  string    `json:"reason"`
-	Message string    `json:"message"`
-	Since   time.Time `json:"lastTransitionTime"`
-}
-
-// containerState is the subset of a core/v1 ContainerStatus that alarms need.
-type containerState struct {
-	Name     string `json:"name"`
-	Image    string `json:"image"`
-	Restarts int    `json:"restartCount"`
-	State    struct {
-		Waiting *struct {
-			Reason  string `json:"reason"`
-			Message string `json:"message"`
-		} `json:"waiting"`
-	} `json:"state"`
-	Last struct {
-		Terminated *struct {
-			Reason   string    `json:"reason"`
-			Code     int       `json:"exitCode"`
-			Finished time.Time `json:"finishedAt"`
-		} `json:"terminated"`
-	} `json:"lastState"`
-}
 
 const (
 	// A container in a crash loop runs between crashes, so it counts as failing for a while after each.
@@ -52,19 +23,9 @@ const (
 	terminateTimeout = 10 * time.Minute // after the pod's grace period
 )
 
-// unschedulable returns the PodScheduled condition of an unschedulable pod; nil for other pods.
-func (p *pod) unschedulable() *podCondition {
-	for i, c := range p.Status.Conditions {
-		if c.Type == "PodScheduled" && c.Status == "False" && c.Reason == "Unschedulable" {
-			return &p.Status.Conditions[i]
-		}
-	}
-	return nil
-}
-
 // podFailure returns why a pod is failing and, if known, since when. The reason is empty for a pod that is healthy, has
 // finished, or may still start.
-func podFailure(p *pod, now time.Time) (cause string, since time.Time) {
+func podFailure(p *kube.Pod, now time.Time) (cause string, since time.Time) {
 	m := p.Metadata
 	switch {
 	case p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed":
@@ -74,11 +35,11 @@ func podFailure(p *pod, now time.Time) (cause string, since time.Time) {
 	case !m.Deleted.IsZero():
 		return "", since
 	}
-	if c := p.unschedulable(); c != nil {
+	if c := p.Unschedulable(); c != nil {
 		message, _, _ := strings.Cut(c.Message, " preemption:")
 		return "no node can run it: " + strings.TrimSuffix(message, "."), c.Since
 	}
-	ready := podCondition{}
+	ready := kube.PodCondition{}
 	for _, c := range p.Status.Conditions {
 		if c.Type == "Ready" {
 			ready = c
@@ -89,7 +50,9 @@ func podFailure(p *pod, now time.Time) (cause string, since time.Time) {
 			return cause, since
 		}
 	}
-	started := slices.ContainsFunc(p.Status.Containers, func(c containerState) bool { return c.State.Waiting == nil })
+	started := slices.ContainsFunc(p.Status.Containers, func(c kube.ContainerState) bool {
+		return c.State.Waiting == nil
+	})
 	switch {
 	case p.Status.Phase == "Pending" && !started && p.Spec.NodeName != "" && now.Sub(m.Created) > startTimeout:
 		return "still waits for an image, a volume or an init container", m.Created
@@ -100,7 +63,7 @@ func podFailure(p *pod, now time.Time) (cause string, since time.Time) {
 }
 
 // containerFailure returns why a container is not running. The text is stable across retries.
-func containerFailure(c *containerState, now time.Time) string {
+func containerFailure(c *kube.ContainerState, now time.Time) string {
 	reason, message := "", ""
 	if c.State.Waiting != nil {
 		reason, message = c.State.Waiting.Reason, c.State.Waiting.Message
@@ -129,25 +92,6 @@ func containerFailure(c *containerState, now time.Time) string {
 	return fmt.Sprintf("container %s keeps crashing, last with exit code %d", c.Name, last.Code)
 }
 
-// cronJobName matches the name of a Job that a CronJob created, which ends with the time in minutes.
-var cronJobName = regexp.MustCompile(`^(.+)-[0-9]{8,}$`)
-
-// workload returns the workload that owns a pod, such as a Deployment, or the pod itself if it has no owner.
-func (p *pod) workload() (kind, name string) {
-	m := p.Metadata
-	if len(m.Owners) == 0 || m.Owners[0].Kind == "Node" {
-		return "pod", m.Name
-	}
-	kind, name = m.Owners[0].Kind, m.Owners[0].Name
-	if hash := m.Labels["pod-template-hash"]; kind == "ReplicaSet" && hash != "" && strings.HasSuffix(name, "-"+hash) {
-		return "Deployment", strings.TrimSuffix(name, "-"+hash)
-	}
-	if found := cronJobName.FindStringSubmatch(name); kind == "Job" && found != nil {
-		return "CronJob", found[1]
-	}
-	return kind, name
-}
-
 // failing summarizes the failing pods of one workload.
 type failing struct {
 	namespace, kind, name string
@@ -159,14 +103,14 @@ type failing struct {
 }
 
 // failingWorkloads returns the workloads with failing pods, so that a Deployment raises one alarm instead of 500.
-func failingWorkloads(pods map[string]pod, now time.Time) []*failing {
+func failingWorkloads(pods map[string]kube.Pod, now time.Time) []*failing {
 	found := map[string]*failing{}
 	for _, key := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[key]
 		if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
 			continue
 		}
-		kind, name := p.workload()
+		kind, name := p.Workload()
 		id := p.Metadata.Namespace + "/" + name
 		w := found[id]
 		if w == nil {

@@ -1,6 +1,9 @@
 package kubernetes
 
-import "roost/appliance/spec"
+import (
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/spec"
+)
 
 const admissionFile = "admission.conf"
 
@@ -9,13 +12,13 @@ func (p plan) confines() bool { return p.security != spec.Privileged }
 
 // admission configures Pod Security admission (pod-security.admission.config.k8s.io/v1). The labels of a namespace
 // override these defaults.
-func (p plan) admission() object {
-	return object{
+func (p plan) admission() kube.Object {
+	return kube.Object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AdmissionConfiguration",
-		"plugins": append([]any{object{"name": "PodSecurity", "configuration": object{
+		"plugins": append([]any{kube.Object{"name": "PodSecurity", "configuration": kube.Object{
 			"apiVersion": "pod-security.admission.config.k8s.io/v1", "kind": "PodSecurityConfiguration",
-			"defaults":   object{"enforce": p.security, "warn": p.security},
-			"exemptions": object{"namespaces": []string{"kube-system"}},
+			"defaults":   kube.Object{"enforce": p.security, "warn": p.security},
+			"exemptions": kube.Object{"namespaces": []string{"kube-system"}},
 		}}}, p.policyPlugins()...),
 	}
 }

@@ -17,88 +17,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/component/componenttest"
+	"roost/appliance/component/kubernetes/ingress"
+	"roost/appliance/component/kubernetes/kube/kubetest"
 	"roost/appliance/spec"
 	"roost/images"
 )
-
-// testPool is a value of kubernetes.loadBalancerPool.
-const testPool = "10.77.0.40-10.77.0.42"
-
-// poolService returns a service on port 443. Services are as old as their names sort. An address that ends in + is from
-// a pool of Roost's.
-func poolService(name, address, more string) string {
-	status := ""
-	if address, ours := strings.CutSuffix(address, "+"); address != "" {
-		status = `"loadBalancer":{"ingress":[{"ip":"` + address + `"}]}`
-		if ours {
-			status += `,"conditions":[{"type":"roost.local/PoolAddress","status":"True","reason":"Assigned"}]`
-		}
-	}
-	return fmt.Sprintf(`{"metadata":{"namespace":"a","name":%q,"creationTimestamp":"2026-01-01T00:00:00Z"},
-		"spec":{"type":"LoadBalancer",%s"ports":[{"port":443,"protocol":"TCP"}]},"status":{%s}}`, name, more, status)
-}
-
-func TestAllocate(t *testing.T) {
-	const local = `"externalTrafficPolicy":"Local",`
-	asks := func(n int) string { return fmt.Sprintf(`"loadBalancerIP":"10.77.0.%d",`, n) }
-	s := poolService
-	now := time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
-	const ingress = `"f:loadBalancer":{"f:ingress":{}}`
-	written := func(address, manager, field string) []string {
-		return []string{strings.Replace(s("a", address, ""), `"namespace"`, fmt.Sprintf(
-			`"managedFields":[{"manager":%q,"fieldsV1":{"f:status":{%s}}}],"namespace"`, manager, field), 1)}
-	}
-	endpoints := map[string][]string{"a/here": {"one", "two"}, "a/there": {"two"}}
-	for _, test := range []struct {
-		what, pool string
-		services   []string
-		want       string
-	}{
-		{"the oldest come first", testPool, []string{s("c", "", ""), s("b", "", ""), s("a", "", "")},
-			"a .41 Assigned; b .42 Assigned; c PoolExhausted"},
-		{"an address stays", testPool, []string{s("a", "", asks(41)), s("b", "10.77.0.41+", "")},
-			"a AddressInUse; b .41 Assigned"},
-		{"a request precedes age", testPool, []string{s("a", "", ""), s("b", "", asks(41))},
-			"a .42 Assigned; b .41 Assigned"},
-		{"a changed request", testPool, []string{s("a", "10.77.0.41+", asks(42))}, "a .42 Assigned"},
-		{"bad requests", testPool, []string{s("a", "", asks(40)), s("b", "", asks(2))},
-			"a AddressInUse; b AddressNotInPool"},
-		{"assigned twice in a failover", testPool, []string{s("a", "10.77.0.41+", ""), s("b", "10.77.0.41+", "")},
-			"a .41 Assigned; b .42 Assigned"},
-		{"another load balancer has one", testPool, []string{s("a", "10.77.0.41", ""), s("b", "", "")},
-			"b .42 Assigned"},
-		{"a node has leased one", "10.77.0.3-10.77.0.4", []string{s("a", "10.77.0.3+", ""), s("b", "", asks(3))},
-			"a .4 Assigned; b AddressInUse"},
-		{"the pool has moved", testPool, []string{s("a", "10.77.0.60+", "")}, "a .41 Assigned"},
-		{"all nodes have moved", "", written("10.76.0.2", "roost", ingress), "a .100 .2 .3"},
-		{"all nodes have moved, with a pool", testPool, written("10.76.0.2", "roost", ingress), "a .100 .2 .3"},
-		{"Roost has written no address", testPool, written("", "roost", ingress), "a .41 Assigned"},
-		{"another load balancer has written it", "", written("10.76.0.2", "metallb", ingress), ""},
-		{"Roost has only written a condition", "", written("10.76.0.2", "roost", `"f:conditions":{}`), ""},
-		{"the pool is gone", "", []string{s("a", "10.77.0.41+", "")}, "a .100 .2 .3"},
-		{"the pool is new", testPool, []string{s("a", "10.77.0.2", ""), s("b", "10.77.0.2", asks(42))},
-			"a .100 .2 .3; b .42 Assigned"},
-		{"the pool is new, and no pod is ready", testPool, []string{s("a", "10.77.0.3", local)}, "a .3"},
-		{"local traffic", testPool, []string{s("here", "", local), s("there", "", local)},
-			"here .41 Assigned; there .42 NoLocalPod"},
-		{"local traffic at the site's address", "", []string{s("here", "", local)}, "here .100 .2 .3"},
-		{"local traffic elsewhere", "", []string{s("there", "", local)}, "there .3"},
-	} {
-		addresses := balancerAddresses{
-			nodes: []balancerNode{{"one", "10.77.0.2", true}, {"two", "10.77.0.3", true}}, site: "10.77.0.100",
-			pool: (&spec.Kubernetes{LoadBalancerPool: test.pool}).Pool(), ingress: "10.77.0.40", holder: "one",
-		}
-		var got []string
-		list := parse[lbService](t, "["+strings.Join(test.services, ",")+"]")
-		for _, v := range balance(list, addresses, nil, endpoints, now) {
-			line := strings.Join(slices.Concat([]string{v.service.Metadata.Name}, v.addresses), " ")
-			got = append(got, strings.TrimSpace(strings.ReplaceAll(line, "10.77.0", "")+" "+v.condition.Reason))
-		}
-		if slices.Sort(got); strings.Join(got, "; ") != test.want {
-			t.Errorf("%s: got %s", test.what, strings.Join(got, "; "))
-		}
-	}
-}
 
 // TestPoolBesideDashboard follows a host of the recipe all-in-one, whose image declares port 443.
 func TestPoolBesideDashboard(t *testing.T) {
@@ -111,7 +34,7 @@ func TestPoolBesideDashboard(t *testing.T) {
 	status := func(name string) string { return c.get("/api/v1/namespaces/a/services/" + name + "/status") }
 	c.put("/api/v1/nodes", `{"items":[{"metadata":{"name":"one"},"status":{
 		"conditions":[{"type":"Ready","status":"True"}],"addresses":[{"type":"InternalIP","address":"10.77.0.2"}]}}]}`)
-	c.put("/api/v1/services", `{"items":[`+poolService("a", "", "")+","+poolService("b", "", "")+`]}`)
+	c.put("/api/v1/services", `{"items":[`+kubetest.PoolService("a", "", "")+","+kubetest.PoolService("b", "", "")+`]}`)
 	c.put("/apis/networking.k8s.io/v1/ingresses",
 		`{"items":[{"metadata":{"namespace":"a","name":"one"},"spec":{"ingressClassName":"roost"}}]}`)
 	c.put("/api/v1/secrets", `{"items":[]}`)
@@ -121,7 +44,7 @@ func TestPoolBesideDashboard(t *testing.T) {
 		if err := ensure(t, h, config); err != nil || !strings.Contains(status("a"), want) {
 			t.Fatalf("%s: %v, the service has %s", what, err, status("a"))
 		}
-		if runs := !m.started[ingressUnit].IsZero(); runs != (config.Kubernetes.LoadBalancerPool != "") {
+		if runs := !m.started[ingress.Unit].IsZero(); runs != (config.Kubernetes.LoadBalancerPool != "") {
 			t.Errorf("%s: HAProxy runs: %v", what, runs)
 		}
 	}
@@ -150,7 +73,7 @@ func TestPoolBesideDashboard(t *testing.T) {
 	}
 
 	c.put(class, `{"metadata":{"managedFields":[{"manager":"roost"}]}}`)
-	c.put("/api/v1/services", `{"items":[`+poolService("a", "10.77.0.41+", "")+`]}`)
+	c.put("/api/v1/services", `{"items":[`+kubetest.PoolService("a", "10.77.0.41+", "")+`]}`)
 	config.Kubernetes.LoadBalancerPool, config.OpenStack = "", nil
 	reconcile("without the pool", `"ip":"10.77.0.2"`)
 	if !slices.Contains(c.changes, "DELETE "+class+" ") ||
@@ -197,7 +120,7 @@ func TestPoolFilter(t *testing.T) {
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 		t.Fatal(err)
 	}
-	p := plan{spec: spec.Kubernetes{LoadBalancerPool: testPool}, exposure: exposure{ingressAddress: "10.77.0.40"}}
+	p := plan{spec: spec.Kubernetes{LoadBalancerPool: kubetest.Pool}, exposure: exposure{ingressAddress: "10.77.0.40"}}
 	p.address = "10.77.0.42"
 	setup := exec.Command("sh", "-ec",
 		"ip link set lo up; for n in 2 40 41 42; do ip address add 10.77.0.$n/32 dev lo; done; nft -f -")

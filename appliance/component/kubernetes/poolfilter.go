@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/ingress"
 )
 
 // The pool's addresses are addresses of the active controller, so each of its services that listens on the wildcard
@@ -20,21 +21,6 @@ const (
 	poolRules = runDir + "/pool.nft" // copy of the loaded table
 
 )
-
-// HAProxy's ports at the address from the pool.
-const (
-	poolHTTPPort  = 10080
-	poolHTTPSPort = 10443
-)
-
-// binds returns HAProxy's addresses for HTTP and HTTPS. Only the active controller has an address from the pool.
-func (f frontend) binds() (plain, secure string) {
-	if f.address == "" {
-		return ":80", ":443"
-	}
-	bind := func(port int) string { return fmt.Sprintf("%s:%d transparent", f.address, port) }
-	return bind(poolHTTPPort), bind(poolHTTPSPort)
-}
 
 // poolFilter returns the definition of the table, or "" if there is no pool. The translation precedes those of
 // kube-proxy and of host ports.
@@ -60,7 +46,8 @@ func (p plan) poolFilter() string {
 			return fmt.Sprintf("ip daddr %s tcp dport %d fib daddr type local dnat to :%d", p.ingressAddress, from, to)
 		}
 		for _, hook := range []string{"prerouting", "output"} {
-			chains += chain(hook, "nat", beforeDNAT, translate(80, poolHTTPPort), translate(443, poolHTTPSPort))
+			chains += chain(hook, "nat", beforeDNAT, translate(80, ingress.PoolHTTPPort),
+				translate(443, ingress.PoolHTTPSPort))
 		}
 	}
 	return "table " + poolTable + " {\n" + chains + "}\n"

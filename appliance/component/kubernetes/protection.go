@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -63,8 +64,8 @@ func (p plan) reservedMemory() int {
 }
 
 // limitPods adds the limits to the kubelet's configuration. It enforces the reservations on the cgroup of all pods.
-func (p plan) limitPods(settings object) {
-	reserved := object{}
+func (p plan) limitPods(settings kube.Object) {
+	reserved := kube.Object{}
 	if memory := p.reservedMemory(); memory > 0 {
 		reserved["memory"] = fmt.Sprintf("%dMi", memory)
 	}

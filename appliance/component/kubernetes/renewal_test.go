@@ -50,7 +50,7 @@ func TestThreeYears(t *testing.T) {
 		if shown, err := parseLeaf(string(bringUp.read(certMetrics + ".crt"))); err != nil || !isShown(h, shown) {
 			t.Errorf("%s: the metrics API has an old certificate, %v", now.Format(time.DateOnly), err)
 		}
-		if h.Enforcer.currentTarget().key != bringUp.policyKey() {
+		if h.Enforcer.Target().Key != bringUp.policyKey() {
 			t.Errorf("%s: network policies are watched with an old certificate", now.Format(time.DateOnly))
 		}
 	}
@@ -118,6 +118,6 @@ func usersOf(t *testing.T, root, name string) (users []string) {
 
 // isShown reports whether the meter serves with a certificate.
 func isShown(h *Host, cert *x509.Certificate) bool {
-	now := h.Metrics.currentTarget()
-	return now != nil && slices.Equal(now.tls.Certificates[0].Certificate[0], cert.Raw)
+	now := h.Metrics.Target()
+	return now != nil && slices.Equal(now.TLS.Certificates[0].Certificate[0], cert.Raw)
 }

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -66,8 +67,8 @@ func (b *reconciler) apiReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer r.close()
-	if err = r.ready(ctx); ctx.Err() == nil {
+	defer r.Close()
+	if err = r.Ready(ctx); ctx.Err() == nil {
 		b.observe(func(s *api.KubernetesStatus) { s.APIServer = b.control && err == nil })
 	}
 	return err
@@ -105,10 +106,11 @@ func (b *reconciler) hasNoFormerRoles(context.Context) error {
 
 func (b *reconciler) stopFormerRoles(ctx context.Context) error {
 	if !b.control {
-		err := b.withClient(certRoost, func(r *apiClient) error {
-			return r.mergePatch(ctx, nodePath(b.node), object{"metadata": object{"labels": object{controlRole: nil}}})
+		err := b.withClient(certRoost, func(r *kube.Client) error {
+			return r.MergePatch(ctx, kube.NodePath(b.node),
+				kube.Object{"metadata": kube.Object{"labels": kube.Object{controlRole: nil}}})
 		})
-		if err != nil && !errors.Is(err, errNotFound) {
+		if err != nil && !errors.Is(err, kube.ErrNotFound) {
 			b.Log.Warn("cannot remove the role control-plane from this node", "error", err)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/access"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // servers returns a placement of the hosts h1, h2 and so on, each with an optional state: "h2 joining". The first one
@@ -181,7 +182,7 @@ func TestDepartures(t *testing.T) {
 		{api.Removed, false, "old", true, true},
 		{api.Removed, true, "", false, true},
 	} {
-		c.put(nodePath("two"),
+		c.put(kube.NodePath("two"),
 			`{"metadata":{"uid":"n","resourceVersion":"7","labels":{"roost/host":"`+test.owner+`"}}}`)
 		p := servers("h1")
 		p.Departures = []api.Departure{{Host: "old", Name: "two", State: test.state, Replaced: test.replaced}}
@@ -215,7 +216,7 @@ func TestClaimNode(t *testing.T) {
 		{"h1", "", api.Removing, ""},
 		{"next", "2200-01-01T00:00:00Z", api.Removed, "belongs to a later host"},
 	} {
-		c.put(nodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:%q},"annotations":{%q:%q}}}`,
+		c.put(kube.NodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:%q},"annotations":{%q:%q}}}`,
 			hostLabel, test.owner, joinedAnnotation, test.joined))
 		c.takeChanges("")
 		b := &reconciler{Host: h, plan: plan{node: "one", roles: roles{placement: &api.Placement{
@@ -241,7 +242,7 @@ func TestForgottenServerYields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.put(nodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:"h3"},"annotations":{%q:"1970",%q:"h0,h1"}}}`,
+	c.put(kube.NodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:"h3"},"annotations":{%q:"1970",%q:"h0,h1"}}}`,
 		hostLabel, joinedAnnotation, formerAnnotation))
 	first := (&reconciler{Host: h, plan: p}).localSteps(wanted())[0]
 	if err := first.Check(t.Context()); err == nil || !m.started["kubelet.service"].IsZero() {
@@ -256,7 +257,7 @@ func TestAddonsDuringUpdate(t *testing.T) {
 	p := servers("h1", "h2")
 	run := func(image, other string) string {
 		h.Image[0].Containers[1] = "roost.local/coredns:" + other
-		c.put(nodePath("two"), fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}},
+		c.put(kube.NodePath("two"), fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}},
 			"status":{"conditions":[{"type":"Ready","status":"True"}]}}`, revisionAnnotation, h.addonRevision()))
 		h.Image[0].Containers[1] = "roost.local/coredns:" + image
 		place(t, h, p)
@@ -290,19 +291,6 @@ func TestDNSReplicas(t *testing.T) {
 		err := (&reconciler{Host: h}).scaleDNS(t.Context())
 		if got := c.takeChanges("PATCH " + dnsDeployment); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%+v: did %q, %v", test, got, err)
-		}
-	}
-}
-
-// TestServiceAtSiteAddress lists the site's address first, and keeps a service whose node was deleted.
-func TestServiceAtSiteAddress(t *testing.T) {
-	addresses := balancerAddresses{nodes: []balancerNode{{"one", "10.77.0.2", true}}, site: "10.77.0.100"}
-	for policy, want := range map[string]string{"Cluster": "[10.77.0.100 10.77.0.2]", "Local": "[10.77.0.2]"} {
-		services := parse[lbService](t, `[{"spec":{"type":"LoadBalancer","externalTrafficPolicy":"`+policy+`"},
-			"status":{"loadBalancer":{"ingress":[{"ip":"10.77.0.2"},{"ip":"10.77.0.9"}]}}}]`)
-		got := balance(services, addresses, nil, map[string][]string{"/": {"one"}}, time.Now())
-		if len(got) != 1 || fmt.Sprint(got[0].addresses) != want {
-			t.Errorf("%s: got %+v", policy, got)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/loadbalancer"
 	"roost/appliance/spec"
 )
 
@@ -20,7 +22,7 @@ const usageLimit = 90
 // memoryAmount is a list of resources.
 type memoryAmount struct{ Memory string }
 
-func (a memoryAmount) bytes() int64 { return storageAmount{a.Memory}.bytes() }
+func (a memoryAmount) bytes() int64 { return kube.StorageAmount{Storage: a.Memory}.Bytes() }
 
 // podRequests is the subset of a pod that the kubelet's admission counts.
 type podRequests struct {
@@ -147,16 +149,16 @@ func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
 		cordon
 		Status struct{ Allocatable memoryAmount }
 	}
-	pods, services := list[podRequests]{}, list[lbService]{}
-	err = h.asNode(c, func(r *apiClient) error {
-		if err := r.get(ctx, nodePath(h.Node), &node); err != nil {
+	pods, services := kube.List[podRequests]{}, kube.List[loadbalancer.Service]{}
+	err = h.asNode(c, func(r *kube.Client) error {
+		if err := r.Get(ctx, kube.NodePath(h.Node), &node); err != nil {
 			return err
 		}
 		own := url.QueryEscape("spec.nodeName=" + h.Node)
-		if err := r.get(ctx, "/api/v1/pods?fieldSelector="+own, &pods); err != nil {
+		if err := r.Get(ctx, "/api/v1/pods?fieldSelector="+own, &pods); err != nil {
 			return err
 		}
-		return r.get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
+		return r.Get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
 	})
 	if err != nil {
 		return room{}, err
@@ -181,12 +183,12 @@ func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
 }
 
 // takesPlatformPort reports whether a service would lose this node's address to the protection.
-func (p plan) takesPlatformPort(s lbService) bool {
-	if p.spec.Disables(spec.AddonLoadBalancer) || s.Spec.Class != "" || !slices.Contains(s.addresses(), p.address) {
+func (p plan) takesPlatformPort(s loadbalancer.Service) bool {
+	if p.spec.Disables(spec.AddonLoadBalancer) || s.Spec.Class != "" || !slices.Contains(s.Addresses(), p.address) {
 		return false
 	}
 	for _, port := range s.Spec.Ports {
-		if _, taken := listens(platformPorts(), port.Port, port.Protocol); taken {
+		if _, taken := loadbalancer.Listens(platformPorts(), port.Port, port.Protocol); taken {
 			return true
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -76,7 +77,7 @@ func (p plan) allocatable(hugePages []spec.HugePages) int64 {
 		size, _ := pages.Bytes() // it is validated
 		left -= size * int64(pages.Count)
 	}
-	threshold := p.kubelet()["evictionHard"].(object)["memory.available"].(string)
+	threshold := p.kubelet()["evictionHard"].(kube.Object)["memory.available"].(string)
 	if number, isShare := strings.CutSuffix(threshold, "%"); isShare {
 		percent, _ := strconv.ParseFloat(number, 64) // it is validated
 		return left - int64(float64(total)*percent/100)

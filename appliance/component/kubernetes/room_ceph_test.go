@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube/kubetest"
 	"roost/appliance/spec"
 )
 
@@ -11,7 +12,7 @@ import (
 // takes 2,048 and protectHosts 1,024.
 func TestRoomBesideCeph(t *testing.T) {
 	const unprotected = 13212
-	set := &parse[spec.Kubelet](t, `[{"systemReserved":{"memory":"4Gi"}}]`)[0]
+	set := &kubetest.Parse[spec.Kubelet](t, `[{"systemReserved":{"memory":"4Gi"}}]`)[0]
 	for name, test := range map[string]struct {
 		protect                      *bool
 		unchanged, vms               bool

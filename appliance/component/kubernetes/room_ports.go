@@ -5,13 +5,14 @@ import (
 	"slices"
 	"strings"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images"
 )
 
 // podPorts is the subset of a pod that the policy roost-pod-ports reads.
 type podPorts struct {
-	Metadata meta
+	Metadata kube.Meta
 	Spec     struct {
 		HostNetwork                bool
 		Containers, InitContainers []struct{ Ports []containerPort }
@@ -33,9 +34,9 @@ func (h *Host) withRefusedPod(ctx context.Context, c *spec.Config, measured room
 	if !p.control || !p.staticPolicies {
 		return measured, nil
 	}
-	var pods list[podPorts]
+	var pods kube.List[podPorts]
 	b := &reconciler{Host: h, plan: p}
-	listPods := func(r *apiClient) error { return r.get(ctx, "/api/v1/pods", &pods) }
+	listPods := func(r *kube.Client) error { return r.Get(ctx, "/api/v1/pods", &pods) }
 	if err := b.withClient(certRoost, listPods); err != nil {
 		return room{}, err
 	}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/component/kubernetes/kube/kubetest"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -21,7 +23,7 @@ func TestPodRequests(t *testing.T) {
 		`"spec":{"containers":[{` + small + `}],` + large + `,"overhead":{"memory":"2Mi"}}`: 10,
 		`"spec":{"containers":[{` + large + `}]},"status":{"phase":"Succeeded"}`:            0,
 	} {
-		if got := parse[podRequests](t, "[{"+text+"}]")[0].bytes(); got != want<<20 {
+		if got := kubetest.Parse[podRequests](t, "[{"+text+"}]")[0].bytes(); got != want<<20 {
 			t.Errorf("%s requests %d bytes, want %d MiB", text, got, want)
 		}
 	}
@@ -29,7 +31,7 @@ func TestPodRequests(t *testing.T) {
 
 func TestRefusedPods(t *testing.T) {
 	var p plan
-	p.takenPorts = parse[images.Port](t, `[{"port":6800,"last":7568,"protocol":"tcp"}]`)
+	p.takenPorts = kubetest.Parse[images.Port](t, `[{"port":6800,"last":7568,"protocol":"tcp"}]`)
 	p.loopbackPorts = []images.Port{{Number: 2379, Protocol: "tcp", Local: true}}
 	ports := func(text string) string { return `[{"ports":[{"protocol":"TCP",` + text + `}]}]` }
 	for text, want := range map[string]bool{
@@ -45,7 +47,7 @@ func TestRefusedPods(t *testing.T) {
 		`"initContainers":` + ports(`"hostPort":22`):                    true,
 		`"hostNetwork":true,"containers":` + ports(`"hostPort":22`):     false,
 	} {
-		if got := p.refusesPod(parse[podPorts](t, `[{"spec":{`+text+`}}]`)[0]); got != want {
+		if got := p.refusesPod(kubetest.Parse[podPorts](t, `[{"spec":{`+text+`}}]`)[0]); got != want {
 			t.Errorf("%s: refused is %t", text, got)
 		}
 	}
@@ -80,7 +82,7 @@ func TestRoom(t *testing.T) {
 		{requested: 14, used: 12, want: api.ProtectionUnchecked}, // the first check without a blocker
 		{requested: 14, used: 12},
 	} {
-		c.put(nodePath("one"), `{"metadata":{"annotations":{`+test.annotations+`}},`+
+		c.put(kube.NodePath("one"), `{"metadata":{"annotations":{`+test.annotations+`}},`+
 			`"status":{"allocatable":{"memory":"16777216Ki"}}}`)
 		c.put("/api/v1/services", `{"items":[`+test.service+`]}`)
 		c.put("/api/v1/pods", fmt.Sprintf(`{"items":[{"spec":{"resources":{"requests":{"memory":"%dGi"}}}}]}`,

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // A rotation follows Kubernetes' "Manual Rotation of CA Certificates" and "Encrypting Confidential Data at Rest". A pod
@@ -71,19 +72,19 @@ func (b *reconciler) rotationSteps() []component.Step {
 // ConfigMap from which the controller manager, the scheduler and aggregated API servers take their trust.
 func (b *reconciler) withdrawCAs(ctx context.Context) error {
 	const path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
-	return b.withClient(certRoost, func(r *apiClient) error {
-		return ignoreNotFound(r.do(ctx, http.MethodDelete, path, "", nil, nil))
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		return kube.IgnoreNotFound(r.Do(ctx, http.MethodDelete, path, "", nil, nil))
 	})
 }
 
 // podsHaveCAs returns nil if the controller manager has published both CAs in all namespaces.
 func (b *reconciler) podsHaveCAs(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *apiClient) error {
-		var published list[struct {
-			Metadata meta
+	return b.withClient(certRoost, func(r *kube.Client) error {
+		var published kube.List[struct {
+			Metadata kube.Meta
 			Data     map[string]string
 		}]
-		err := r.get(ctx, "/api/v1/configmaps?fieldSelector=metadata.name%3Dkube-root-ca.crt", &published)
+		err := r.Get(ctx, "/api/v1/configmaps?fieldSelector=metadata.name%3Dkube-root-ca.crt", &published)
 		for _, c := range published.Items {
 			if c.Data["ca.crt"] != string(b.read(clusterCA+".crt")) {
 				return fmt.Errorf("namespace %s does not have the new CA yet", c.Metadata.Namespace)
@@ -100,7 +101,7 @@ const tokenAnnotation = "roost/token-generation"
 // removes the tokens of service accounts, so that the controller manager signs new ones.
 func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 	generation := strconv.Itoa(b.placement.Secrets.Generations[name])
-	return b.withClient(certRoost, func(r *apiClient) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
 		for next := ""; ; {
 			var page struct {
 				Metadata struct{ Continue string }
@@ -113,18 +114,18 @@ func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 					}
 				}
 			}
-			if err := r.get(ctx, "/api/v1/secrets?limit=50&continue="+url.QueryEscape(next), &page); err != nil {
+			if err := r.Get(ctx, "/api/v1/secrets?limit=50&continue="+url.QueryEscape(next), &page); err != nil {
 				return err
 			}
 			for _, s := range page.Items {
-				m, patch := s.Metadata, object{}
+				m, patch := s.Metadata, kube.Object{}
 				isToken := s.Type == "kubernetes.io/service-account-token"
 				if isToken && !s.Immutable && m.Annotations[tokenAnnotation] != generation {
-					patch["data"] = object{"token": nil}
-					patch["metadata"] = object{"annotations": object{tokenAnnotation: generation}}
+					patch["data"] = kube.Object{"token": nil}
+					patch["metadata"] = kube.Object{"annotations": kube.Object{tokenAnnotation: generation}}
 				}
-				err := r.mergePatch(ctx, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
-				if ignoreNotFound(err) != nil {
+				err := r.MergePatch(ctx, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
+				if kube.IgnoreNotFound(err) != nil {
 					return fmt.Errorf("cannot rewrite the Secret %s/%s: %w", m.Namespace, m.Name, err)
 				}
 			}

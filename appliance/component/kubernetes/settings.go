@@ -1,6 +1,9 @@
 package kubernetes
 
-import "roost/appliance/spec"
+import (
+	"roost/appliance/component/kubernetes/kube"
+	"roost/appliance/spec"
+)
 
 // This file renders the user's settings: kubelet limits, OpenID Connect authentication, and the audit policy.
 
@@ -10,7 +13,7 @@ const (
 )
 
 // overrideKubelet applies the configured overrides to the kubelet's configuration.
-func overrideKubelet(settings object, k *spec.Kubelet) {
+func overrideKubelet(settings kube.Object, k *spec.Kubelet) {
 	if k == nil {
 		return
 	}
@@ -24,32 +27,32 @@ func overrideKubelet(settings object, k *spec.Kubelet) {
 		settings["containerLogMaxFiles"] = k.ContainerLogMaxFiles
 	}
 	for signal, amount := range k.EvictionHard {
-		settings["evictionHard"].(object)[signal] = amount
+		settings["evictionHard"].(kube.Object)[signal] = amount
 	}
 }
 
 // authentication returns the AuthenticationConfiguration (apiserver.config.k8s.io/v1). Users and groups get a prefix,
 // so that an issuer cannot grant system:masters.
-func authentication(o spec.OIDC) object {
+func authentication(o spec.OIDC) kube.Object {
 	o = o.Defaults()
-	issuer := object{"url": o.Issuer, "audiences": []string{o.Client}}
+	issuer := kube.Object{"url": o.Issuer, "audiences": []string{o.Client}}
 	if o.Authority != "" {
 		issuer["certificateAuthority"] = o.Authority
 	}
-	return object{
+	return kube.Object{
 		"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration",
-		"jwt": []any{object{
+		"jwt": []any{kube.Object{
 			"issuer": issuer,
-			"claimMappings": object{
-				"username": object{"claim": o.Username, "prefix": o.Prefix},
-				"groups":   object{"claim": o.Groups, "prefix": o.Prefix},
+			"claimMappings": kube.Object{
+				"username": kube.Object{"claim": o.Username, "prefix": o.Prefix},
+				"groups":   kube.Object{"claim": o.Groups, "prefix": o.Prefix},
 			},
 		}},
 	}
 }
 
 // audit returns the audit policy (audit.k8s.io/v1).
-func (p plan) audit() object {
+func (p plan) audit() kube.Object {
 	var rules []spec.AuditRule
 	if p.spec.Audit != nil {
 		rules = p.spec.Audit.Rules
@@ -57,7 +60,7 @@ func (p plan) audit() object {
 	if len(rules) == 0 {
 		rules = defaultAuditRules()
 	}
-	return object{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": []string{"RequestReceived"},
+	return kube.Object{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "omitStages": []string{"RequestReceived"},
 		"rules": rules}
 }
 

@@ -7,6 +7,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // Snapshot is a snapshot of a volume in Ceph.
@@ -19,7 +21,7 @@ type Snapshot struct {
 
 // snapshotContent is the part of a VolumeSnapshotContent that locates its data.
 type snapshotContent struct {
-	Metadata meta
+	Metadata kube.Meta
 	Spec     struct {
 		Driver            string
 		VolumeSnapshotRef struct{ Namespace, Name string }
@@ -30,12 +32,12 @@ type snapshotContent struct {
 // Snapshots returns the complete snapshots of Roost's driver that are not about to be deleted.
 func (c Claims) Snapshots(ctx context.Context) (all []Snapshot, err error) {
 	var contents map[string]snapshotContent
-	err = c.with(ctx, func(r *apiClient) (err error) {
-		contents, err = listByName(ctx, r, "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
-			func(c *snapshotContent) meta { return c.Metadata })
+	err = c.with(ctx, func(r *kube.Client) (err error) {
+		contents, err = kube.ListByName(ctx, r, "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
+			func(c *snapshotContent) kube.Meta { return c.Metadata })
 		return err
 	})
-	if errors.Is(err, errNotFound) { // the cluster has no such CRD
+	if errors.Is(err, kube.ErrNotFound) { // the cluster has no such CRD
 		return nil, nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(contents)) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // Ceph volumes have snapshots if the release has the component kubernetes-snapshots. The snapshotter belongs to the
@@ -33,8 +34,8 @@ func (b *reconciler) snapshotControllerStep() component.Step {
 	step := start
 	step.Check = func(ctx context.Context) error {
 		crd := &installed{}
-		err := b.withClient(certRoost, func(r *apiClient) error { return r.get(ctx, snapshotCRD, crd) })
-		if err := ignoreNotFound(err); err != nil {
+		err := b.withClient(certRoost, func(r *kube.Client) error { return r.Get(ctx, snapshotCRD, crd) })
+		if err := kube.IgnoreNotFound(err); err != nil {
 			return err
 		}
 		if wanted = !crd.isUsersCRD(); wanted {
@@ -59,7 +60,7 @@ func (b *reconciler) snapshotControllerStep() component.Step {
 func (o *installed) isUsersCRD() bool {
 	const kubectlAnnotation = "kubectl.kubernetes.io/last-applied-configuration"
 	return o.Metadata.Annotations[digestAnnotation] == "" || o.Metadata.Annotations[kubectlAnnotation] != "" ||
-		slices.ContainsFunc(o.Metadata.Writers, func(w writer) bool {
+		slices.ContainsFunc(o.Metadata.Writers, func(w kube.Writer) bool {
 			return w.Manager != "roost" && w.Subresource == "" && w.Fields.Spec != nil
 		})
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/ingress"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )
@@ -98,7 +100,7 @@ func (b *reconciler) clusterSteps(c *spec.Config) []component.Step {
 	add(b.coordinates, b.write("add-ons", b.applyAddons), b.write("operator access", b.bindOperators))
 	add(b.control, b.write("node role", b.setRole))
 	if b.ingress {
-		add(true, component.Step{Name: "ingress", Check: b.syncIngresses}, b.start(ingressUnit))
+		add(true, component.Step{Name: "ingress", Check: b.syncIngresses}, b.start(ingress.Unit))
 	}
 	add(b.coordinates, b.write("DNS replicas", b.scaleDNS), b.write("certificate requests", b.signRequests),
 		b.write("terminated pods", b.deleteObsoletePods))
@@ -126,7 +128,7 @@ func (b *reconciler) throughAPI(steps []component.Step) []component.Step {
 		steps[i].Check = func(ctx context.Context) error {
 			for began := time.Now(); ; {
 				err := step.Check(ctx)
-				unavailable = isUnavailable(err)
+				unavailable = kube.IsUnavailable(err)
 				if !unavailable || time.Since(began) >= b.FailoverTimeout || !b.runsPods(ctx) ||
 					!sleep.For(ctx, failoverPoll) {
 					return err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -22,8 +23,8 @@ func criticalGrace(grace time.Duration) time.Duration {
 // gracefulShutdown returns the kubelet settings for graceful node shutdown. The kubelet inhibits logind until preStop
 // hooks have run, containers have exited or timed out, and volumes are unmounted (Kubernetes documentation, "Node
 // shutdowns").
-func gracefulShutdown(grace time.Duration) object {
-	return object{
+func gracefulShutdown(grace time.Duration) kube.Object {
+	return kube.Object{
 		"shutdownGracePeriod":             grace.String(),
 		"shutdownGracePeriodCriticalPods": criticalGrace(grace).String(),
 	}
@@ -51,12 +52,12 @@ type nodePod struct {
 			} `json:"persistentVolumeClaim"`
 			Image *podImage `json:"image"`
 		} `json:"volumes"`
-		Tolerations []toleration `json:"tolerations"`
+		Tolerations []kube.Toleration `json:"tolerations"`
 		podNeeds
 	} `json:"spec"`
 	Status struct {
-		Phase      string           `json:"phase"`
-		Conditions []timedCondition `json:"conditions"`
+		Phase      string                `json:"phase"`
+		Conditions []kube.TimedCondition `json:"conditions"`
 		Containers []struct {
 			State struct{ Waiting struct{ Reason string } }
 		} `json:"containerStatuses"`
@@ -81,7 +82,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 	}
 	b := &reconciler{Host: h, plan: p}
 	var pods []nodePod
-	err = b.withClient(certKubelet, func(r *apiClient) (err error) {
+	err = b.withClient(certKubelet, func(r *kube.Client) (err error) {
 		if pods, err = podsOf(ctx, r, h.Node); err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, err
 	}
 	movable := false
 	if slices.ContainsFunc(pods, nodePod.moves) {
-		err = b.withClient(certProxy, func(r *apiClient) (err error) { // the kubelet may read only its own node
+		err = b.withClient(certProxy, func(r *kube.Client) (err error) { // the kubelet may read only its own node
 			movable, err = hasOtherNode(ctx, r, h.Node, p.alone)
 			return err
 		})

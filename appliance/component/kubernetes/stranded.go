@@ -13,6 +13,7 @@ import (
 	reference "github.com/google/go-containerregistry/pkg/name"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -35,7 +36,7 @@ type podNeeds struct {
 	NodeSelector               map[string]string
 	Affinity                   struct {
 		NodeAffinity struct {
-			Required struct{ NodeSelectorTerms []selector } `json:"requiredDuringSchedulingIgnoredDuringExecution"`
+			Required struct{ NodeSelectorTerms []kube.Selector } `json:"requiredDuringSchedulingIgnoredDuringExecution"`
 		}
 	}
 }
@@ -75,7 +76,7 @@ type pullVerdict struct {
 // result.
 func (h *Host) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
 	var stranded map[string]string
-	err := h.asNode(c, func(r *apiClient) error {
+	err := h.asNode(c, func(r *kube.Client) error {
 		pods, err := podsOf(ctx, r, h.Node)
 		if err == nil {
 			stranded, err = h.findStranded(ctx, c, r, pods)
@@ -106,7 +107,7 @@ func (h *Host) strandedBlockers() []string {
 
 // findStranded returns the stranded ones among the pods of this node, each with the reason.
 func (h *Host) findStranded(
-	ctx context.Context, c *spec.Config, node *apiClient, pods []nodePod,
+	ctx context.Context, c *spec.Config, node *kube.Client, pods []nodePod,
 ) (map[string]string, error) {
 	// Nodes may reach registries that the site's registry does not use.
 	own, _ := os.ReadDir(filepath.Join("/", h.Root, userRegistriesDir))
@@ -212,13 +213,13 @@ func (h *Host) checkPulls(ctx context.Context, pods []nodePod) map[pullRequest]p
 
 // imageNode is the part of a Node that determines whether a pod could start there.
 type imageNode struct {
-	Metadata meta
+	Metadata kube.Meta
 	Spec     struct {
 		Unschedulable bool
 		Taints        []struct{ Key, Value, Effect string }
 	}
 	Status struct {
-		Conditions []timedCondition
+		Conditions []kube.TimedCondition
 		Images     []struct{ Names []string } // only the 50 largest
 	}
 }
@@ -230,8 +231,8 @@ func (h *Host) otherNodes(ctx context.Context, c *spec.Config) (list []imageNode
 		return nil, err
 	}
 	var nodes map[string]imageNode
-	err = (&reconciler{Host: h, plan: p}).withClient(certProxy, func(r *apiClient) (err error) {
-		nodes, err = listByName(ctx, r, "/api/v1/nodes", func(n *imageNode) meta { return n.Metadata })
+	err = (&reconciler{Host: h, plan: p}).withClient(certProxy, func(r *kube.Client) (err error) {
+		nodes, err = kube.ListByName(ctx, r, "/api/v1/nodes", func(n *imageNode) kube.Meta { return n.Metadata })
 		return err
 	})
 	for _, key := range slices.Sorted(maps.Keys(nodes)) {
@@ -245,17 +246,18 @@ func (h *Host) otherNodes(ctx context.Context, c *spec.Config) (list []imageNode
 // accepts reports whether the scheduler may choose the node for a pod. It ignores resources and other pods.
 func (n imageNode) accepts(p nodePod) bool {
 	for _, taint := range n.Spec.Taints {
-		if taint.Effect != "PreferNoSchedule" && !slices.ContainsFunc(p.Spec.Tolerations, func(t toleration) bool {
+		if taint.Effect != "PreferNoSchedule" && !slices.ContainsFunc(p.Spec.Tolerations, func(t kube.Toleration) bool {
 			return (t.Key == "" || t.Key == taint.Key) && (t.Effect == "" || t.Effect == taint.Effect) &&
 				(t.Operator == "Exists" || t.Value == taint.Value)
 		}) {
 			return false
 		}
 	}
-	matches := func(s selector) bool { return s.matches(n.Metadata.Labels) }
+	matches := func(s kube.Selector) bool { return s.Matches(n.Metadata.Labels) }
 	terms := p.Spec.Affinity.NodeAffinity.Required.NodeSelectorTerms
-	return !n.Spec.Unschedulable && slices.ContainsFunc(n.Status.Conditions, isReady) &&
-		matches(selector{MatchLabels: p.Spec.NodeSelector}) && (len(terms) == 0 || slices.ContainsFunc(terms, matches))
+	return !n.Spec.Unschedulable && slices.ContainsFunc(n.Status.Conditions, kube.IsReady) &&
+		matches(kube.Selector{MatchLabels: p.Spec.NodeSelector}) &&
+		(len(terms) == 0 || slices.ContainsFunc(terms, matches))
 }
 
 // has reports whether the node would start an image without a pull.

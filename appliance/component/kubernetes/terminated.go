@@ -7,13 +7,15 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // obsoletePods returns the terminated pods of ReplicaSets, except the newest of each, which shows why it ended. Each
 // shutdown of a node leaves such pods, with their logs and writable layers. Kubernetes collects them only above 12,500,
 // and a lower threshold would also delete the pods of Jobs.
-func obsoletePods(pods map[string]pod) []meta {
-	var list []meta
+func obsoletePods(pods map[string]kube.Pod) []kube.Meta {
+	var list []kube.Meta
 	for _, p := range pods {
 		m := p.Metadata
 		if (p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed") && m.Deleted.IsZero() &&
@@ -21,10 +23,10 @@ func obsoletePods(pods map[string]pod) []meta {
 			list = append(list, m)
 		}
 	}
-	slices.SortFunc(list, func(a, b meta) int {
+	slices.SortFunc(list, func(a, b kube.Meta) int {
 		return cmp.Or(b.Created.Compare(a.Created), cmp.Compare(a.Name, b.Name))
 	})
-	var obsolete []meta
+	var obsolete []kube.Meta
 	seen := map[string]bool{}
 	for _, m := range list {
 		owner := m.Namespace + "/" + m.Owners[0].Name
@@ -38,21 +40,21 @@ func obsoletePods(pods map[string]pod) []meta {
 
 // deleteObsoletePods deletes pods for a limited time. It leaves the others, and any that fail, to the next pass.
 func (b *reconciler) deleteObsoletePods(ctx context.Context) error {
-	pods, _ := b.Enforcer.cachedPods()
+	pods, _ := b.Enforcer.Pods()
 	obsolete := obsoletePods(pods)
 	if len(obsolete) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return b.withClient(certRoost, func(r *apiClient) error {
+	return b.withClient(certRoost, func(r *kube.Client) error {
 		for _, m := range obsolete {
 			path := "/api/v1/namespaces/" + url.PathEscape(m.Namespace) + "/pods/" + url.PathEscape(m.Name)
-			err := forceDelete(ctx, r, path, object{"uid": m.UID})
+			err := forceDelete(ctx, r, path, kube.Object{"uid": m.UID})
 			if ctx.Err() != nil {
 				break
 			}
-			if err != nil && !errors.Is(err, errNotFound) {
+			if err != nil && !errors.Is(err, kube.ErrNotFound) {
 				b.Log.Debug("cannot delete a terminated pod", "namespace", m.Namespace, "pod", m.Name, "error", err)
 			}
 		}

@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 func TestObsoletePods(t *testing.T) {
-	pods, want := map[string]pod{}, []string{}
+	pods, want := map[string]kube.Pod{}, []string{}
 	for age, test := range []struct {
 		namespace, kind, owner, phase string
 		obsolete                      bool
@@ -23,7 +25,7 @@ func TestObsoletePods(t *testing.T) {
 		{"a", "Job", "web", "Succeeded", false},
 		{"a", "Job", "web", "Failed", false},
 	} {
-		var p pod
+		var p kube.Pod
 		err := json.Unmarshal(fmt.Appendf(nil, `{"metadata": {"namespace": %q, "name": "%d",
 			"creationTimestamp": "%d-01-01T00:00:00Z", "ownerReferences": [{"kind": %q, "name": %q}]},
 			"status": {"phase": %q}}`, test.namespace, 9-age, 2030-age, test.kind, test.owner, test.phase), &p)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )
@@ -39,16 +40,16 @@ func (h *Host) TestWorkload(ctx context.Context, c *spec.Config, node string, ti
 	if err != nil {
 		return err
 	}
-	defer r.close()
+	defer r.Close()
 	return runTestPod(ctx, r, node, testPod(node, imageOn(ctx, r, node, image), h.hasVolumes(c)), timeout)
 }
 
 // imageOn returns the tag of an image that a node has, because the node may run another release.
-func imageOn(ctx context.Context, r *apiClient, node, image string) string {
+func imageOn(ctx context.Context, r *kube.Client, node, image string) string {
 	var n struct {
 		Status struct{ Images []struct{ Names []string } }
 	}
-	_ = r.get(ctx, nodePath(node), &n) // the pod then reports what is wrong
+	_ = r.Get(ctx, kube.NodePath(node), &n) // the pod then reports what is wrong
 	found := image
 	for _, entry := range n.Status.Images {
 		for _, name := range entry.Names {
@@ -65,64 +66,65 @@ func imageOn(ctx context.Context, r *apiClient, node, image string) string {
 
 // testPod returns a DNS server without zones. It requests no resources, so it preempts nothing. Its name is random,
 // because the claim of an earlier pod may still exist.
-func testPod(node, image string, hasVolume bool) object {
-	mounts := []object{{"name": "config", "mountPath": "/etc/coredns"}}
-	volumes := []object{{"name": "config", "downwardAPI": object{"items": []object{
-		{"path": "Corefile", "fieldRef": object{"fieldPath": "metadata.annotations['corefile']"}},
+func testPod(node, image string, hasVolume bool) kube.Object {
+	mounts := []kube.Object{{"name": "config", "mountPath": "/etc/coredns"}}
+	volumes := []kube.Object{{"name": "config", "downwardAPI": kube.Object{"items": []kube.Object{
+		{"path": "Corefile", "fieldRef": kube.Object{"fieldPath": "metadata.annotations['corefile']"}},
 	}}}}
 	if hasVolume {
-		mounts = append(mounts, object{"name": "data", "mountPath": "/data"})
-		volumes = append(volumes, object{"name": "data", "ephemeral": object{"volumeClaimTemplate": object{
-			"spec": object{
-				"storageClassName": "ceph", "accessModes": []string{"ReadWriteOnce"},
-				"resources": object{"requests": object{"storage": "64Mi"}},
-			},
-		}}})
+		mounts = append(mounts, kube.Object{"name": "data", "mountPath": "/data"})
+		volumes = append(volumes, kube.Object{"name": "data",
+			"ephemeral": kube.Object{"volumeClaimTemplate": kube.Object{
+				"spec": kube.Object{
+					"storageClassName": "ceph", "accessModes": []string{"ReadWriteOnce"},
+					"resources": kube.Object{"requests": kube.Object{"storage": "64Mi"}},
+				},
+			}}})
 	}
-	return object{
+	return kube.Object{
 		"apiVersion": "v1", "kind": "Pod",
-		"metadata": object{
+		"metadata": kube.Object{
 			"namespace": "kube-system", "name": "roost-verify-" + strings.ToLower(rand.Text()[:8]),
-			"labels":      object{testLabel: node},
-			"annotations": object{"corefile": fmt.Sprintf(".:%d {\n errors\n}\n", testPort)},
+			"labels":      kube.Object{testLabel: node},
+			"annotations": kube.Object{"corefile": fmt.Sprintf(".:%d {\n errors\n}\n", testPort)},
 		},
-		"spec": object{
-			"nodeName": node, "tolerations": []object{{"operator": "Exists"}}, "volumes": volumes,
+		"spec": kube.Object{
+			"nodeName": node, "tolerations": []kube.Object{{"operator": "Exists"}}, "volumes": volumes,
 			"restartPolicy": "Never", "terminationGracePeriodSeconds": 1, "automountServiceAccountToken": false,
 			"activeDeadlineSeconds": 600, // one that is left behind must not block a drain
-			"securityContext":       object{"runAsUser": 65534, "runAsNonRoot": true},
-			"containers": []object{{
+			"securityContext":       kube.Object{"runAsUser": 65534, "runAsNonRoot": true},
+			"containers": []kube.Object{{
 				"name": "test", "image": image, "imagePullPolicy": "Never", "volumeMounts": mounts,
 				"args":           []string{"-conf", "/etc/coredns/Corefile"},
-				"readinessProbe": object{"tcpSocket": object{"port": testPort}, "periodSeconds": 1},
-				"securityContext": object{
+				"readinessProbe": kube.Object{"tcpSocket": kube.Object{"port": testPort}, "periodSeconds": 1},
+				"securityContext": kube.Object{
 					"allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
-					"capabilities": object{"drop": []string{"ALL"}},
+					"capabilities": kube.Object{"drop": []string{"ALL"}},
 				},
 			}},
 		},
 	}
 }
 
-func runTestPod(ctx context.Context, r *apiClient, node string, manifest object, timeout time.Duration) error {
+func runTestPod(ctx context.Context, r *kube.Client, node string, manifest kube.Object, timeout time.Duration) error {
 	remove := func() error { // also those of an interrupted test
 		selector := url.QueryEscape(testLabel + "=" + node)
-		return r.do(ctx, http.MethodDelete, testNamespace+"/pods?labelSelector="+selector, "", nil, nil)
+		return r.Do(ctx, http.MethodDelete, testNamespace+"/pods?labelSelector="+selector, "", nil, nil)
 	}
 	if err := remove(); err != nil {
 		return err
 	}
-	if err := r.apply(ctx, manifest); err != nil {
+	if err := r.Apply(ctx, manifest); err != nil {
 		return err
 	}
-	name := manifest["metadata"].(object)["name"].(string)
+	name := manifest["metadata"].(kube.Object)["name"].(string)
 	failure := retryFor(ctx, timeout, func() error { return reachTestPod(ctx, r, name) })
 	if err := errors.Join(failure, remove()); err != nil {
 		return err
 	}
 	return retryFor(ctx, timeout, func() error {
-		err := r.get(ctx, testNamespace+"/pods/"+name, nil)
-		if errors.Is(err, errNotFound) {
+		err := r.Get(ctx, testNamespace+"/pods/"+name, nil)
+		if errors.Is(err, kube.ErrNotFound) {
 			return nil
 		}
 		return cmp.Or(err, fmt.Errorf("the pod %s ran, but is stuck terminating", name))
@@ -137,12 +139,12 @@ func retryFor(ctx context.Context, timeout time.Duration, f func() error) error 
 	}
 }
 
-func reachTestPod(ctx context.Context, r *apiClient, name string) error {
-	var p pod
-	if err := r.get(ctx, testNamespace+"/pods/"+name, &p); err != nil {
+func reachTestPod(ctx context.Context, r *kube.Client, name string) error {
+	var p kube.Pod
+	if err := r.Get(ctx, testNamespace+"/pods/"+name, &p); err != nil {
 		return err
 	}
-	if !p.isReady() {
+	if !p.IsReady() {
 		return fmt.Errorf("the pod is not ready, in the state %s%s", podState(&p), lastWarning(ctx, r, name))
 	}
 	dialer := net.Dialer{Timeout: 3 * time.Second}
@@ -154,10 +156,10 @@ func reachTestPod(ctx context.Context, r *apiClient, name string) error {
 }
 
 // lastWarning returns the message of a pod's last warning event as a suffix, or "".
-func lastWarning(ctx context.Context, r *apiClient, name string) string {
-	var events list[struct{ Message string }]
+func lastWarning(ctx context.Context, r *kube.Client, name string) string {
+	var events kube.List[struct{ Message string }]
 	selector := url.QueryEscape("type=Warning,involvedObject.name=" + name)
-	if r.get(ctx, testNamespace+"/events?fieldSelector="+selector, &events) != nil || len(events.Items) == 0 {
+	if r.Get(ctx, testNamespace+"/events?fieldSelector="+selector, &events) != nil || len(events.Items) == 0 {
 		return ""
 	}
 	return ": " + events.Items[len(events.Items)-1].Message

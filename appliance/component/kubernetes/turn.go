@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/images/sleep"
 )
 
@@ -31,7 +32,7 @@ func (b *reconciler) startAPIServer() component.Step {
 		if b.apiReady(ctx) != nil {
 			return restart(ctx)
 		}
-		return b.withClient(certRoost, func(r *apiClient) error {
+		return b.withClient(certRoost, func(r *kube.Client) error {
 			b.turn = takeTurn(ctx, r, b.node)
 			if err := ctx.Err(); err != nil {
 				return err
@@ -54,7 +55,7 @@ func (b *reconciler) startAPIServer() component.Step {
 }
 
 // finishTurn ends the turn of this server once the proxies have noticed its return.
-func (b *reconciler) finishTurn(ctx context.Context, r *apiClient) {
+func (b *reconciler) finishTurn(ctx context.Context, r *kube.Client) {
 	if sleep.For(ctx, 2*time.Second) {
 		endTurn(ctx, r, b.turn)
 	}
@@ -68,26 +69,27 @@ func (b *reconciler) checkAPI(ctx context.Context) error {
 	if err := b.apiReady(ctx); err != nil || b.turn == "" {
 		return err
 	}
-	return b.withClient(certRoost, func(r *apiClient) error { b.finishTurn(ctx, r); return nil })
+	return b.withClient(certRoost, func(r *kube.Client) error { b.finishTurn(ctx, r); return nil })
 }
 
 // takeTurn waits until it has created the Lease, and returns its UID. It returns "" if the API fails for turnTimeout,
 // because the restart may be what repairs it.
-func takeTurn(ctx context.Context, r *apiClient, holder string) (uid string) {
-	body, _ := json.Marshal(object{"metadata": object{"name": turnName}, "spec": object{"holderIdentity": holder}})
+func takeTurn(ctx context.Context, r *kube.Client, holder string) (uid string) {
+	body, _ := json.Marshal(kube.Object{"metadata": kube.Object{"name": turnName},
+		"spec": kube.Object{"holderIdentity": holder}})
 	for seen, since := "", time.Now(); ; {
 		var lease struct {
 			Metadata struct{ UID string }
 			Spec     struct{ HolderIdentity string }
 		}
-		err := r.do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease)
+		err := r.Do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease)
 		if err != nil {
-			err = r.get(ctx, turnLeases+"/"+turnName, &lease)
+			err = r.Get(ctx, turnLeases+"/"+turnName, &lease)
 		}
 		switch uid = lease.Metadata.UID; {
 		case lease.Spec.HolderIdentity == holder: // also after an interrupted turn
 			return uid
-		case uid != seen && (err == nil || errors.Is(err, errNotFound)): // another holder, or just deleted
+		case uid != seen && (err == nil || errors.Is(err, kube.ErrNotFound)): // another holder, or just deleted
 			seen, since = uid, time.Now()
 		case time.Since(since) < turnTimeout:
 		case uid == "" || time.Since(since) > 2*turnTimeout:
@@ -102,8 +104,8 @@ func takeTurn(ctx context.Context, r *apiClient, holder string) (uid string) {
 }
 
 // endTurn deletes the Lease, unless another server holds it by now. After an error it expires.
-func endTurn(ctx context.Context, r *apiClient, uid string) {
+func endTurn(ctx context.Context, r *kube.Client, uid string) {
 	if uid != "" {
-		_ = forceDelete(ctx, r, turnLeases+"/"+turnName, object{"uid": uid})
+		_ = forceDelete(ctx, r, turnLeases+"/"+turnName, kube.Object{"uid": uid})
 	}
 }

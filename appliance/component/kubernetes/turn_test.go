@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // leaseAPI serves the one Lease of the turns.
@@ -66,7 +68,7 @@ func TestTurns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, began := newClient("", test.api), time.Now()
+				r, began := kube.NewClient("", test.api), time.Now()
 				var servers sync.WaitGroup
 				for _, server := range []string{"a", "b", "c"} {
 					servers.Go(func() {
@@ -88,7 +90,7 @@ func TestTurns(t *testing.T) {
 func TestLeaseDeletedAfterConflict(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := &leaseAPI{holder: "x", expires: time.Now().Add(turnTimeout)}
-		if uid := takeTurn(t.Context(), newClient("", api), "a"); uid == "" {
+		if uid := takeTurn(t.Context(), kube.NewClient("", api), "a"); uid == "" {
 			t.Error("the server restarts without the Lease")
 		}
 	})

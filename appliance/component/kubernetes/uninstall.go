@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/networkpolicy"
 )
 
 // isUninstalled returns nil if Kubernetes is not installed on the running machine.
@@ -24,9 +25,9 @@ func (h *Host) isUninstalled(context.Context) error {
 // again.
 func (h *Host) uninstall(ctx context.Context) error {
 	h.observe(func(s *api.KubernetesStatus) { *s = api.KubernetesStatus{} })
-	h.Enforcer.setTarget(nil)
+	h.Enforcer.SetTarget(nil)
 	if h.Metrics != nil {
-		h.Metrics.setTarget(nil)
+		h.Metrics.SetTarget(nil)
 	}
 	everything := plan{roles: roles{control: true, member: true}, volumes: true, snapshots: true, ingress: true}
 	everything.localDriver = h.hasLocalDriver()
@@ -39,7 +40,7 @@ func (h *Host) uninstall(ctx context.Context) error {
 		return err
 	}
 	program := ""
-	for _, name := range []string{table, poolTable, "ip kube-proxy", "ip6 kube-proxy"} {
+	for _, name := range []string{networkpolicy.Table, poolTable, "ip kube-proxy", "ip6 kube-proxy"} {
 		// kube-proxy does not remove its tables, which affect ports of this host
 		program += "table " + name + " {\n}\ndelete table " + name + "\n"
 	}

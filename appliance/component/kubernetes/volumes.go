@@ -15,6 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/access"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -150,7 +151,7 @@ func (b *reconciler) volumesServed(ctx context.Context) error {
 		} `json:"spec"`
 	}{}
 	err := b.withClient(certKubelet,
-		func(r *apiClient) error { return r.get(ctx, "/apis/storage.k8s.io/v1/csinodes/"+b.node, &node) })
+		func(r *kube.Client) error { return r.Get(ctx, "/apis/storage.k8s.io/v1/csinodes/"+b.node, &node) })
 	if err != nil {
 		return err
 	}

@@ -9,23 +9,24 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
 // Workloads returns the pods of all nodes, except finished ones. It uses the network policy enforcer's pod cache, which
 // is current only while the API server responds.
 func (h *Host) Workloads(ctx context.Context, c *spec.Config) ([]api.Workload, error) {
-	pods, synced := h.Enforcer.cachedPods()
+	pods, synced := h.Enforcer.Pods()
 	if !h.Wanted(c) || !synced {
 		return nil, errors.New("the pods of the cluster have not been read yet")
 	}
-	if err := h.asNode(c, func(r *apiClient) error { return r.ready(ctx) }); err != nil {
+	if err := h.asNode(c, func(r *kube.Client) error { return r.Ready(ctx) }); err != nil {
 		return nil, fmt.Errorf("the API server is not ready: %w", err)
 	}
 	return workloadsOf(pods, time.Now()), nil
 }
 
-func workloadsOf(pods map[string]pod, now time.Time) (list []api.Workload) {
+func workloadsOf(pods map[string]kube.Pod, now time.Time) (list []api.Workload) {
 	for _, key := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[key]
 		if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
@@ -36,7 +37,7 @@ func workloadsOf(pods map[string]pod, now time.Time) (list []api.Workload) {
 			Kind: api.WorkloadPod, Name: p.Metadata.Name, Entity: prefix + p.Metadata.Name,
 			Project: p.Metadata.Namespace, Host: p.Spec.NodeName, State: podState(&p),
 		}
-		kind, owner := p.workload()
+		kind, owner := p.Workload()
 		if owner != w.Name {
 			w.Owner = api.Sanitize(prefix+owner, maxOwner)
 		}
@@ -54,11 +55,11 @@ const maxOwner = 250
 const maxUnready = 160
 
 // whyUnready returns why a pod is not ready, or "".
-func whyUnready(p *pod, now time.Time) string {
+func whyUnready(p *kube.Pod, now time.Time) string {
 	if cause, _ := podFailure(p, now); cause != "" {
 		return cause
 	}
-	isReady := func(c podCondition) bool { return c.Type == "Ready" && c.Status == "True" }
+	isReady := func(c kube.PodCondition) bool { return c.Type == "Ready" && c.Status == "True" }
 	switch state := podState(p); {
 	case state != "Running":
 		return "it is in the state " + state
@@ -69,7 +70,7 @@ func whyUnready(p *pod, now time.Time) string {
 }
 
 // podState returns a short form of the STATUS column of kubectl get pods.
-func podState(p *pod) string {
+func podState(p *kube.Pod) string {
 	if !p.Metadata.Deleted.IsZero() {
 		return "Terminating"
 	}

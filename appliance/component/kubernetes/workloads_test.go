@@ -6,10 +6,12 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 func TestWorkloadsOfPods(t *testing.T) {
-	var pods map[string]pod
+	var pods map[string]kube.Pod
 	if err := json.Unmarshal([]byte(`{
 		"1": {"metadata": {"namespace": "shop", "name": "web-5d-x", "labels": {"pod-template-hash": "5d"},
 			"ownerReferences": [{"kind": "ReplicaSet", "name": "web-5d"}]}, "spec": {"nodeName": "a"},
@@ -40,7 +42,7 @@ func TestUnreadyPods(t *testing.T) {
 		`{"phase": "Running", "containerStatuses": [{"image": "shop:1",
 			"state": {"waiting": {"reason": "ImagePullBackOff"}}}]}`: "image shop:1 cannot be pulled",
 	} {
-		var p pod
+		var p kube.Pod
 		if err := json.Unmarshal([]byte(status), &p.Status); err != nil {
 			t.Fatal(err)
 		}

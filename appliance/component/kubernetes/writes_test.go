@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
 )
 
@@ -29,7 +30,7 @@ func TestRefusedWrites(t *testing.T) {
 		}
 		c.mu.Lock()
 		delete(c.objects, metrics)
-		delete(c.objects, nodePath("one")) // its role
+		delete(c.objects, kube.NodePath("one")) // its role
 		c.mu.Unlock()
 		c.put(dnsDeployment, `{"spec":{"replicas":2},"status":{"availableReplicas":1}}`)
 		c.refuseWrites(status)
@@ -50,7 +51,7 @@ func TestRefusedWrites(t *testing.T) {
 				}
 				c.refuseWrites(0)
 				err = step.Check(t.Context())
-				if c.get(metrics) == "" || !strings.Contains(c.get(nodePath("one")), controlRole) {
+				if c.get(metrics) == "" || !strings.Contains(c.get(kube.NodePath("one")), controlRole) {
 					t.Errorf("%d: the writes were not repeated: %v", status, err)
 				}
 				break

@@ -12,6 +12,8 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/kubernetes/metrics"
+	"roost/appliance/component/kubernetes/networkpolicy"
 	"roost/appliance/component/registry"
 )
 
@@ -23,7 +25,7 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 	if err != nil {
 		return nil, nil, err
 	}
-	enforcer := &kubernetes.Enforcer{Root: env.root, Firewall: env.machine, Routes: env.machine, Log: env.log}
+	enforcer := &networkpolicy.Enforcer{Root: env.root, Firewall: env.machine, Routes: env.machine, Log: env.log}
 	a := env.assignment
 	host := &kubernetes.Host{
 		Root: env.root, Machine: env.machine, Keys: keys, Enforcer: enforcer, Node: a.Name,
@@ -39,7 +41,7 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 	if !a.Personality.RunsControlPlane() {
 		return host, enforcer.Run, nil
 	}
-	host.Store, host.Metrics = storePort{}, kubernetes.NewMetricsServer(env.log)
+	host.Store, host.Metrics = storePort{}, metrics.NewServer(env.log)
 	return host, func(ctx context.Context) error {
 		var group sync.WaitGroup
 		defer group.Wait()
