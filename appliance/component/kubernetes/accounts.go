@@ -91,24 +91,24 @@ func (p plan) editorsOf(namespace string) grant {
 
 // bindAccounts gives the ClusterRoleBindings of operators, and their existing RoleBindings, the current subjects. One
 // that is refused does not hold up the others.
-func (b *reconciler) bindAccounts(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) bindAccounts(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		var failures []error
-		for _, want := range b.clusterGrants() {
+		for _, want := range r.clusterGrants() {
 			var have binding
-			err := r.Get(ctx, rbacPath+"/clusterrolebindings/"+want.name, &have)
+			err := client.Get(ctx, rbacPath+"/clusterrolebindings/"+want.name, &have)
 			if errors.Is(err, kube.ErrNotFound) || err == nil && !slices.Equal(have.Subjects, want.subjects) {
-				err = r.Apply(ctx, want.object())
+				err = client.Apply(ctx, want.object())
 			}
 			if kube.IsUnavailable(err) { // each further one may take until its timeout
 				return err
 			}
 			failures = append(failures, err)
 		}
-		local, err := roleBindingsNamed(ctx, r, b.editorsOf("").name)
+		local, err := roleBindingsNamed(ctx, client, r.editorsOf("").name)
 		for _, have := range local {
-			if want := b.editorsOf(have.Metadata.Namespace); !slices.Equal(have.Subjects, want.subjects) {
-				failures = append(failures, r.Apply(ctx, want.object()))
+			if want := r.editorsOf(have.Metadata.Namespace); !slices.Equal(have.Subjects, want.subjects) {
+				failures = append(failures, client.Apply(ctx, want.object()))
 			}
 		}
 		return errors.Join(append(failures, err)...)
@@ -116,8 +116,8 @@ func (b *reconciler) bindAccounts(ctx context.Context) error {
 }
 
 // roleBindingsNamed returns the RoleBindings with a name, in all namespaces.
-func roleBindingsNamed(ctx context.Context, r *kube.Client, name string) ([]binding, error) {
+func roleBindingsNamed(ctx context.Context, client *kube.Client, name string) ([]binding, error) {
 	var found kube.List[binding]
-	err := r.Get(ctx, rbacPath+"/rolebindings?fieldSelector="+url.QueryEscape("metadata.name="+name), &found)
+	err := client.Get(ctx, rbacPath+"/rolebindings?fieldSelector="+url.QueryEscape("metadata.name="+name), &found)
 	return found.Items, err
 }

@@ -19,8 +19,8 @@ const (
 )
 
 // addonRevision identifies the manifests and the CoreDNS image of the running release.
-func (h *Host) addonRevision() string {
-	image, _ := h.container("coredns") // applying the add-ons reports a missing image
+func (a *Agent) addonRevision() string {
+	image, _ := a.container("coredns") // applying the add-ons reports a missing image
 	sum := sha256.New()
 	sum.Write([]byte(image))
 	for _, name := range manifestNames() {
@@ -39,21 +39,21 @@ func annotationsOf(o kube.Object) kube.Object {
 }
 
 // objects returns the manifests of this cluster, each annotated with its revision and its digest.
-func (b *reconciler) objects() ([]kube.Object, error) {
-	image, err := b.container("coredns")
+func (r *reconciler) objects() ([]kube.Object, error) {
+	image, err := r.container("coredns")
 	if err != nil {
 		return nil, err
 	}
 	list, err := addons(addonValues{
-		dns: b.dns, domain: b.spec.Domain, coredns: image, upstream: b.upstream(),
-		volumes: b.volumes, shared: b.shared, snapshots: b.snapshots, ingress: b.ingress,
-		metrics:  b.read(proxyCA + ".crt"),
-		kubelets: b.read(nodeCA + ".crt"), disabled: b.spec.Disable,
+		dns: r.dns, domain: r.spec.Domain, coredns: image, upstream: r.upstream(),
+		volumes: r.volumes, shared: r.shared, snapshots: r.snapshots, ingress: r.ingress,
+		metrics:  r.read(proxyCA + ".crt"),
+		kubelets: r.read(nodeCA + ".crt"), disabled: r.spec.Disable,
 	})
 	if err != nil {
 		return nil, err
 	}
-	revision := b.addonRevision()
+	revision := r.addonRevision()
 	for _, o := range list {
 		annotationsOf(o)[revisionAnnotation] = revision
 		text, err := json.Marshal(o)
@@ -70,14 +70,14 @@ func (b *reconciler) objects() ([]kube.Object, error) {
 //
 // During an update the coordinator may have either release. It leaves the objects of the other release alone while a
 // ready server runs that, so they change only once: when the last server is updated, or rolled back.
-func (b *reconciler) outdatedAddons(ctx context.Context, r *kube.Client) (outdated []kube.Object, err error) {
-	list, err := b.objects()
+func (r *reconciler) outdatedAddons(ctx context.Context, client *kube.Client) (outdated []kube.Object, err error) {
+	list, err := r.objects()
 	if err != nil {
 		return nil, err
 	}
 	var others map[string]bool // read when first needed
 	for _, o := range list {
-		have, err := readInstalled(ctx, r, o)
+		have, err := readInstalled(ctx, client, o)
 		applied := have.Metadata.Annotations
 		switch {
 		case errors.Is(err, kube.ErrNotFound):
@@ -88,7 +88,7 @@ func (b *reconciler) outdatedAddons(ctx context.Context, r *kube.Client) (outdat
 		case applied[digestAnnotation] == annotationsOf(o)[digestAnnotation] || have.isForeign(o):
 			continue
 		case others == nil:
-			if others, err = b.otherRevisions(ctx, r); err != nil {
+			if others, err = r.otherRevisions(ctx, client); err != nil {
 				return nil, err
 			}
 		}
@@ -100,14 +100,14 @@ func (b *reconciler) outdatedAddons(ctx context.Context, r *kube.Client) (outdat
 }
 
 // otherRevisions returns the revisions of the ready servers that differ from this host's.
-func (b *reconciler) otherRevisions(ctx context.Context, r *kube.Client) (map[string]bool, error) {
+func (r *reconciler) otherRevisions(ctx context.Context, client *kube.Client) (map[string]bool, error) {
 	found := map[string]bool{}
-	for _, in := range b.placement.Servers.Members() {
-		if in.Host == b.host {
+	for _, in := range r.placement.Servers.Members() {
+		if in.Host == r.host {
 			continue
 		}
 		n := &node{}
-		if err := r.Get(ctx, kube.NodePath(in.Name), n); err != nil && !errors.Is(err, kube.ErrNotFound) {
+		if err := client.Get(ctx, kube.NodePath(in.Name), n); err != nil && !errors.Is(err, kube.ErrNotFound) {
 			return nil, err
 		}
 		if n.isReady() {
@@ -115,7 +115,7 @@ func (b *reconciler) otherRevisions(ctx context.Context, r *kube.Client) (map[st
 		}
 	}
 	delete(found, "")
-	delete(found, b.addonRevision())
+	delete(found, r.addonRevision())
 	return found, nil
 }
 
@@ -127,10 +127,10 @@ type installed struct {
 	} `json:"metadata"`
 }
 
-func readInstalled(ctx context.Context, r *kube.Client, o kube.Object) (have installed, err error) {
+func readInstalled(ctx context.Context, client *kube.Client, o kube.Object) (have installed, err error) {
 	path, err := kube.PathOf(o)
 	if err == nil {
-		err = r.Get(ctx, path, &have)
+		err = client.Get(ctx, path, &have)
 	}
 	return have, err
 }
@@ -144,19 +144,19 @@ func (o *installed) isForeign(wanted kube.Object) bool {
 
 // hasPolicyAccess returns nil if the network policy enforcer may read the cluster. That is the only add-on that the
 // kubelet waits for, and only a new cluster is without it.
-func (b *reconciler) hasPolicyAccess(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
-		return cmp.Or(r.Get(ctx, rbacPath+"/clusterroles/"+userPolicy, nil),
-			r.Get(ctx, rbacPath+"/clusterrolebindings/"+userPolicy, nil))
+func (r *reconciler) hasPolicyAccess(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
+		return cmp.Or(client.Get(ctx, rbacPath+"/clusterroles/"+userPolicy, nil),
+			client.Get(ctx, rbacPath+"/clusterrolebindings/"+userPolicy, nil))
 	})
 }
 
 // applyAddons reconciles the add-ons. An object that is refused does not hold up the others.
-func (b *reconciler) applyAddons(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
-		list, err := b.outdatedAddons(ctx, r)
+func (r *reconciler) applyAddons(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
+		list, err := r.outdatedAddons(ctx, client)
 		for _, o := range list {
-			failed := r.Apply(ctx, o)
+			failed := client.Apply(ctx, o)
 			if o["kind"] == "VolumeSnapshotClass" { // its CRD is not served yet, or is a user's without this version
 				failed = kube.IgnoreNotFound(failed)
 			}
@@ -165,6 +165,6 @@ func (b *reconciler) applyAddons(ctx context.Context) error {
 			}
 			err = cmp.Or(err, failed)
 		}
-		return cmp.Or(err, b.removeDisabled(ctx, r))
+		return cmp.Or(err, r.removeDisabled(ctx, client))
 	})
 }

@@ -27,8 +27,8 @@ const (
 )
 
 // hasStaticPolicies reports whether the release's API server would start with static manifests.
-func (h *Host) hasStaticPolicies() bool {
-	n, err := minor(h.version())
+func (a *Agent) hasStaticPolicies() bool {
+	n, err := minor(a.version())
 	return err == nil && n >= 37
 }
 
@@ -58,8 +58,8 @@ func (p plan) balancerPorts() []images.Port {
 
 // hostPorts returns the ports on which components serve others, and the fixed ones on the loopback interface. Those of
 // components that are switched off are free.
-func (h *Host) hostPorts(c *spec.Config) (public, loopback []images.Port) {
-	for _, part := range h.Image {
+func (a *Agent) hostPorts(c *spec.Config) (public, loopback []images.Port) {
+	for _, part := range a.Image {
 		if part.Name == "ceph" && c.Ceph == nil || strings.HasPrefix(part.Name, "openstack") && c.OpenStack == nil ||
 			part.Name == ingressPart && c.Kubernetes.Disables(spec.AddonIngress) || part.Name == poolPart {
 			continue

@@ -73,12 +73,12 @@ func (p plan) proxyRoutes() []proxy.Route {
 }
 
 // writeProxyRoutes acts in the step's check, because a new server must not make the component unready.
-func (b *reconciler) writeProxyRoutes(context.Context) error {
-	text, err := json.Marshal(b.proxyRoutes())
+func (r *reconciler) writeProxyRoutes(context.Context) error {
+	text, err := json.Marshal(r.proxyRoutes())
 	if err != nil {
 		return err
 	}
-	return component.File{Path: proxyRoutes, Mode: 0o644, Text: string(text) + "\n"}.Write(b.Root)
+	return component.File{Path: proxyRoutes, Mode: 0o644, Text: string(text) + "\n"}.Write(r.Root)
 }
 
 // RunProxy serves the routes in a file until ctx ends. keys is the directory of the unit's credentials. If the file

@@ -16,75 +16,77 @@ import (
 )
 
 // Checks returns the health checks: of the cluster on each server, and of the local node on every host.
-func (h *Host) Checks() []component.Check {
+func (a *Agent) Checks() []component.Check {
 	return []component.Check{
-		{Source: "kubernetes", Find: h.onServer(checkAPIServer), ErrorKind: "kubernetes-silent"},
-		{Source: "kubernetes-names", Find: h.onServer(checkDNS), ErrorKind: "kubernetes-names-silent"},
-		{Source: "kubernetes-pods", Find: h.onServer(checkPods)},
-		{Source: "kubernetes-volumes", Find: h.onServer(checkVolumes), Every: time.Minute},
-		{Source: "kubernetes-services", Find: h.onServer(checkServices), Every: time.Minute},
-		{Source: "kubernetes-node", Find: h.findNode},
-		{Source: "kubernetes-limits", Find: h.findFilling},
-		{Source: "kubernetes-protection", Find: h.checkRoom},
-		{Source: "kubernetes-ceph-room", Find: h.checkCephRoom},
-		{Source: "kubernetes-drain", Find: h.findDrain},
-		{Source: "kubernetes-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
+		{Source: "kubernetes", Find: a.onServer(checkAPIServer), ErrorKind: "kubernetes-silent"},
+		{Source: "kubernetes-names", Find: a.onServer(checkDNS), ErrorKind: "kubernetes-names-silent"},
+		{Source: "kubernetes-pods", Find: a.onServer(checkPods)},
+		{Source: "kubernetes-volumes", Find: a.onServer(checkVolumes), Every: time.Minute},
+		{Source: "kubernetes-services", Find: a.onServer(checkServices), Every: time.Minute},
+		{Source: "kubernetes-node", Find: a.findNode},
+		{Source: "kubernetes-limits", Find: a.findFilling},
+		{Source: "kubernetes-protection", Find: a.checkRoom},
+		{Source: "kubernetes-ceph-room", Find: a.checkCephRoom},
+		{Source: "kubernetes-drain", Find: a.findDrain},
+		{Source: "kubernetes-certificates", Find: a.findCertificates, Every: 10 * time.Minute},
 	}
 }
 
 // onServer returns a check that runs on every member, not only on the coordinator. The site merges their conditions, so
 // a failover neither clears an alarm nor leaves one behind.
-func (h *Host) onServer(
+func (a *Agent) onServer(
 	find func(context.Context, *reconciler, *component.Faults) error,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if h.Store == nil || !h.Placement().Servers.Members().Has(h.ID) {
+		if a.Store == nil || !a.Placement().Servers.Members().Has(a.ID) {
 			return nil
 		}
-		p, err := h.plan(c)
+		p, err := a.plan(c)
 		if err != nil {
 			return err
 		}
-		return find(ctx, &reconciler{Host: h, plan: p}, f)
+		return find(ctx, &reconciler{Agent: a, plan: p}, f)
 	}
 }
 
 // checkAPIServer returns an error if no API server is ready. With several servers it ignores the store: a host that is
 // cut off would report an outage that the cluster does not have, and the loss of quorum has its own alarm.
-func checkAPIServer(ctx context.Context, b *reconciler, _ *component.Faults) error {
+func checkAPIServer(ctx context.Context, r *reconciler, _ *component.Faults) error {
 	path := "/readyz"
-	if !b.alone {
+	if !r.alone {
 		path += "?exclude=etcd&exclude=etcd-readiness"
 	}
-	if err := b.withClient(certKubelet, func(r *kube.Client) error { return r.Get(ctx, path, nil) }); err != nil {
+	if err := r.withClient(certKubelet, func(client *kube.Client) error {
+		return client.Get(ctx, path, nil)
+	}); err != nil {
 		return fmt.Errorf("the API server is not ready: %w", err)
 	}
 	return nil
 }
 
 // checkDNS resolves a name that every cluster has through the cluster DNS, as pods do.
-func checkDNS(ctx context.Context, b *reconciler, _ *component.Faults) error {
-	dial := b.Dial
+func checkDNS(ctx context.Context, r *reconciler, _ *component.Faults) error {
+	dial := r.Dial
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
 	}
-	server := net.JoinHostPort(b.dns, "53")
+	server := net.JoinHostPort(r.dns, "53")
 	resolver := &net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return dial(ctx, network, server)
 	}}
-	_, err := resolver.LookupHost(ctx, "kubernetes.default.svc."+b.spec.Domain+".")
+	_, err := resolver.LookupHost(ctx, "kubernetes.default.svc."+r.spec.Domain+".")
 	if dnsErr := (*net.DNSError)(nil); !errors.As(err, &dnsErr) || dnsErr.IsNotFound {
 		return nil
 	}
-	if !b.alone && b.apiReady(ctx) != nil { // this host may be cut off, so the other servers decide
+	if !r.alone && r.apiReady(ctx) != nil { // this host may be cut off, so the other servers decide
 		return nil
 	}
-	return fmt.Errorf("the cluster DNS at %s is not responding to %s", b.dns, b.node)
+	return fmt.Errorf("the cluster DNS at %s is not responding to %s", r.dns, r.node)
 }
 
 // checkPods detects failing pods. It uses the network policy enforcer's pod cache.
-func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
-	pods, ok := b.Enforcer.Pods()
+func checkPods(ctx context.Context, r *reconciler, f *component.Faults) error {
+	pods, ok := r.Enforcer.Pods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
@@ -94,7 +96,7 @@ func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
 	schedulable := maps.Clone(pods)
 	maps.DeleteFunc(schedulable, func(_ string, p kube.Pod) bool { return p.Unschedulable() != nil })
 	if len(schedulable) < len(pods) {
-		locked, err := b.areLocked(ctx)
+		locked, err := r.areLocked(ctx)
 		if err != nil {
 			return err
 		}
@@ -109,11 +111,11 @@ func checkPods(ctx context.Context, b *reconciler, f *component.Faults) error {
 }
 
 // areLocked reports whether pods are unschedulable because the hosts that could run them are locked.
-func (b *reconciler) areLocked(ctx context.Context) (bool, error) {
+func (r *reconciler) areLocked(ctx context.Context) (bool, error) {
 	list := struct {
 		Items []nodeState `json:"items"`
 	}{}
-	err := b.withClient(certRoost, func(r *kube.Client) error { return r.Get(ctx, "/api/v1/nodes", &list) })
+	err := r.withClient(certRoost, func(client *kube.Client) error { return client.Get(ctx, "/api/v1/nodes", &list) })
 	return areLocked(list.Items), err
 }
 
@@ -142,8 +144,8 @@ type volumeStats struct {
 }
 
 // checkVolumes detects volumes that are almost full. It queries only nodes whose pods have persistent volumes.
-func checkVolumes(ctx context.Context, b *reconciler, f *component.Faults) error {
-	pods, ok := b.Enforcer.Pods()
+func checkVolumes(ctx context.Context, r *reconciler, f *component.Faults) error {
+	pods, ok := r.Enforcer.Pods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
@@ -159,10 +161,10 @@ func checkVolumes(ctx context.Context, b *reconciler, f *component.Faults) error
 		return nil
 	}
 	all := &volumeStats{}
-	err := b.withClient(certRoost, func(r *kube.Client) error {
+	err := r.withClient(certRoost, func(client *kube.Client) error {
 		for _, node := range slices.Sorted(maps.Keys(nodes)) {
 			one := volumeStats{}
-			if err := r.Get(ctx, kube.NodePath(node)+"/proxy/stats/summary", &one); err != nil {
+			if err := client.Get(ctx, kube.NodePath(node)+"/proxy/stats/summary", &one); err != nil {
 				return err
 			}
 			all.Pods = append(all.Pods, one.Pods...)
@@ -233,9 +235,9 @@ func (n *nodeState) hasTaint(key string) bool {
 }
 
 // findNode reports the conditions of this host's Node.
-func (h *Host) findNode(ctx context.Context, c *spec.Config, f *component.Faults) error {
+func (a *Agent) findNode(ctx context.Context, c *spec.Config, f *component.Faults) error {
 	node := &nodeState{}
-	err := h.asNode(c, func(r *kube.Client) error { return r.Get(ctx, kube.NodePath(h.Node), node) })
+	err := a.asNode(c, func(client *kube.Client) error { return client.Get(ctx, kube.NodePath(a.Node), node) })
 	if err == nil {
 		node.report(f)
 	}
@@ -293,13 +295,13 @@ func (b blockedEvictions) summary() string {
 
 const blockedEvictionsTTL = time.Minute // a locked host retries every few seconds
 
-func (h *Host) findDrain(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	h.mu.Lock()
-	last := h.blocked
-	if h.stranded.at.After(last.at) && len(h.stranded.pods) > 0 {
-		last = h.stranded
+func (a *Agent) findDrain(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	a.mu.Lock()
+	last := a.blocked
+	if a.stranded.at.After(last.at) && len(a.stranded.pods) > 0 {
+		last = a.stranded
 	}
-	h.mu.Unlock()
+	a.mu.Unlock()
 	if len(last.pods) > 0 && f.Now.Sub(last.at) < blockedEvictionsTTL {
 		f.Add("kubernetes-drain-blocked", f.Host, nil, f.Node+": "+last.summary())
 	}
@@ -307,12 +309,12 @@ func (h *Host) findDrain(_ context.Context, _ *spec.Config, f *component.Faults)
 }
 
 // findCertificates detects overdue renewals of this host's certificates.
-func (h *Host) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
+func (a *Agent) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	chains := map[string][]byte{}
 	own := roles{}
-	own.place(h.Placement(), h.ID, h.Store != nil)
+	own.place(a.Placement(), a.ID, a.Store != nil)
 	for cert, kind := range hostCertificates() { // a former server no longer renews those of the control plane
-		if chain, err := h.Keys.Read(cert + ".crt"); err == nil && (own.control || !kind.control) {
+		if chain, err := a.Keys.Read(cert + ".crt"); err == nil && (own.control || !kind.control) {
 			chains[cert] = chain
 		}
 	}

@@ -226,7 +226,7 @@ func TestChecks(t *testing.T) {
 
 // TestRefusals tells of pods that do not leave a locked host, as long as it asks them.
 func TestRefusals(t *testing.T) {
-	h := &Host{}
+	h := &Agent{}
 	h.blocked = blockedEvictions{at: faultTime,
 		pods: []string{"pod shop/db-0 cannot be evicted: the disruption budget db needs it"}}
 	for after, want := range map[time.Duration]string{

@@ -123,7 +123,7 @@ func (c Claims) with(ctx context.Context, do func(*kube.Client) error) error {
 
 // List returns the persistent volumes that are not about to be deleted.
 func (c Claims) List(ctx context.Context) (all []Claim, err error) {
-	err = c.with(ctx, func(r *kube.Client) error { all, err = listClaims(ctx, r); return err })
+	err = c.with(ctx, func(client *kube.Client) error { all, err = listClaims(ctx, client); return err })
 	return all, err
 }
 
@@ -141,18 +141,18 @@ type claimUser struct {
 	Status struct{ Phase string } `json:"status"`
 }
 
-func listRaw(ctx context.Context, r *kube.Client, path string) (map[string]json.RawMessage, error) {
-	return kube.ListByName(ctx, r, path, func(raw *json.RawMessage) kube.Meta {
+func listRaw(ctx context.Context, client *kube.Client, path string) (map[string]json.RawMessage, error) {
+	return kube.ListByName(ctx, client, path, func(raw *json.RawMessage) kube.Meta {
 		var o struct{ Metadata kube.Meta }
 		_ = json.Unmarshal(*raw, &o) // the API server has encoded it
 		return o.Metadata
 	})
 }
 
-func listClaims(ctx context.Context, r *kube.Client) (all []Claim, err error) {
-	volumes, volumesErr := listRaw(ctx, r, "/api/v1/persistentvolumes")
-	claims, claimsErr := listRaw(ctx, r, "/api/v1/persistentvolumeclaims")
-	pods, podsErr := kube.ListByName(ctx, r, "/api/v1/pods", func(p *claimUser) kube.Meta { return p.Metadata })
+func listClaims(ctx context.Context, client *kube.Client) (all []Claim, err error) {
+	volumes, volumesErr := listRaw(ctx, client, "/api/v1/persistentvolumes")
+	claims, claimsErr := listRaw(ctx, client, "/api/v1/persistentvolumeclaims")
+	pods, podsErr := kube.ListByName(ctx, client, "/api/v1/pods", func(p *claimUser) kube.Meta { return p.Metadata })
 	if err := cmp.Or(volumesErr, claimsErr, podsErr); err != nil {
 		return nil, err
 	}
@@ -207,27 +207,27 @@ var ErrRefused = errors.New("the claim is refused")
 
 // CheckFree returns nil if Kubernetes would accept a new claim, or has accepted exactly this one.
 func (c Claims) CheckFree(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *kube.Client) error { return createClaim(ctx, r, claim, "?dryRun=All") })
+	return c.with(ctx, func(client *kube.Client) error { return createClaim(ctx, client, claim, "?dryRun=All") })
 }
 
 // Create creates a claim and its persistent volume. The driver's volume must exist, and is deleted with the claim.
 func (c Claims) Create(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *kube.Client) error {
-		if err := createClaim(ctx, r, claim, ""); err != nil {
+	return c.with(ctx, func(client *kube.Client) error {
+		if err := createClaim(ctx, client, claim, ""); err != nil {
 			return err
 		}
 		volume, _ := claim.newObjects()
-		return r.Apply(ctx, volume)
+		return client.Apply(ctx, volume)
 	})
 }
 
-func createClaim(ctx context.Context, r *kube.Client, c *Claim, query string) error {
+func createClaim(ctx context.Context, client *kube.Client, c *Claim, query string) error {
 	if strings.Trim(c.Namespace, ".") == "" || strings.Trim(c.Name, ".") == "" {
 		return fmt.Errorf("%w: want NAMESPACE/NAME", ErrRefused)
 	}
 	claims := "/api/v1/namespaces/" + url.PathEscape(c.Namespace) + "/persistentvolumeclaims"
 	var have struct{ Spec struct{ VolumeName string } }
-	switch err := r.Get(ctx, claims+"/"+url.PathEscape(c.Name), &have); {
+	switch err := client.Get(ctx, claims+"/"+url.PathEscape(c.Name), &have); {
 	case err == nil && have.Spec.VolumeName == c.Volume:
 		return nil
 	case err == nil:
@@ -237,7 +237,7 @@ func createClaim(ctx context.Context, r *kube.Client, c *Claim, query string) er
 	}
 	_, claim := c.newObjects()
 	body, _ := json.Marshal(claim) // it was decoded from JSON
-	switch err := r.Do(ctx, http.MethodPost, claims+query, "application/json", body, nil); {
+	switch err := client.Do(ctx, http.MethodPost, claims+query, "application/json", body, nil); {
 	case errors.Is(err, kube.ErrNotFound):
 		return fmt.Errorf("%w: create the namespace %s first", ErrRefused, c.Namespace)
 	case err != nil && !kube.IsUnavailable(err):
@@ -307,8 +307,8 @@ func formatSize(bytes int64) string {
 
 // LocalHosts returns the nodes that are ready and schedulable, by name.
 func (c Claims) LocalHosts(ctx context.Context) (all []localvolume.Host, err error) {
-	err = c.with(ctx, func(r *kube.Client) error {
-		all, err = localvolume.Hosts(ctx, r)
+	err = c.with(ctx, func(client *kube.Client) error {
+		all, err = localvolume.Hosts(ctx, client)
 		return err
 	})
 	return all, err
@@ -316,5 +316,7 @@ func (c Claims) LocalHosts(ctx context.Context) (all []localvolume.Host, err err
 
 // Pin moves the persistent volume of a claim to the host [Claim.Pinned], if it exists.
 func (c Claims) Pin(ctx context.Context, claim *Claim) error {
-	return c.with(ctx, func(r *kube.Client) error { return localvolume.Pin(ctx, r, claim.Volume, claim.Pinned) })
+	return c.with(ctx, func(client *kube.Client) error {
+		return localvolume.Pin(ctx, client, claim.Volume, claim.Pinned)
+	})
 }

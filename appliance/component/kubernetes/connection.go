@@ -23,20 +23,20 @@ func connectAs(user string, have component.Secrets, now time.Time) (*kube.Client
 }
 
 // api connects to the API through the local proxy, with one of the host's certificates.
-func (b *reconciler) api(cert string) (*kube.Client, error) {
-	return b.connect(loopbackURL(proxyPort), cert)
+func (r *reconciler) api(cert string) (*kube.Client, error) {
+	return r.connect(loopbackURL(proxyPort), cert)
 }
 
-func (b *reconciler) connect(server, cert string) (*kube.Client, error) {
-	transport, err := b.transport(cert)
+func (r *reconciler) connect(server, cert string) (*kube.Client, error) {
+	transport, err := r.transport(cert)
 	if err != nil {
 		return nil, err
 	}
 	return kube.NewClient(server, transport), nil
 }
 
-func (b *reconciler) transport(cert string) (*http.Transport, error) {
-	return kube.NewTransport(b.read(clusterCA+".crt"), b.read(cert+".crt"), b.read(cert+".key"), b.Dial)
+func (r *reconciler) transport(cert string) (*http.Transport, error) {
+	return kube.NewTransport(r.read(clusterCA+".crt"), r.read(cert+".crt"), r.read(cert+".key"), r.Dial)
 }
 
 // sharedClient lets consecutive steps use one connection, because a TLS handshake costs more than their requests.
@@ -49,22 +49,22 @@ type sharedClient struct {
 const sharedIdleTimeout = time.Second
 
 // withClient calls f with a client that has a certificate of this host. After an error, the next call reconnects.
-func (b *reconciler) withClient(cert string, f func(*kube.Client) error) error {
-	certificates := string(b.read(clusterCA+".crt")) + string(b.read(cert+".crt"))
-	value, _ := b.clients.Load(cert)
+func (r *reconciler) withClient(cert string, f func(*kube.Client) error) error {
+	certificates := string(r.read(clusterCA+".crt")) + string(r.read(cert+".crt"))
+	value, _ := r.clients.Load(cert)
 	c, ok := value.(*sharedClient)
 	if !ok || c.certificates != certificates {
-		transport, err := b.transport(cert)
+		transport, err := r.transport(cert)
 		if err != nil {
 			return err
 		}
 		transport.IdleConnTimeout = sharedIdleTimeout
 		c = &sharedClient{kube.NewClient(loopbackURL(proxyPort), transport), certificates}
-		b.clients.Store(cert, c)
+		r.clients.Store(cert, c)
 	}
 	err := f(c.Client)
 	if err != nil {
-		b.clients.CompareAndDelete(cert, c)
+		r.clients.CompareAndDelete(cert, c)
 		c.Close()
 	}
 	return err

@@ -15,23 +15,23 @@ const (
 )
 
 // cpuLayout returns the inputs of the CPU manager's state; empty without the static policy.
-func (b *reconciler) cpuLayout() (string, error) {
-	if b.reservedCPUs == "" {
+func (r *reconciler) cpuLayout() (string, error) {
+	if r.reservedCPUs == "" {
 		return "", nil
 	}
-	online, err := os.ReadFile(b.path("sys/devices/system/cpu/online"))
+	online, err := os.ReadFile(r.path("sys/devices/system/cpu/online"))
 	if err != nil {
 		return "", fmt.Errorf("cannot list CPUs: %w", err)
 	}
-	return b.reservedCPUs + " of " + strings.TrimSpace(string(online)), nil
+	return r.reservedCPUs + " of " + strings.TrimSpace(string(online)), nil
 }
 
-func (b *reconciler) hasCPULayout(context.Context) error {
-	want, err := b.cpuLayout()
+func (r *reconciler) hasCPULayout(context.Context) error {
+	want, err := r.cpuLayout()
 	if err != nil {
 		return err
 	}
-	if have := string(b.read(cpuLayoutFile)); have != want {
+	if have := string(r.read(cpuLayoutFile)); have != want {
 		return fmt.Errorf("the kubelet's state is for CPUs %q instead of %q", have, want)
 	}
 	return nil
@@ -39,13 +39,13 @@ func (b *reconciler) hasCPULayout(context.Context) error {
 
 // recordCPULayout stops the kubelet and records the new layout. The daemon may not delete the kubelet's state, so the
 // kubelet's unit does if the state is older than this record. The kubelet then reassigns the CPUs.
-func (b *reconciler) recordCPULayout(ctx context.Context) error {
-	want, err := b.cpuLayout()
+func (r *reconciler) recordCPULayout(ctx context.Context) error {
+	want, err := r.cpuLayout()
 	if err != nil {
 		return err
 	}
-	if err := b.Machine.StopUnit(ctx, "kubelet.service"); err != nil {
+	if err := r.Machine.StopUnit(ctx, "kubelet.service"); err != nil {
 		return err
 	}
-	return b.Keys.Write(cpuLayoutFile, []byte(want))
+	return r.Keys.Write(cpuLayoutFile, []byte(want))
 }

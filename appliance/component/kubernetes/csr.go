@@ -60,28 +60,28 @@ func (r *signingRequest) check() error {
 
 // signRequests signs the approved certificate requests. It acts in the step's check, because a pending request must
 // not make the component unready.
-func (b *reconciler) signRequests(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) signRequests(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		list := struct {
 			Items []signingRequest `json:"items"`
 		}{}
-		if err := r.Get(ctx, requestsPath, &list); err != nil {
+		if err := client.Get(ctx, requestsPath, &list); err != nil {
 			return err
 		}
 		for _, csr := range list.Items {
 			if !csr.pending() {
 				continue
 			}
-			if err := b.completeRequest(ctx, r, &csr); err != nil {
-				b.Log.Warn("cannot sign a certificate request", "request", csr.Metadata.Name, "error", err)
+			if err := r.completeRequest(ctx, client, &csr); err != nil {
+				r.Log.Warn("cannot sign a certificate request", "request", csr.Metadata.Name, "error", err)
 			}
 		}
 		return nil
 	})
 }
 
-func (b *reconciler) completeRequest(ctx context.Context, r *kube.Client, csr *signingRequest) error {
-	status, err := b.sign(ctx, csr)
+func (r *reconciler) completeRequest(ctx context.Context, client *kube.Client, csr *signingRequest) error {
+	status, err := r.sign(ctx, csr)
 	if err != nil {
 		return err
 	}
@@ -91,15 +91,15 @@ func (b *reconciler) completeRequest(ctx context.Context, r *kube.Client, csr *s
 	}
 	// Server-side apply does not work here: the API server ignores changes of a request's conditions.
 	path := requestsPath + "/" + url.PathEscape(csr.Metadata.Name) + "/status"
-	return r.Do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
+	return client.Do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
 }
 
 // sign returns the new status of a request: a certificate, or the reason for its rejection.
-func (b *reconciler) sign(ctx context.Context, csr *signingRequest) (kube.Object, error) {
+func (r *reconciler) sign(ctx context.Context, csr *signingRequest) (kube.Object, error) {
 	err := csr.check()
 	if err == nil {
 		var material *api.Credentials
-		material, err = b.Join(ctx, api.CredentialRequest{
+		material, err = r.Join(ctx, api.CredentialRequest{
 			Schema:   1,
 			Requests: map[string]string{certCSR: string(csr.Spec.Request)},
 			Seconds:  csr.Spec.Seconds,

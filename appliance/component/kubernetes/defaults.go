@@ -33,9 +33,9 @@ func FormerDefaults(tx *store.Tx) spec.Kubernetes {
 }
 
 // resolve returns the settings as they apply to this host's cluster.
-func (h *Host) resolve(k *spec.Kubernetes) spec.Kubernetes {
+func (a *Agent) resolve(k *spec.Kubernetes) spec.Kubernetes {
 	return k.WithSafeguards(formerDefaults(func(marker string) bool {
-		_, err := h.Keys.Read(marker) // the step "keys" fails if the directory is unreadable
+		_, err := a.Keys.Read(marker) // the step "keys" fails if the directory is unreadable
 		return err == nil
 	})).Defaults()
 }

@@ -20,20 +20,20 @@ const alignment = "restricted"
 // maxAlignedNodes is the number of NUMA nodes above which a kubelet with a topology policy does not start.
 const maxAlignedNodes = 8
 
-func (h *Host) canAlign() bool {
-	nodes, _ := filepath.Glob(filepath.Join("/", h.Root, "sys/devices/system/node/node[0-9]*")) // the pattern is valid
+func (a *Agent) canAlign() bool {
+	nodes, _ := filepath.Glob(filepath.Join("/", a.Root, "sys/devices/system/node/node[0-9]*")) // the pattern is valid
 	return len(nodes) <= maxAlignedNodes
 }
 
 // awaitDevices returns the step that keeps the kubelet from rejecting pods whose devices are not bound yet.
-func (b *reconciler) awaitDevices(c *spec.Config) []component.Step {
+func (r *reconciler) awaitDevices(c *spec.Config) []component.Step {
 	if len(c.Devices.For(spec.ForPods)) == 0 {
 		return nil
 	}
 	return []component.Step{{
-		Name: "devices", Limit: 5 * time.Minute, Serves: b.runsPods,
+		Name: "devices", Limit: 5 * time.Minute, Serves: r.runsPods,
 		Check: func(context.Context) error {
-			_, err := device.Bound(b.Root, c, spec.ForPods)
+			_, err := device.Bound(r.Root, c, spec.ForPods)
 			return err
 		},
 	}}

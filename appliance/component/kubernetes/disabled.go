@@ -43,17 +43,17 @@ func disabledPaths(a addonValues) (paths []string, err error) {
 }
 
 // removeDisabled deletes the objects of disabled add-ons.
-func (b *reconciler) removeDisabled(ctx context.Context, r *kube.Client) error {
-	if len(b.spec.Disable) == 0 && b.ingress == b.hasHAProxy() { // the ingress also goes with its pool
+func (r *reconciler) removeDisabled(ctx context.Context, client *kube.Client) error {
+	if len(r.spec.Disable) == 0 && r.ingress == r.hasHAProxy() { // the ingress also goes with its pool
 		return nil
 	}
-	paths, err := disabledPaths(addonValues{disabled: b.spec.Disable, ingress: b.ingress || !b.hasHAProxy()})
+	paths, err := disabledPaths(addonValues{disabled: r.spec.Disable, ingress: r.ingress || !r.hasHAProxy()})
 	for _, path := range paths {
 		have := &managed{}
-		failed := r.Get(ctx, path, have)
+		failed := client.Get(ctx, path, have)
 		if failed == nil && have.byRoost("") {
-			b.Log.Info("deleting an object of a disabled add-on", "path", path)
-			failed = r.Do(ctx, http.MethodDelete, path, "", nil, nil)
+			r.Log.Info("deleting an object of a disabled add-on", "path", path)
+			failed = client.Do(ctx, http.MethodDelete, path, "", nil, nil)
 		}
 		if err = errors.Join(err, kube.IgnoreNotFound(failed)); kube.IsUnavailable(err) {
 			break
@@ -63,14 +63,14 @@ func (b *reconciler) removeDisabled(ctx context.Context, r *kube.Client) error {
 }
 
 // releaseServices withdraws the addresses and conditions that Roost's load balancer has given to services.
-func (b *reconciler) releaseServices(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) releaseServices(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		services := kube.List[managed]{}
-		err := r.Get(ctx, "/api/v1/services", &services)
+		err := client.Get(ctx, "/api/v1/services", &services)
 		for _, s := range services.Items {
 			if s.byRoost("status") {
 				err = errors.Join(err,
-					kube.IgnoreNotFound(r.ApplyStatus(ctx, kube.Object{"apiVersion": "v1", "kind": "Service",
+					kube.IgnoreNotFound(client.ApplyStatus(ctx, kube.Object{"apiVersion": "v1", "kind": "Service",
 						"metadata": kube.Object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}})))
 			}
 		}

@@ -25,9 +25,9 @@ type deployment struct {
 	} `json:"status"`
 }
 
-func (b *reconciler) dnsReady(ctx context.Context) error {
+func (r *reconciler) dnsReady(ctx context.Context) error {
 	d := deployment{}
-	err := b.withClient(certRoost, func(r *kube.Client) error { return r.Get(ctx, dnsDeployment, &d) })
+	err := r.withClient(certRoost, func(client *kube.Client) error { return client.Get(ctx, dnsDeployment, &d) })
 	if err != nil || d.Status.AvailableReplicas > 0 {
 		return err
 	}
@@ -36,17 +36,18 @@ func (b *reconciler) dnsReady(ctx context.Context) error {
 
 // scaleDNS runs two replicas of CoreDNS once the cluster has two nodes, and reports where they are. The manifest has no
 // number, so that an admin can scale the Deployment further.
-func (b *reconciler) scaleDNS(ctx context.Context) error {
-	if pods, ok := b.Enforcer.Pods(); ok {
-		b.observe(func(s *api.KubernetesStatus) { s.DNS = dnsNodes(pods) })
+func (r *reconciler) scaleDNS(ctx context.Context) error {
+	if pods, ok := r.Enforcer.Pods(); ok {
+		r.observe(func(s *api.KubernetesStatus) { s.DNS = dnsNodes(pods) })
 	}
-	if b.spec.Disables(spec.AddonDNS) {
+	if r.spec.Disables(spec.AddonDNS) {
 		return nil
 	}
-	return b.withClient(certRoost, func(r *kube.Client) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		const enough = "?limit=10" // at most a few of them are witnesses
 		d, nodes := deployment{}, kube.List[nodeState]{}
-		if err := errors.Join(r.Get(ctx, dnsDeployment, &d), r.Get(ctx, "/api/v1/nodes"+enough, &nodes)); err != nil {
+		if err := errors.Join(client.Get(ctx, dnsDeployment, &d),
+			client.Get(ctx, "/api/v1/nodes"+enough, &nodes)); err != nil {
 			return err
 		}
 		usable := slices.DeleteFunc(nodes.Items, func(n nodeState) bool { return n.hasTaint(witnessTaint) })
@@ -54,7 +55,7 @@ func (b *reconciler) scaleDNS(ctx context.Context) error {
 		if have := d.Spec.Replicas; have == want || have != 1 && have != 2 {
 			return nil
 		}
-		return r.MergePatch(ctx, dnsDeployment+"/scale", kube.Object{"spec": kube.Object{"replicas": want}})
+		return client.MergePatch(ctx, dnsDeployment+"/scale", kube.Object{"spec": kube.Object{"replicas": want}})
 	})
 }
 
@@ -74,11 +75,11 @@ func dnsNodes(pods map[string]kube.Pod) (names []string) {
 }
 
 // upstream returns the DNS servers for names outside of the cluster: the configured ones, otherwise the machine's.
-func (b *reconciler) upstream() []string {
-	if len(b.dnsServers) > 0 {
-		return b.dnsServers
+func (r *reconciler) upstream() []string {
+	if len(r.dnsServers) > 0 {
+		return r.dnsServers
 	}
-	text, err := os.ReadFile(b.path(resolved))
+	text, err := os.ReadFile(r.path(resolved))
 	if err != nil {
 		return nil // the site has no DNS servers
 	}

@@ -1,4 +1,4 @@
-// Package kubernetes runs Kubernetes on the hosts of a site ([Host]), and issues its certificates ([Authority]).
+// Package kubernetes runs Kubernetes on the hosts of a site ([Agent]), and issues its certificates ([Authority]).
 //
 // The daemon itself runs five controllers, each a package on the client in package kube: networkpolicy on every node,
 // metrics and ingress on the servers, loadbalancer on the coordinator, and localvolume on every node and the
@@ -7,7 +7,7 @@
 // The servers of the placement run the API server, the controller manager and the scheduler as systemd services
 // (roles.go). One of them, the coordinator, also runs the cluster-wide tasks, such as add-ons and load balancers. Every
 // host with Kubernetes runs containerd, the kubelet and kube-proxy, which reach a healthy API server through a local
-// proxy ([RunProxy]). All but that proxy are the upstream programs. At each boot [Host] renders their units and
+// proxy ([RunProxy]). All but that proxy are the upstream programs. At each boot [Agent] renders their units and
 // configuration to /run, so nothing from an older release or configuration remains in effect.
 // Units that need no privileges have none: they run as a dynamic user, and systemd passes them only the keys that they
 // need.
@@ -26,7 +26,7 @@
 // Workloads must not stop the platform. The kubelet reserves memory and PIDs for it (protection.go), admission policies
 // protect its ports and exempt it from webhooks (admission.go), and no write to the API delays a node (writes.go).
 //
-// Alarms ([Host.Checks]) use existing data: the enforcer watches all pods, and the kubelet measures volumes. The pods
+// Alarms ([Agent.Checks]) use existing data: the enforcer watches all pods, and the kubelet measures volumes. The pods
 // of one Deployment share one alarm, which reports how many fail and why. Each host reports the conditions of its own
 // Node. Every server reports all other faults, and the site merges them, so an alarm outlives any one of its sources.
 //

@@ -20,41 +20,41 @@ const cordonAnnotation = "roost/locked"
 // Drain cordons the node and evicts its pods, like kubectl drain: it respects disruption budgets, and leaves pods
 // without a controller, as well as stranded ones. With force, it deletes them all. The kubelet's certificate is
 // sufficient for its own node.
-func (h *Host) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
-	err = h.asNode(c, func(r *kube.Client) (err error) {
-		left, err = drain(ctx, r, h.Node, force, func(pods []nodePod) (map[string]string, error) {
-			return h.findStranded(ctx, c, r, pods)
+func (a *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
+	err = a.asNode(c, func(client *kube.Client) (err error) {
+		left, err = drain(ctx, client, a.Node, force, func(pods []nodePod) (map[string]string, error) {
+			return a.findStranded(ctx, c, client, pods)
 		})
 		return err
 	})
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.blocked = blockedEvictions{at: h.Now()}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.blocked = blockedEvictions{at: a.Now()}
 	for _, pod := range left {
 		if !strings.HasSuffix(pod, terminatingSuffix) {
-			h.blocked.pods = append(h.blocked.pods, pod)
+			a.blocked.pods = append(a.blocked.pods, pod)
 		}
 	}
 	return left, err
 }
 
 // Uncordon lets pods run on the node again if Drain cordoned it.
-func (h *Host) Uncordon(ctx context.Context, c *spec.Config) error {
-	return h.asNode(c, func(r *kube.Client) error { return uncordon(ctx, r, h.Node) })
+func (a *Agent) Uncordon(ctx context.Context, c *spec.Config) error {
+	return a.asNode(c, func(client *kube.Client) error { return uncordon(ctx, client, a.Node) })
 }
 
 func drain(
-	ctx context.Context, r *kube.Client, name string, force bool,
+	ctx context.Context, client *kube.Client, name string, force bool,
 	findStranded func([]nodePod) (map[string]string, error),
 ) (left []string, err error) {
-	err = cordonNode(ctx, r, name)
+	err = cordonNode(ctx, client, name)
 	if errors.Is(err, kube.ErrNotFound) {
 		return nil, nil // it has not joined the cluster, so it has no pods
 	}
 	if err != nil {
 		return nil, err
 	}
-	pods, err := podsOf(ctx, r, name)
+	pods, err := podsOf(ctx, client, name)
 	pods = slices.DeleteFunc(pods, nodePod.skipsDrain)
 	var stranded map[string]string
 	if err == nil && !force {
@@ -66,7 +66,7 @@ func drain(
 	for _, p := range pods {
 		reason := stranded[p.String()]
 		if reason == "" {
-			reason = p.evict(ctx, r, force)
+			reason = p.evict(ctx, client, force)
 		}
 		left = append(left, reason)
 	}
@@ -75,37 +75,37 @@ func drain(
 }
 
 // cordonNode cordons a node, unless it is cordoned already.
-func cordonNode(ctx context.Context, r *kube.Client, name string) error {
-	node, err := cordonOf(ctx, r, name)
+func cordonNode(ctx context.Context, client *kube.Client, name string) error {
+	node, err := cordonOf(ctx, client, name)
 	if err != nil || node.Spec.Unschedulable {
 		return err
 	}
-	return r.MergePatch(ctx, kube.NodePath(name), kube.Object{
+	return client.MergePatch(ctx, kube.NodePath(name), kube.Object{
 		"metadata": kube.Object{"annotations": kube.Object{cordonAnnotation: "true"}},
 		"spec":     kube.Object{"unschedulable": true},
 	})
 }
 
-func uncordon(ctx context.Context, r *kube.Client, name string) error {
-	node, err := cordonOf(ctx, r, name)
+func uncordon(ctx context.Context, client *kube.Client, name string) error {
+	node, err := cordonOf(ctx, client, name)
 	if errors.Is(err, kube.ErrNotFound) || err == nil && node.Metadata.Annotations[cordonAnnotation] == "" {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	return r.MergePatch(ctx, kube.NodePath(name), kube.Object{
+	return client.MergePatch(ctx, kube.NodePath(name), kube.Object{
 		"metadata": kube.Object{"annotations": kube.Object{cordonAnnotation: nil}},
 		"spec":     kube.Object{"unschedulable": nil},
 	})
 }
 
-func (h *Host) asNode(c *spec.Config, f func(*kube.Client) error) error {
-	p, err := h.plan(c)
+func (a *Agent) asNode(c *spec.Config, f func(*kube.Client) error) error {
+	p, err := a.plan(c)
 	if err != nil {
 		return err
 	}
-	return (&reconciler{Host: h, plan: p}).withClient(certKubelet, f)
+	return (&reconciler{Agent: a, plan: p}).withClient(certKubelet, f)
 }
 
 // cordon is the subset of a Node that shows whether it is cordoned.
@@ -118,16 +118,16 @@ type cordon struct {
 	} `json:"spec"`
 }
 
-func cordonOf(ctx context.Context, r *kube.Client, node string) (*cordon, error) {
+func cordonOf(ctx context.Context, client *kube.Client, node string) (*cordon, error) {
 	c := &cordon{}
-	return c, r.Get(ctx, kube.NodePath(node), c)
+	return c, client.Get(ctx, kube.NodePath(node), c)
 }
 
-func podsOf(ctx context.Context, r *kube.Client, node string) ([]nodePod, error) {
+func podsOf(ctx context.Context, client *kube.Client, node string) ([]nodePod, error) {
 	list := struct {
 		Items []nodePod `json:"items"`
 	}{}
-	err := r.Get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+node), &list)
+	err := client.Get(ctx, "/api/v1/pods?fieldSelector="+url.QueryEscape("spec.nodeName="+node), &list)
 	return list.Items, err
 }
 
@@ -146,13 +146,13 @@ func (g nodePod) finished() bool { return g.Status.Phase == "Succeeded" || g.Sta
 const terminatingSuffix = " is terminating" // suffix of evict's result for a pod that accepted the eviction
 
 // evict evicts or deletes a pod, and returns why it is still on the node.
-func (g nodePod) evict(ctx context.Context, r *kube.Client, force bool) string {
+func (g nodePod) evict(ctx context.Context, client *kube.Client, force bool) string {
 	path := g.path()
 	var err error
 	switch {
 	case g.Metadata.Deleted != "":
 	case force:
-		err = r.Do(ctx, http.MethodDelete, path, "", nil, nil)
+		err = client.Do(ctx, http.MethodDelete, path, "", nil, nil)
 	case len(g.Metadata.OwnerReferences) == 0:
 		return fmt.Sprintf("pod %s has no controller such as a Deployment, so nothing would start it again: "+
 			"delete it, or lock with --force", g)
@@ -163,7 +163,7 @@ func (g nodePod) evict(ctx context.Context, r *kube.Client, force bool) string {
 			"metadata": kube.Object{"name": g.Metadata.Name, "namespace": g.Metadata.Namespace},
 		})
 		if err == nil {
-			err = r.Do(ctx, http.MethodPost, path+"/eviction", "application/json", body, nil)
+			err = client.Do(ctx, http.MethodPost, path+"/eviction", "application/json", body, nil)
 		}
 	}
 	if err != nil && !errors.Is(err, kube.ErrNotFound) {

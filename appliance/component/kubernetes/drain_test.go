@@ -51,10 +51,10 @@ func TestDrain(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r := kube.NewClient(server.URL, server.Client().Transport)
+	client := kube.NewClient(server.URL, server.Client().Transport)
 	none := func([]nodePod) (map[string]string, error) { return nil, nil }
 
-	left, err := drain(t.Context(), r, "one", false, none)
+	left, err := drain(t.Context(), client, "one", false, none)
 	want := []string{
 		"pod a/alone has no controller such as a Deployment, so nothing would start it again: delete it, or lock with --force",
 		"pod a/db cannot be evicted: 429 it would violate the pod's disruption budget",
@@ -67,19 +67,20 @@ func TestDrain(t *testing.T) {
 		t.Errorf("the cluster was asked for %q", calls)
 	}
 	calls = nil
-	if _, err := drain(t.Context(), r, "one", true, none); err != nil ||
+	if _, err := drain(t.Context(), client, "one", true, none); err != nil ||
 		!reflect.DeepEqual(calls, []string{"DELETE web", "DELETE db", "DELETE alone"}) {
 		t.Errorf("forced: %q, %v", calls, err)
 	}
-	if err := uncordon(t.Context(), r, "one"); err != nil || node["spec"].(map[string]any)["unschedulable"] != nil {
+	if err := uncordon(t.Context(), client, "one"); err != nil ||
+		node["spec"].(map[string]any)["unschedulable"] != nil {
 		t.Errorf("uncordoned: %v, %v", node, err)
 	}
 	cordonedByOthers, node = true, nil
-	_, err = drain(t.Context(), r, "one", false, none)
-	if again := uncordon(t.Context(), r, "one"); err != nil || again != nil || node != nil {
+	_, err = drain(t.Context(), client, "one", false, none)
+	if again := uncordon(t.Context(), client, "one"); err != nil || again != nil || node != nil {
 		t.Errorf("a node that somebody else cordoned was changed: %v, %v, %v", node, err, again)
 	}
-	if left, err := drain(t.Context(), r, "unknown", false, none); err != nil || left != nil {
+	if left, err := drain(t.Context(), client, "unknown", false, none); err != nil || left != nil {
 		t.Errorf("a node that is not in the cluster: %v, %v", left, err)
 	}
 }

@@ -21,8 +21,8 @@ type exposure struct {
 }
 
 // ingressAddressOf returns the ingress controller's address from the pool, or "".
-func (h *Host) ingressAddressOf(k *spec.Kubernetes) string {
-	if h.hasIngress(k) && !h.hasPart(ingressPart) {
+func (a *Agent) ingressAddressOf(k *spec.Kubernetes) string {
+	if a.hasIngress(k) && !a.hasPart(ingressPart) {
 		return k.Pool()[0].String()
 	}
 	return ""
@@ -41,16 +41,16 @@ func (e exposure) withNodePorts(settings kube.Object) kube.Object {
 }
 
 // checkServices reports LoadBalancer services that cannot be reached, from the conditions that the coordinator sets.
-func checkServices(ctx context.Context, b *reconciler, f *component.Faults) error {
+func checkServices(ctx context.Context, r *reconciler, f *component.Faults) error {
 	const kind = "kubernetes-service-unreachable"
-	if b.spec.Pool() != nil && b.activeNode() == "" {
+	if r.spec.Pool() != nil && r.activeNode() == "" {
 		f.Add(kind, name, nil, "the active controller holds the pool of the load balancers, but does not run "+
 			"Kubernetes").Next = "roost site status"
 		return nil
 	}
-	return b.withClient(certRoost, func(r *kube.Client) error {
-		problems, err := loadbalancer.Unreachable(ctx, r)
-		if !b.spec.Disables(spec.AddonLoadBalancer) {
+	return r.withClient(certRoost, func(client *kube.Client) error {
+		problems, err := loadbalancer.Unreachable(ctx, client)
+		if !r.spec.Disables(spec.AddonLoadBalancer) {
 			reportObjects(f, kind, "service", problems)
 		}
 		return err
@@ -73,11 +73,11 @@ func reportObjects(f *component.Faults, kind, resource string, problems map[stri
 }
 
 // balanceServices updates the addresses of services. Like [reconciler.signRequests], it acts in the step's check.
-func (b *reconciler) balanceServices(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) balanceServices(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		controller := loadbalancer.Controller{
-			API: r, SiteAddress: b.siteAddress(), Pool: b.spec.Pool(), IngressAddress: b.ingressAddress,
-			ActiveNode: b.activeNode(), HostPorts: b.balancerPorts(), Now: b.Now, Log: b.Log,
+			API: client, SiteAddress: r.siteAddress(), Pool: r.spec.Pool(), IngressAddress: r.ingressAddress,
+			ActiveNode: r.activeNode(), HostPorts: r.balancerPorts(), Now: r.Now, Log: r.Log,
 		}
 		return controller.Sync(ctx)
 	})

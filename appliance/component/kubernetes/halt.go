@@ -4,9 +4,9 @@ import "context"
 
 // Halt stops the kubelet and then the processes of all pods, which systemd kills after its stop timeout. The pods stay
 // assigned to this node. The kubelet's own shutdown would mark them as failed, and controllers would replace them.
-func (h *Host) Halt(ctx context.Context) error {
-	if err := h.Machine.StopUnit(ctx, "kubelet.service"); err != nil {
+func (a *Agent) Halt(ctx context.Context) error {
+	if err := a.Machine.StopUnit(ctx, "kubelet.service"); err != nil {
 		return err
 	}
-	return h.Machine.StopUnit(ctx, "kubepods.slice")
+	return a.Machine.StopUnit(ctx, "kubepods.slice")
 }

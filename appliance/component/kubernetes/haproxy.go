@@ -25,15 +25,15 @@ const (
 	ingressConf = ingressDir + "/" + ingress.ConfigFile
 )
 
-func (h *Host) hasHAProxy() bool { return h.hasPart(ingressPart) || h.hasPart(poolPart) }
+func (a *Agent) hasHAProxy() bool { return a.hasPart(ingressPart) || a.hasPart(poolPart) }
 
-func (h *Host) hasPart(name string) bool {
-	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+func (a *Agent) hasPart(name string) bool {
+	return slices.ContainsFunc(a.Image, func(part images.Component) bool { return part.Name == name })
 }
 
 // hasIngress reports whether the servers run HAProxy. k may be nil.
-func (h *Host) hasIngress(k *spec.Kubernetes) bool {
-	return !k.Disables(spec.AddonIngress) && (h.hasPart(ingressPart) || h.hasPart(poolPart) && k.Pool() != nil)
+func (a *Agent) hasIngress(k *spec.Kubernetes) bool {
+	return !k.Disables(spec.AddonIngress) && (a.hasPart(ingressPart) || a.hasPart(poolPart) && k.Pool() != nil)
 }
 
 // haproxy returns HAProxy's unit. The master process reads the configuration and keys at every reload; the workers
@@ -58,12 +58,12 @@ func (p plan) haproxy() component.Unit {
 
 // syncIngresses renders HAProxy's files from Ingress objects. Like [reconciler.signRequests], it acts in the step's
 // check.
-func (b *reconciler) syncIngresses(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) syncIngresses(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		controller := ingress.Controller{
-			API: r, Root: b.Root, Machine: b.Machine, Coordinates: b.coordinates, Now: b.Now, Log: b.Log,
-			Frontend: ingress.Frontend{Dir: ingressDir, Address: b.ingressAddress, Strict: b.strictIngress},
-			Address:  cmp.Or(b.ingressAddress, b.siteAddress(), b.address),
+			API: client, Root: r.Root, Machine: r.Machine, Coordinates: r.coordinates, Now: r.Now, Log: r.Log,
+			Frontend: ingress.Frontend{Dir: ingressDir, Address: r.ingressAddress, Strict: r.strictIngress},
+			Address:  cmp.Or(r.ingressAddress, r.siteAddress(), r.address),
 		}
 		return controller.Sync(ctx)
 	})

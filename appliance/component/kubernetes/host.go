@@ -33,8 +33,8 @@ type Store interface {
 	Open(context.Context) error
 }
 
-// Host runs Kubernetes on this host.
-type Host struct {
+// Agent runs Kubernetes on this host.
+type Agent struct {
 	Root    string // root directory; / outside of tests
 	Machine Machine
 	Keys    component.Files // the directory var/lib/roost/kubernetes
@@ -81,36 +81,36 @@ type Host struct {
 }
 
 // Name returns the name of the component.
-func (h *Host) Name() string { return name }
+func (a *Agent) Name() string { return name }
 
 // Wanted reports whether Kubernetes is configured for this host.
-func (h *Host) Wanted(c *spec.Config) bool { return c.Kubernetes != nil }
+func (a *Agent) Wanted(c *spec.Config) bool { return c.Kubernetes != nil }
 
 // plan derives the plan of this host from its configuration.
-func (h *Host) plan(c *spec.Config) (plan, error) {
-	memory, err := h.Machine.Memory()
+func (a *Agent) plan(c *spec.Config) (plan, error) {
+	memory, err := a.Machine.Memory()
 	if err != nil {
 		return plan{}, err
 	}
-	p := h.configured(c, memory)
-	p.place(h.Placement(), h.ID, h.Store != nil)
-	p.setSafeguards(h.resolve(c.Kubernetes))
-	p.witness = h.Witness
-	p.tasks = h.maxTasks()
-	address, err := component.Address(c, h.Machine)
+	p := a.configured(c, memory)
+	p.place(a.Placement(), a.ID, a.Store != nil)
+	p.setSafeguards(a.resolve(c.Kubernetes))
+	p.witness = a.Witness
+	p.tasks = a.maxTasks()
+	address, err := component.Address(c, a.Machine)
 	if err != nil {
 		return p, err
 	}
-	p.address, p.localDriver = address.String(), h.runsLocalDriver(c.Kubernetes)
-	if p.space, err = h.Machine.Space(); err != nil {
+	p.address, p.localDriver = address.String(), a.runsLocalDriver(c.Kubernetes)
+	if p.space, err = a.Machine.Space(); err != nil {
 		return p, err
 	}
-	if p.runtime, err = h.runtimeSettings(p.spec); err != nil {
+	if p.runtime, err = a.runtimeSettings(p.spec); err != nil {
 		return p, err
 	}
-	p.ingress, p.aligned = p.control && h.hasIngress(c.Kubernetes), p.aligned && h.canAlign()
-	p.ingressAddress = h.ingressAddressOf(c.Kubernetes)
-	_, err = h.Keys.Read(cpuLayoutFile)
+	p.ingress, p.aligned = p.control && a.hasIngress(c.Kubernetes), p.aligned && a.canAlign()
+	p.ingressAddress = a.ingressAddressOf(c.Kubernetes)
+	_, err = a.Keys.Read(cpuLayoutFile)
 	p.cpuManaged = p.reservedCPUs != "" || err == nil
 	dns, err := nth(p.spec.Services, 10)
 	if err != nil {
@@ -121,13 +121,13 @@ func (h *Host) plan(c *spec.Config) (plan, error) {
 }
 
 // configured returns the part of the plan that depends only on the configuration and the host's memory in bytes.
-func (h *Host) configured(c *spec.Config, memory int64) plan {
-	p := plan{spec: c.Kubernetes.Defaults(), stored: c.Kubernetes, host: h.ID, node: h.Node,
-		reserved: h.reserve(c, memory), siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
-		volumes: h.hasVolumes(c), shared: h.hasVolumes(c) && c.Ceph.Files,
-		snapshots: h.hasVolumes(c) && h.hasPart(snapshotsPart), aligned: len(c.Devices.For(spec.ForPods)) > 0}
-	p.protection, p.egress = h.protectionOf(c, memory), egressEnvironment(c)
-	if machines := string(c.CPU.Machines); c.OpenStack != nil && h.RunsWorkloads && machines != "" {
+func (a *Agent) configured(c *spec.Config, memory int64) plan {
+	p := plan{spec: c.Kubernetes.Defaults(), stored: c.Kubernetes, host: a.ID, node: a.Node,
+		reserved: a.reserve(c, memory), siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
+		volumes: a.hasVolumes(c), shared: a.hasVolumes(c) && c.Ceph.Files,
+		snapshots: a.hasVolumes(c) && a.hasPart(snapshotsPart), aligned: len(c.Devices.For(spec.ForPods)) > 0}
+	p.protection, p.egress = a.protectionOf(c, memory), egressEnvironment(c)
+	if machines := string(c.CPU.Machines); c.OpenStack != nil && a.RunsWorkloads && machines != "" {
 		p.reservedCPUs, p.strictCPUs = p.reservedCPUs+","+machines, true
 	}
 	return p
@@ -138,14 +138,14 @@ const platformMemory = 1024
 
 // reserve returns the memory in MiB that is not available to pods, even without protectHosts. Without VMs it is at most
 // half of the total, so that small hosts can run pods too.
-func (h *Host) reserve(c *spec.Config, total int64) int {
+func (a *Agent) reserve(c *spec.Config, total int64) int {
 	storage := 0
-	if h.Storage != nil {
-		storage = int(h.Storage(c, total) >> 20)
+	if a.Storage != nil {
+		storage = int(a.Storage(c, total) >> 20)
 	}
 	all := int(total >> 20)
 	switch {
-	case c.OpenStack != nil && h.RunsWorkloads:
+	case c.OpenStack != nil && a.RunsWorkloads:
 		_, pods := c.Memory.Shares(all, storage)
 		return all - pods
 	case storage > 0:

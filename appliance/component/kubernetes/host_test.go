@@ -327,14 +327,14 @@ func (c *cluster) get(path string) string {
 }
 
 // newHost makes a host of the fakes and what its site has.
-func newHost(t *testing.T) (*Host, *fakeMachine) {
+func newHost(t *testing.T) (*Agent, *fakeMachine) {
 	t.Helper()
 	h, m, _ := newHostOf(t)
 	return h, m
 }
 
 // newHostOf is newHost for who looks into the cluster too.
-func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
+func newHostOf(t *testing.T) (*Agent, *fakeMachine, *cluster) {
 	t.Helper()
 	secrets := component.Secrets{}
 	if _, err := (Authority{}).EnsureSecrets(secrets, testSite(), time.Now()); err != nil {
@@ -358,7 +358,7 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := &Host{
+	h := &Agent{
 		Root: m.root, Machine: m, Keys: keys, Enforcer: &networkpolicy.Enforcer{Root: m.root, Firewall: m},
 		Metrics: metrics.NewServer(discard()),
 		Store:   &fakeStore{}, Node: "one", ID: "h1",
@@ -377,7 +377,7 @@ func newHostOf(t *testing.T) (*Host, *fakeMachine, *cluster) {
 }
 
 // ensure brings the host where config wants it; a crash of the machine ends it.
-func ensure(t *testing.T, h *Host, config *spec.Config) (err error) {
+func ensure(t *testing.T, h *Agent, config *spec.Config) (err error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -396,7 +396,7 @@ func ensure(t *testing.T, h *Host, config *spec.Config) (err error) {
 }
 
 // follow runs the enforcer of a host until the test ends.
-func follow(t *testing.T, h *Host) {
+func follow(t *testing.T, h *Agent) {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- h.Enforcer.Run(ctx) }()

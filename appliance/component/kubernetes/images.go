@@ -13,8 +13,8 @@ import (
 )
 
 // container returns an image of the release, given the last element of its name.
-func (h *Host) container(name string) (string, error) {
-	for _, c := range h.Image {
+func (a *Agent) container(name string) (string, error) {
+	for _, c := range a.Image {
 		for _, image := range c.Containers {
 			base, _, _ := strings.Cut(image[strings.LastIndex(image, "/")+1:], ":")
 			if base == name {
@@ -26,26 +26,26 @@ func (h *Host) container(name string) (string, error) {
 }
 
 // hasImages returns nil if the container runtime has all images of the release.
-func (b *reconciler) hasImages(ctx context.Context) error {
-	started, err := b.Machine.UnitStarted(ctx, "containerd.service")
+func (r *reconciler) hasImages(ctx context.Context) error {
+	started, err := r.Machine.UnitStarted(ctx, "containerd.service")
 	if err != nil {
 		return err
 	}
-	return b.throttle.Check("images", started.String(), b.Now, func() error { return b.findImages(ctx) })
+	return r.throttle.Check("images", started.String(), r.Now, func() error { return r.findImages(ctx) })
 }
 
-func (b *reconciler) findImages(ctx context.Context) error {
-	have, err := b.Machine.Containers(ctx)
+func (r *reconciler) findImages(ctx context.Context) error {
+	have, err := r.Machine.Containers(ctx)
 	if err != nil {
 		return err
 	}
-	for _, image := range b.containers() {
+	for _, image := range r.containers() {
 		if !slices.Contains(have, image) {
 			return fmt.Errorf("the container runtime has not imported %s yet", image)
 		}
 	}
-	if err := b.unpinImages(ctx, have); err != nil { // pods can run regardless
-		b.Log.Warn("cannot unpin the container images of earlier releases", "error", err)
+	if err := r.unpinImages(ctx, have); err != nil { // pods can run regardless
+		r.Log.Warn("cannot unpin the container images of earlier releases", "error", err)
 	}
 	return nil
 }
@@ -62,33 +62,33 @@ type slotImages struct {
 
 // unpinImages unpins the images that neither slot has. Those of the other slot stay pinned, because pods use them until
 // their workloads are updated. Without a record, any pinned image may belong to the other slot.
-func (b *reconciler) unpinImages(ctx context.Context, pinned []string) error {
+func (r *reconciler) unpinImages(ctx context.Context, pinned []string) error {
 	slots := slotImages{Current: slices.Clone(pinned)}
-	found, err := durable.ReadJSON(b.Keys.Read, slotImagesFile, &slots)
-	if !found || err != nil || slots.RootHash != b.RootHash {
-		slots = slotImages{RootHash: b.RootHash, Current: b.containers(), Previous: slots.Current}
+	found, err := durable.ReadJSON(r.Keys.Read, slotImagesFile, &slots)
+	if !found || err != nil || slots.RootHash != r.RootHash {
+		slots = slotImages{RootHash: r.RootHash, Current: r.containers(), Previous: slots.Current}
 		text, _ := json.Marshal(slots) // it has only strings
-		if err := b.Keys.Write(slotImagesFile, text); err != nil {
+		if err := r.Keys.Write(slotImagesFile, text); err != nil {
 			return err
 		}
 	}
-	return b.Machine.UnpinContainers(ctx, slices.DeleteFunc(slices.Clone(pinned), func(name string) bool {
+	return r.Machine.UnpinContainers(ctx, slices.DeleteFunc(slices.Clone(pinned), func(name string) bool {
 		return slices.Contains(slots.Current, name) || slices.Contains(slots.Previous, name)
 	}))
 }
 
 // containers returns the names of the release's container images.
-func (h *Host) containers() (names []string) {
-	for _, c := range h.Image {
+func (a *Agent) containers() (names []string) {
+	for _, c := range a.Image {
 		names = append(names, c.Containers...)
 	}
 	return names
 }
 
-func (b *reconciler) importImages(ctx context.Context) error {
-	archives, err := filepath.Glob(b.path(images.ContainersPath + "/*"))
+func (r *reconciler) importImages(ctx context.Context) error {
+	archives, err := filepath.Glob(r.path(images.ContainersPath + "/*"))
 	if err != nil {
 		return err
 	}
-	return b.Machine.ImportContainers(ctx, archives, b.containers())
+	return r.Machine.ImportContainers(ctx, archives, r.containers())
 }

@@ -28,11 +28,11 @@ func TestOnlyImagesOfBothSlotsStayPinned(t *testing.T) {
 	} {
 		h.RootHash = boot.version
 		h.Image = []images.Component{{Name: "app", Containers: []string{"app:" + boot.version}}}
-		b := &reconciler{Host: h}
-		if err := b.importImages(t.Context()); err != nil {
+		r := &reconciler{Agent: h}
+		if err := r.importImages(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.findImages(t.Context()); err != nil || !slices.Equal(m.images, boot.want) {
+		if err := r.findImages(t.Context()); err != nil || !slices.Equal(m.images, boot.want) {
 			t.Errorf("after %s, %q are pinned (%v), want %q", boot.what, m.images, err, boot.want)
 		}
 	}

@@ -21,16 +21,16 @@ const (
 )
 
 // isolateFenced takes the nodes of fenced hosts out of service, and returns them to it. A failure delays only that.
-func (b *reconciler) isolateFenced(ctx context.Context) error {
-	p := b.Placement()
+func (r *reconciler) isolateFenced(ctx context.Context) error {
+	p := r.Placement()
 	for _, i := range p.Isolations {
 		if i.State != api.Evicting && i.State != api.Untainting {
 			continue
 		}
-		version := fmt.Sprintf("%019d.%019d", b.EpochOf(p), p.Revision) // sorts as text
-		err := b.withClient(certRoost, func(r *kube.Client) (err error) {
+		version := fmt.Sprintf("%019d.%019d", r.EpochOf(p), p.Revision) // sorts as text
+		err := r.withClient(certRoost, func(client *kube.Client) (err error) {
 			for range 3 { // the node controller changes the node at about the same time
-				if err = b.isolateNode(ctx, r, i, version); err == nil {
+				if err = r.isolateNode(ctx, client, i, version); err == nil {
 					break
 				}
 			}
@@ -40,9 +40,9 @@ func (b *reconciler) isolateFenced(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case err != nil:
-			b.Log.Warn("cannot change the node of a fenced host", "node", i.Name, "stage", i.State, "error", err)
+			r.Log.Warn("cannot change the node of a fenced host", "node", i.Name, "stage", i.State, "error", err)
 		case i.State == api.Untainting:
-			b.Complete(i)
+			r.Complete(i)
 		}
 	}
 	return nil
@@ -50,13 +50,14 @@ func (b *reconciler) isolateFenced(ctx context.Context) error {
 
 // isolateNode does the work of one stage. Kubernetes would delete the pods of a tainted node by itself, but only once
 // it finds the node not ready, and then in a cycle of 20 s.
-func (b *reconciler) isolateNode(ctx context.Context, r *kube.Client, i api.Isolation, version string) error {
-	pods, err := podsOf(ctx, r, i.Name) // before the version is checked, so that none is from after the host's return
+func (r *reconciler) isolateNode(ctx context.Context, client *kube.Client, i api.Isolation, version string) error {
+	// before the version is checked, so that none is from after the host's return
+	pods, err := podsOf(ctx, client, i.Name)
 	if err != nil {
 		return err
 	}
 	n := &node{}
-	if err := r.Get(ctx, kube.NodePath(i.Name), n); err != nil || !owns(&api.Departure{Host: i.Host}, n) {
+	if err := client.Get(ctx, kube.NodePath(i.Name), n); err != nil || !owns(&api.Departure{Host: i.Host}, n) {
 		return kube.IgnoreNotFound(err)
 	}
 	if n.Metadata.Annotations[placementAnnotation] > version {
@@ -65,30 +66,30 @@ func (b *reconciler) isolateNode(ctx context.Context, r *kube.Client, i api.Isol
 	taints := slices.Clone(n.Spec.Taints)
 	if i.State == api.Untainting {
 		if slices.ContainsFunc(taints, kube.Taint.IsFence) {
-			if err := deleteFenced(ctx, r, pods); err != nil {
+			if err := deleteFenced(ctx, client, pods); err != nil {
 				return err
 			}
 		}
-		return setTaints(ctx, r, n, slices.DeleteFunc(taints, kube.Taint.IsFence), version)
+		return setTaints(ctx, client, n, slices.DeleteFunc(taints, kube.Taint.IsFence), version)
 	}
-	now := b.Now().UTC().Format(time.RFC3339)
+	now := r.Now().UTC().Format(time.RFC3339)
 	if !slices.ContainsFunc(taints, kube.Taint.IsOutOfService) {
-		b.Log.Info("taking the node of a fenced host out of service", "node", i.Name, "pods", len(pods))
+		r.Log.Info("taking the node of a fenced host out of service", "node", i.Name, "pods", len(pods))
 		taints = append(taints, kube.Taint{Key: kube.OutOfService, Value: kube.FencedValue, Effect: "NoExecute",
 			Added: now})
 	}
-	if err := setTaints(ctx, r, n, taints, version); err != nil {
+	if err := setTaints(ctx, client, n, taints, version); err != nil {
 		return err
 	}
-	return errors.Join(deleteFenced(ctx, r, pods), markNotReady(ctx, r, n, pods, now))
+	return errors.Join(deleteFenced(ctx, client, pods), markNotReady(ctx, client, n, pods, now))
 }
 
 // setTaints replaces the taints of a node, unless it has changed since it was read.
-func setTaints(ctx context.Context, r *kube.Client, n *node, taints []kube.Taint, version string) error {
+func setTaints(ctx context.Context, client *kube.Client, n *node, taints []kube.Taint, version string) error {
 	if slices.Equal(taints, n.Spec.Taints) && n.Metadata.Annotations[placementAnnotation] == version {
 		return nil
 	}
-	return r.MergePatch(ctx, kube.NodePath(n.Metadata.Name), kube.Object{
+	return client.MergePatch(ctx, kube.NodePath(n.Metadata.Name), kube.Object{
 		"metadata": kube.Object{"resourceVersion": n.Metadata.Version,
 			"annotations": kube.Object{placementAnnotation: version}},
 		"spec": kube.Object{"taints": taints},
@@ -104,10 +105,10 @@ func (g nodePod) path() string {
 	return "/api/v1/namespaces/" + url.PathEscape(g.Metadata.Namespace) + "/pods/" + url.PathEscape(g.Metadata.Name)
 }
 
-func deleteFenced(ctx context.Context, r *kube.Client, pods []nodePod) (err error) {
+func deleteFenced(ctx context.Context, client *kube.Client, pods []nodePod) (err error) {
 	for _, p := range pods {
 		if !p.outlivesFence() {
-			err = errors.Join(err, kube.IgnoreNotFound(forceDelete(ctx, r, p.path(),
+			err = errors.Join(err, kube.IgnoreNotFound(forceDelete(ctx, client, p.path(),
 				kube.Object{"uid": p.Metadata.UID})))
 		}
 	}
@@ -116,7 +117,7 @@ func deleteFenced(ctx context.Context, r *kube.Client, pods []nodePod) (err erro
 
 // markNotReady marks a node as not ready, and first its remaining pods: the node controller takes those out of their
 // services only if it changes the node itself. A running kubelet corrects both.
-func markNotReady(ctx context.Context, r *kube.Client, n *node, pods []nodePod, now string) error {
+func markNotReady(ctx context.Context, client *kube.Client, n *node, pods []nodePod, now string) error {
 	if !n.isReady() {
 		return nil
 	}
@@ -127,7 +128,7 @@ func markNotReady(ctx context.Context, r *kube.Client, n *node, pods []nodePod, 
 				"reason": "HostFenced", "message": "The site has fenced the host.",
 			}}}})
 		if err == nil {
-			err = r.Do(ctx, http.MethodPatch, path+"/status", "application/strategic-merge-patch+json", body, nil)
+			err = client.Do(ctx, http.MethodPatch, path+"/status", "application/strategic-merge-patch+json", body, nil)
 		}
 		return kube.IgnoreNotFound(err)
 	}
@@ -142,10 +143,10 @@ func markNotReady(ctx context.Context, r *kube.Client, n *node, pods []nodePod, 
 }
 
 // isNotBlocklisted returns nil unless Ceph would refuse the clients of this host. The next placement ends the wait.
-func (b *reconciler) isNotBlocklisted(context.Context) error {
-	if i := b.placement.Isolation(b.ID); i.InForce() || i != nil && i.State == api.Lifting {
+func (r *reconciler) isNotBlocklisted(context.Context) error {
+	if i := r.placement.Isolation(r.ID); i.InForce() || i != nil && i.State == api.Lifting {
 		return fmt.Errorf("waiting for the site to take this host off Ceph's blocklist; see 'roost host show %s'",
-			b.node)
+			r.node)
 	}
 	return nil
 }

@@ -13,18 +13,18 @@ import (
 )
 
 // certificates maps the names of this host's certificates to their CAs.
-func (b *reconciler) certificates() map[string]string {
+func (r *reconciler) certificates() map[string]string {
 	list := map[string]string{}
 	for name, c := range hostCertificates() {
-		if !c.control || b.control {
+		if !c.control || r.control {
 			list[name] = c.ca
 		}
 	}
 	return list
 }
 
-func (b *reconciler) read(name string) []byte {
-	content, err := b.Keys.Read(name)
+func (r *reconciler) read(name string) []byte {
+	content, err := r.Keys.Read(name)
 	if err != nil {
 		return nil // treated as missing
 	}
@@ -32,37 +32,37 @@ func (b *reconciler) read(name string) []byte {
 }
 
 // hasKeys returns nil if this host has all keys and certificates.
-func (b *reconciler) hasKeys(context.Context) error {
-	certs := b.certificates()
+func (r *reconciler) hasKeys(context.Context) error {
+	certs := r.certificates()
 	for _, name := range slices.Sorted(maps.Keys(certs)) {
-		key, cert, authority := b.read(name+".key"), b.read(name+".crt"), b.read(certs[name]+".crt")
+		key, cert, authority := r.read(name+".key"), r.read(name+".crt"), r.read(certs[name]+".crt")
 		if key == nil || cert == nil || authority == nil {
 			return fmt.Errorf("the site has not issued certificate %s yet", name)
 		}
 		address := ""
 		if name == certServer || name == certNode {
-			address = b.address
+			address = r.address
 		}
-		if err := certificate.Usable(cert, key, authority, address, b.Now()); err != nil {
+		if err := certificate.Usable(cert, key, authority, address, r.Now()); err != nil {
 			return fmt.Errorf("certificate %s: %w", name, err)
 		}
 	}
-	if b.control && (b.read(accountKey) == nil || b.read(encryptionFile) == nil) {
+	if r.control && (r.read(accountKey) == nil || r.read(encryptionFile) == nil) {
 		return errors.New("the site has not issued the shared keys of controllers yet")
 	}
 	return nil
 }
 
 // requestKeys generates missing keys and requests new certificates for all of them.
-func (b *reconciler) requestKeys(ctx context.Context) error {
+func (r *reconciler) requestKeys(ctx context.Context) error {
 	join := api.CredentialRequest{Schema: 1, Requests: map[string]string{}}
-	for name := range b.certificates() {
-		key := b.read(name + ".key")
+	for name := range r.certificates() {
+		key := r.read(name + ".key")
 		if _, err := parseKey(key); err != nil {
 			if key, err = newKey(); err != nil {
 				return err
 			}
-			if err := b.Keys.Write(name+".key", key); err != nil {
+			if err := r.Keys.Write(name+".key", key); err != nil {
 				return err
 			}
 		}
@@ -72,7 +72,7 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 		}
 		join.Requests[name] = request
 	}
-	material, err := b.Join(ctx, join)
+	material, err := r.Join(ctx, join)
 	if err != nil {
 		return err
 	}
@@ -85,13 +85,13 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 	}
 	for _, marker := range []string{securityMarker, protectionMarker} { // first, because hasKeys cannot require them
 		if text := material.Secrets[marker]; text != nil {
-			if err := b.Keys.Write(marker, text); err != nil {
+			if err := r.Keys.Write(marker, text); err != nil {
 				return err
 			}
 		}
 	}
-	b.setSafeguards(b.resolve(b.stored))
-	if b.control {
+	r.setSafeguards(r.resolve(r.stored))
+	if r.control {
 		write[accountKey] = material.Secrets[accountKey]
 		if write[encryptionFile], err = encryption([][]byte{material.Secrets[encryptionKey]}, 0); err != nil {
 			return err
@@ -101,10 +101,10 @@ func (b *reconciler) requestKeys(ctx context.Context) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(write)) {
-		if bytes.Equal(b.read(name), write[name]) {
+		if bytes.Equal(r.read(name), write[name]) {
 			continue // a newer file would restart services
 		}
-		if err := b.Keys.Write(name, write[name]); err != nil {
+		if err := r.Keys.Write(name, write[name]); err != nil {
 			return err
 		}
 	}

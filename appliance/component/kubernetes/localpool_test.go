@@ -15,7 +15,7 @@ import (
 )
 
 // addLocalVolume gives a host the driver and a used volume.
-func addLocalVolume(t *testing.T, h *Host, name string) {
+func addLocalVolume(t *testing.T, h *Agent, name string) {
 	t.Helper()
 	for _, file := range []string{localProgram, local.Dir + "/" + name} {
 		file = filepath.Join(h.Root, file)
@@ -75,12 +75,12 @@ func TestPinnedPodsDoNotMove(t *testing.T) {
 // TestLocalVolumesLeaveRoomForVMs orders half of a state partition of 256 MiB.
 func TestLocalVolumesLeaveRoomForVMs(t *testing.T) {
 	for _, withVMs := range []bool{false, true} {
-		b := &reconciler{Host: &Host{Root: localtest.Mount(t, t.TempDir()).Dir}}
-		b.space, b.withVMs = 256<<20, withVMs
-		r, err := localvolume.ExecuteOrders(b.limitedPool(),
+		r := &reconciler{Agent: &Agent{Root: localtest.Mount(t, t.TempDir()).Dir}}
+		r.space, r.withVMs = 256<<20, withVMs
+		report, err := localvolume.ExecuteOrders(r.limitedPool(),
 			localvolume.Orders{"a": {Size: 128 << 20, Create: true}}, true)
-		if _, refused := r.Refused["a"]; err != nil || refused != withVMs {
-			t.Errorf("with VMs %v: %+v, %v", withVMs, r, err)
+		if _, refused := report.Refused["a"]; err != nil || refused != withVMs {
+			t.Errorf("with VMs %v: %+v, %v", withVMs, report, err)
 		}
 	}
 }

@@ -11,20 +11,20 @@ import (
 const metricsServiceName = "roost-metrics" // name of the Service for the metrics API
 
 // configureMetrics gives the metrics server the current certificates of this host.
-func (b *reconciler) configureMetrics(context.Context) error {
-	authority, cert, key := b.read(proxyCA+".crt"), b.read(certMetrics+".crt"), b.read(certMetrics+".key")
-	sum := sha256.Sum256(fmt.Append(nil, string(authority), string(cert), string(b.read(certRoost+".crt"))))
-	if have := b.Metrics.Target(); have != nil && have.Key == sum {
+func (r *reconciler) configureMetrics(context.Context) error {
+	authority, cert, key := r.read(proxyCA+".crt"), r.read(certMetrics+".crt"), r.read(certMetrics+".key")
+	sum := sha256.Sum256(fmt.Append(nil, string(authority), string(cert), string(r.read(certRoost+".crt"))))
+	if have := r.Metrics.Target(); have != nil && have.Key == sum {
 		return nil
 	}
 	config, err := metrics.TLSConfig(authority, cert, key)
 	if err != nil {
 		return err
 	}
-	api, err := b.api(certRoost)
+	api, err := r.api(certRoost)
 	if err != nil {
 		return err
 	}
-	b.Metrics.SetTarget(&metrics.Target{API: api, Key: sum, TLS: config})
+	r.Metrics.SetTarget(&metrics.Target{API: api, Key: sum, TLS: config})
 	return nil
 }

@@ -91,7 +91,7 @@ func TestOtherMetrics(t *testing.T) {
 }
 
 // meterAt serves the meter of a host until the test ends, and returns where.
-func meterAt(t *testing.T, h *Host) string {
+func meterAt(t *testing.T, h *Agent) string {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -107,7 +107,7 @@ func meterAt(t *testing.T, h *Host) string {
 }
 
 // meterClient asks as the API server does, or with another certificate of the host.
-func meterClient(t *testing.T, h *Host, c *cluster, cert string) *http.Client {
+func meterClient(t *testing.T, h *Agent, c *cluster, cert string) *http.Client {
 	registered := struct {
 		Spec struct {
 			Authority []byte `json:"caBundle"`
@@ -119,8 +119,8 @@ func meterClient(t *testing.T, h *Host, c *cluster, cert string) *http.Client {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(registered.Spec.Authority)
-	b := &reconciler{Host: h}
-	pair, err := tls.X509KeyPair(b.read(cert+".crt"), b.read(cert+".key"))
+	r := &reconciler{Agent: h}
+	pair, err := tls.X509KeyPair(r.read(cert+".crt"), r.read(cert+".key"))
 	if err != nil {
 		t.Fatal(err)
 	}

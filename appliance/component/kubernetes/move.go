@@ -46,21 +46,21 @@ type replicas struct {
 }
 
 // Move takes the next step of moving this node's pods, and returns what it is waiting for.
-func (h *Host) Move(ctx context.Context, c *spec.Config) (left []string) {
-	m, now := &h.move, h.Now()
+func (a *Agent) Move(ctx context.Context, c *spec.Config) (left []string) {
+	m, now := &a.move, a.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now.Sub(m.at) > moveExpiry {
 		m.failing, m.groups = time.Time{}, map[string]*replicas{}
 	}
-	m.at, m.volumes = now, h.usedLocalVolumes()
-	p, err := h.plan(c)
+	m.at, m.volumes = now, a.usedLocalVolumes()
+	p, err := a.plan(c)
 	if err == nil {
-		b := &reconciler{Host: h, plan: p}
-		err = b.withClient(certKubelet, func(node *kube.Client) error {
+		r := &reconciler{Agent: a, plan: p}
+		err = r.withClient(certKubelet, func(node *kube.Client) error {
 			// The kubelet may list only the pods of its node.
-			return b.withClient(certPolicy, func(cluster *kube.Client) (err error) {
-				left, err = m.step(ctx, node, cluster, h.Node)
+			return r.withClient(certPolicy, func(cluster *kube.Client) (err error) {
+				left, err = m.step(ctx, node, cluster, a.Node)
 				return err
 			})
 		})
@@ -73,7 +73,7 @@ func (h *Host) Move(ctx context.Context, c *spec.Config) (left []string) {
 		m.failing = now
 	}
 	if now.Sub(m.failing) >= errorGrace {
-		h.Log.Warn("cannot move pods", "error", err)
+		a.Log.Warn("cannot move pods", "error", err)
 		return nil
 	}
 	return []string{err.Error()}
@@ -210,13 +210,13 @@ func (g nodePod) cannotStart() bool {
 // hasOtherNode reports whether a node other than the named one is ready and accepts pods without tolerations. It reads
 // only a few nodes, because every host calls it twice a minute; a larger cluster is assumed to have one. The only
 // server assumes nothing: its node stays cordoned during a trial, whose health gate needs a pod of the cluster DNS.
-func hasOtherNode(ctx context.Context, r *kube.Client, name string, onlyServer bool) (bool, error) {
+func hasOtherNode(ctx context.Context, client *kube.Client, name string, onlyServer bool) (bool, error) {
 	list := struct {
 		Metadata struct{ Continue string }
 		Items    []nodeState
 	}{}
 	selector := url.QueryEscape("spec.unschedulable=false,metadata.name!=" + name)
-	err := r.Get(ctx, "/api/v1/nodes?limit=5&fieldSelector="+selector, &list)
+	err := client.Get(ctx, "/api/v1/nodes?limit=5&fieldSelector="+selector, &list)
 	ready := func(c kube.PodCondition) bool { return c.Type == "Ready" && c.Status == "True" }
 	for _, n := range list.Items {
 		if n.isSchedulable() && slices.ContainsFunc(n.Status.Conditions, ready) {

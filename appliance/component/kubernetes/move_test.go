@@ -91,10 +91,11 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r, m := kube.NewClient(server.URL, server.Client().Transport), &move{at: time.Now(), groups: map[string]*replicas{}}
+	client, m := kube.NewClient(server.URL, server.Client().Transport),
+		&move{at: time.Now(), groups: map[string]*replicas{}}
 	step := func(want string) {
 		t.Helper()
-		left, err := m.step(t.Context(), r, r, "one")
+		left, err := m.step(t.Context(), client, client, "one")
 		if got := fmt.Sprint(calls, left); err != nil || got != want {
 			t.Errorf("got  %s, %v\nwant %s", got, err, want)
 		}
@@ -140,8 +141,8 @@ func TestMoveNeedsUsableNode(t *testing.T) {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"metadata":{"continue":%q},"items":[%s]}`, test.more, test.nodes)
 		}))
-		r := kube.NewClient(server.URL, server.Client().Transport)
-		got, err := hasOtherNode(t.Context(), r, "one", test.onlyServer)
+		client := kube.NewClient(server.URL, server.Client().Transport)
+		got, err := hasOtherNode(t.Context(), client, "one", test.onlyServer)
 		server.Close()
 		if err != nil || got != test.want {
 			t.Errorf("%+v: got %v, %v", test, got, err)

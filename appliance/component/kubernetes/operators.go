@@ -141,28 +141,29 @@ func editable(
 
 // bindOperators creates and deletes the RoleBindings of operators. It acts in the step's check, because a new
 // namespace must not make the component unready.
-func (b *reconciler) bindOperators(ctx context.Context) error {
-	if !b.confines() { // the ClusterRoleBinding applies
-		return b.withClient(certRoost, func(r *kube.Client) error {
-			have, err := roleBindingsNamed(ctx, r, groupBinding)
-			return errors.Join(err, b.reconcileBindings(ctx, r, nil, have))
+func (r *reconciler) bindOperators(ctx context.Context) error {
+	if !r.confines() { // the ClusterRoleBinding applies
+		return r.withClient(certRoost, func(client *kube.Client) error {
+			have, err := roleBindingsNamed(ctx, client, groupBinding)
+			return errors.Join(err, r.reconcileBindings(ctx, client, nil, have))
 		})
 	}
-	pods, ok := b.Enforcer.Pods()
+	pods, ok := r.Enforcer.Pods()
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
-	return b.withClient(certRoost, func(r *kube.Client) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		namespaces, local, global := kube.List[kube.Namespace]{}, kube.List[binding]{}, kube.List[binding]{}
-		err := errors.Join(r.Get(ctx, "/api/v1/namespaces", &namespaces),
-			r.Get(ctx, rbacPath+"/rolebindings", &local), r.Get(ctx, rbacPath+"/clusterrolebindings", &global))
+		err := errors.Join(client.Get(ctx, "/api/v1/namespaces", &namespaces),
+			client.Get(ctx, rbacPath+"/rolebindings", &local),
+			client.Get(ctx, rbacPath+"/clusterrolebindings", &global))
 		if err != nil {
 			return err
 		}
 		want, err := editable(namespaces.Items, pods, slices.Concat(local.Items, global.Items),
 			func(b *binding) ([]permission, error) {
 				var role struct{ Rules []permission }
-				if err := r.Get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, kube.ErrNotFound) {
+				if err := client.Get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, kube.ErrNotFound) {
 					return nil, err
 				}
 				return role.Rules, nil
@@ -170,31 +171,31 @@ func (b *reconciler) bindOperators(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return b.reconcileBindings(ctx, r, want, local.Items)
+		return r.reconcileBindings(ctx, client, want, local.Items)
 	})
 }
 
 // reconcileBindings fails only if a binding cannot be deleted. A namespace can refuse new objects, for example by a
 // webhook, and must not block the others.
-func (b *reconciler) reconcileBindings(
-	ctx context.Context, r *kube.Client, want map[string]bool, have []binding,
+func (r *reconciler) reconcileBindings(
+	ctx context.Context, client *kube.Client, want map[string]bool, have []binding,
 ) (err error) {
 	for _, bound := range have {
 		switch m := bound.Metadata; {
-		case m.Name == b.editorsOf(m.Namespace).name && want[m.Namespace]:
+		case m.Name == r.editorsOf(m.Namespace).name && want[m.Namespace]:
 			delete(want, m.Namespace)
 		case m.Name == editorsBinding || m.Name == groupBinding:
-			b.Log.Info("removing a RoleBinding of operators", "namespace", m.Namespace, "name", m.Name)
+			r.Log.Info("removing a RoleBinding of operators", "namespace", m.Namespace, "name", m.Name)
 			path := rbacPath + "/namespaces/" + m.Namespace + "/rolebindings/" + m.Name
-			err = errors.Join(err, r.Do(ctx, http.MethodDelete, path, "", nil, nil))
+			err = errors.Join(err, client.Do(ctx, http.MethodDelete, path, "", nil, nil))
 		}
 	}
 	for name, edit := range want {
 		if !edit {
 			continue
 		}
-		if err := r.Apply(ctx, b.editorsOf(name).object()); err != nil {
-			b.Log.Warn("cannot let operators edit a namespace", "namespace", name, "error", err)
+		if err := client.Apply(ctx, r.editorsOf(name).object()); err != nil {
+			r.Log.Warn("cannot let operators edit a namespace", "namespace", name, "error", err)
 		}
 	}
 	return err

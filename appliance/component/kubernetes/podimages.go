@@ -33,8 +33,8 @@ func PodImages(ctx context.Context, have component.Secrets, now time.Time) ([]st
 	return podImages(ctx, cluster)
 }
 
-func podImages(ctx context.Context, r *kube.Client) (names []string, err error) {
-	pods, err := kube.ListByName(ctx, r, "/api/v1/pods", func(p *imageUser) kube.Meta { return p.Metadata })
+func podImages(ctx context.Context, client *kube.Client) (names []string, err error) {
+	pods, err := kube.ListByName(ctx, client, "/api/v1/pods", func(p *imageUser) kube.Meta { return p.Metadata })
 	if err != nil {
 		return nil, err
 	}

@@ -11,28 +11,28 @@ import (
 )
 
 // hasPolicies returns nil if network policies are enforced.
-func (b *reconciler) hasPolicies(ctx context.Context) error {
-	return b.Enforcer.Check(ctx, b.policyKey())
+func (r *reconciler) hasPolicies(ctx context.Context) error {
+	return r.Enforcer.Check(ctx, r.policyKey())
 }
 
-func (b *reconciler) policyKey() string {
-	sum := sha256.Sum256(slices.Concat(b.read(certPolicy+".crt"), b.read(certProxy+".crt")))
-	return fmt.Sprintf("%s %s %x %v", b.node, b.spec.Pods, sum, b.spec.Disables(spec.AddonNetworkPolicy))
+func (r *reconciler) policyKey() string {
+	sum := sha256.Sum256(slices.Concat(r.read(certPolicy+".crt"), r.read(certProxy+".crt")))
+	return fmt.Sprintf("%s %s %x %v", r.node, r.spec.Pods, sum, r.spec.Disables(spec.AddonNetworkPolicy))
 }
 
-func (b *reconciler) enforcePolicies(context.Context) error {
-	r, err := b.api(certPolicy)
+func (r *reconciler) enforcePolicies(context.Context) error {
+	client, err := r.api(certPolicy)
 	if err != nil {
 		return err
 	}
 	// kube-proxy may watch nodes in every cluster. A new permission would arrive only with the controller's update,
 	// which comes last.
-	nodes, err := b.api(certProxy)
+	nodes, err := r.api(certProxy)
 	if err != nil {
 		return err
 	}
-	b.Enforcer.SetTarget(&networkpolicy.Target{API: r, Nodes: nodes, Node: b.node, Network: b.spec.Pods,
-		Key:  b.policyKey(),
-		Open: b.spec.Disables(spec.AddonNetworkPolicy)})
+	r.Enforcer.SetTarget(&networkpolicy.Target{API: client, Nodes: nodes, Node: r.node, Network: r.spec.Pods,
+		Key:  r.policyKey(),
+		Open: r.spec.Disables(spec.AddonNetworkPolicy)})
 	return nil
 }

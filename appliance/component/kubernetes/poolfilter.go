@@ -54,15 +54,15 @@ func (p plan) poolFilter() string {
 }
 
 // loadPoolFilter reconciles the table on a controller. Like [reconciler.signRequests], it acts in the step's check.
-func (b *reconciler) loadPoolFilter(ctx context.Context) error {
-	copied := component.File{Path: poolRules, Mode: 0o644, Text: b.poolFilter()}
-	loaded, _ := os.ReadFile(b.path(poolRules)) // missing: none
-	if b.Store == nil ||
-		string(loaded) == copied.Text && (copied.Text == "" || b.Machine.HasTable(ctx, poolTable) == nil) {
+func (r *reconciler) loadPoolFilter(ctx context.Context) error {
+	copied := component.File{Path: poolRules, Mode: 0o644, Text: r.poolFilter()}
+	loaded, _ := os.ReadFile(r.path(poolRules)) // missing: none
+	if r.Store == nil ||
+		string(loaded) == copied.Text && (copied.Text == "" || r.Machine.HasTable(ctx, poolTable) == nil) {
 		return nil
 	}
-	if err := b.Machine.Load(ctx, "table "+poolTable+" {\n}\ndelete table "+poolTable+"\n"+copied.Text); err != nil {
+	if err := r.Machine.Load(ctx, "table "+poolTable+" {\n}\ndelete table "+poolTable+"\n"+copied.Text); err != nil {
 		return err
 	}
-	return copied.Write(b.Root)
+	return copied.Write(r.Root)
 }

@@ -36,15 +36,15 @@ type protection struct {
 }
 
 // protectionOf returns the part of the protection that depends only on the configuration and the memory in bytes.
-func (h *Host) protectionOf(c *spec.Config, memory int64) protection {
+func (a *Agent) protectionOf(c *spec.Config, memory int64) protection {
 	p := protection{memory: int(memory >> 20), platform: platformMemory,
-		withVMs: c.OpenStack != nil && h.RunsWorkloads, staticPolicies: h.hasStaticPolicies()}
-	p.takenPorts, p.loopbackPorts = h.hostPorts(c)
-	if h.Store != nil {
+		withVMs: c.OpenStack != nil && a.RunsWorkloads, staticPolicies: a.hasStaticPolicies()}
+	p.takenPorts, p.loopbackPorts = a.hostPorts(c)
+	if a.Store != nil {
 		p.platform = controllerMemory
 	}
-	if h.Storage != nil {
-		p.platform += int(h.Storage(c, memory) >> 20)
+	if a.Storage != nil {
+		p.platform += int(a.Storage(c, memory) >> 20)
 	}
 	return p
 }
@@ -83,13 +83,13 @@ func (p plan) limitPods(settings kube.Object) {
 }
 
 // maxTasks returns the number of PIDs as the kubelet determines it.
-func (h *Host) maxTasks() int {
-	return int(min(h.number("proc/sys/kernel/pid_max", ""), h.number("proc/sys/kernel/threads-max", "")))
+func (a *Agent) maxTasks() int {
+	return int(min(a.number("proc/sys/kernel/pid_max", ""), a.number("proc/sys/kernel/threads-max", "")))
 }
 
 // number returns the number after a prefix in a file of the kernel; 0 if there is none, as for "max".
-func (h *Host) number(path, prefix string) int64 {
-	text, _ := os.ReadFile(filepath.Join("/", h.Root, path)) // a kernel may not have the cgroup controller
+func (a *Agent) number(path, prefix string) int64 {
+	text, _ := os.ReadFile(filepath.Join("/", a.Root, path)) // a kernel may not have the cgroup controller
 	for line := range strings.Lines(string(text)) {
 		if value, found := strings.CutPrefix(line, prefix); found {
 			n, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
@@ -101,21 +101,21 @@ func (h *Host) number(path, prefix string) int64 {
 
 // findFilling reports pods that approach the limits of their common cgroup, or the PID limit of their own. The host
 // still has the reserved memory then, so its own alarms stay clear.
-func (h *Host) findFilling(_ context.Context, _ *spec.Config, f *component.Faults) error {
+func (a *Agent) findFilling(_ context.Context, _ *spec.Config, f *component.Faults) error {
 	percent := func(cgroup, resource string, reclaimable int64) float64 {
-		limit := h.number(cgroup+"/"+resource+".max", "")
+		limit := a.number(cgroup+"/"+resource+".max", "")
 		if limit == 0 {
 			return 0
 		}
-		return 100 * float64(h.number(cgroup+"/"+resource+".current", "")-reclaimable) / float64(limit)
+		return 100 * float64(a.number(cgroup+"/"+resource+".current", "")-reclaimable) / float64(limit)
 	}
-	cache := h.number(podsCgroup+"/memory.stat", "inactive_file ") // as for evictions
+	cache := a.number(podsCgroup+"/memory.stat", "inactive_file ") // as for evictions
 	used, resource := percent(podsCgroup, "memory", cache), "memory"
 	if pids := percent(podsCgroup, "pids", 0); pids > used {
 		used, resource = pids, "process IDs"
 	}
 	text := fmt.Sprintf("the pods of %s use %.0f %% of their %s", f.Node, used, resource)
-	for name, cgroup := range h.podCgroups {
+	for name, cgroup := range a.podCgroups {
 		if pids := percent(cgroup, "pids", 0); pids > used {
 			used, text = pids, fmt.Sprintf("pod %s on %s uses %.0f %% of its process IDs", name, f.Node, pids)
 		}
@@ -126,8 +126,8 @@ func (h *Host) findFilling(_ context.Context, _ *spec.Config, f *component.Fault
 
 // podCgroups yields the names of this host's pods, each with the cgroup that it would have in each QoS class. It needs
 // no API server, because the kubelet names a pod's log directory NAMESPACE_NAME_UID.
-func (h *Host) podCgroups(yield func(name, cgroup string) bool) {
-	pods, _ := os.ReadDir(filepath.Join("/", h.Root, "var/log/pods")) // missing: no pod has run
+func (a *Agent) podCgroups(yield func(name, cgroup string) bool) {
+	pods, _ := os.ReadDir(filepath.Join("/", a.Root, "var/log/pods")) // missing: no pod has run
 	for _, pod := range pods {
 		namespace, rest, _ := strings.Cut(pod.Name(), "_")
 		name, uid, _ := strings.Cut(rest, "_")

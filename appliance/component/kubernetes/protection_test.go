@@ -25,7 +25,7 @@ func writeFiles(t *testing.T, root string, files map[string]string) {
 	}
 }
 
-func rendered(t *testing.T, h *Host, path string) string {
+func rendered(t *testing.T, h *Agent, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(h.Root, path))
 	if err != nil {
@@ -114,7 +114,7 @@ func TestFilling(t *testing.T) {
 		{"1000", "400", "10", ""},
 		{"max", "0", "10", ""},
 	} {
-		h, f := &Host{Root: t.TempDir()}, collect()
+		h, f := &Agent{Root: t.TempDir()}, collect()
 		writeFiles(t, filepath.Join(h.Root, podsCgroup), map[string]string{
 			"memory.current": "950\n", "memory.max": test.memoryMax + "\n", "pids.current": test.pids + "\n",
 			"pids.max": "100\n", "memory.stat": "anon 1\ninactive_file " + test.cache + "\nactive_file 2\n",
@@ -131,7 +131,7 @@ func TestFilling(t *testing.T) {
 func TestPodFilling(t *testing.T) {
 	for _, slice := range []string{"kubepods-pod1_a", "kubepods-burstable.slice/kubepods-burstable-pod1_a"} {
 		for pids, want := range map[string]string{"80": "", "90": "pod shop/web-0 on worker-0 uses 90 % of its"} {
-			h, f := &Host{Root: t.TempDir()}, collect()
+			h, f := &Agent{Root: t.TempDir()}, collect()
 			writeFiles(t, h.Root, map[string]string{"var/log/pods/shop_web-0_1-a/web/0.log": ""})
 			writeFiles(t, filepath.Join(h.Root, podsCgroup), map[string]string{
 				"pids.current": "600\n", "pids.max": "1000\n",

@@ -133,11 +133,11 @@ func quoted(text string) string {
 }
 
 // runtimeSettings returns the image's containerd configuration if passwords must be added; otherwise it is empty.
-func (h *Host) runtimeSettings(k spec.Kubernetes) (string, error) {
+func (a *Agent) runtimeSettings(k spec.Kubernetes) (string, error) {
 	if !slices.ContainsFunc(k.Registries, func(r spec.Registry) bool { return r.Password != "" }) {
 		return "", nil
 	}
-	text, err := os.ReadFile(filepath.Join("/", h.Root, runtimeConf))
+	text, err := os.ReadFile(filepath.Join("/", a.Root, runtimeConf))
 	if err != nil {
 		return "", fmt.Errorf("cannot write passwords of registries for containerd: %w", err)
 	}
@@ -145,17 +145,17 @@ func (h *Host) runtimeSettings(k spec.Kubernetes) (string, error) {
 }
 
 // oldRegistries lists the files of registries that are no longer configured.
-func (b *reconciler) oldRegistries() (old []string, err error) {
-	wanted := b.registryFiles()
+func (r *reconciler) oldRegistries() (old []string, err error) {
+	wanted := r.registryFiles()
 	for _, root := range []string{registriesDir, passwordsConf, runtimeExtra} {
-		err := filepath.WalkDir(b.path(root), func(path string, entry fs.DirEntry, err error) error {
+		err := filepath.WalkDir(r.path(root), func(path string, entry fs.DirEntry, err error) error {
 			if errors.Is(err, fs.ErrNotExist) {
 				return nil
 			}
 			if err != nil || entry.IsDir() {
 				return err
 			}
-			if !slices.ContainsFunc(wanted, func(f component.File) bool { return b.path(f.Path) == path }) {
+			if !slices.ContainsFunc(wanted, func(f component.File) bool { return r.path(f.Path) == path }) {
 				old = append(old, path)
 			}
 			return nil
@@ -167,8 +167,8 @@ func (b *reconciler) oldRegistries() (old []string, err error) {
 	return old, nil
 }
 
-func (b *reconciler) hasNoOldRegistries(context.Context) error {
-	old, err := b.oldRegistries()
+func (r *reconciler) hasNoOldRegistries(context.Context) error {
+	old, err := r.oldRegistries()
 	if err == nil && len(old) > 0 {
 		err = fmt.Errorf("%s belongs to a registry that is no longer configured", old[0])
 	}
@@ -176,19 +176,19 @@ func (b *reconciler) hasNoOldRegistries(context.Context) error {
 }
 
 // removeOldRegistries removes outdated files. containerd restarts without the passwords; containers keep running.
-func (b *reconciler) removeOldRegistries(ctx context.Context) error {
-	old, err := b.oldRegistries()
+func (r *reconciler) removeOldRegistries(ctx context.Context) error {
+	old, err := r.oldRegistries()
 	if err != nil {
 		return err
 	}
-	if slices.Contains(old, b.path(passwordsUnit)) {
-		if err := b.Machine.StopUnit(ctx, "containerd.service"); err != nil {
+	if slices.Contains(old, r.path(passwordsUnit)) {
+		if err := r.Machine.StopUnit(ctx, "containerd.service"); err != nil {
 			return err
 		}
 	}
 	for _, path := range old {
 		// An empty directory would still override the default mirrors for this registry.
-		if dir := filepath.Dir(path); filepath.Dir(dir) == b.path(registriesDir) && b.isUnusedDir(dir) {
+		if dir := filepath.Dir(path); filepath.Dir(dir) == r.path(registriesDir) && r.isUnusedDir(dir) {
 			path = dir
 		}
 		if err := os.RemoveAll(path); err != nil {
@@ -199,8 +199,8 @@ func (b *reconciler) removeOldRegistries(ctx context.Context) error {
 }
 
 // isUnusedDir reports whether no configured registry has files in a directory.
-func (b *reconciler) isUnusedDir(dir string) bool {
-	return !slices.ContainsFunc(b.registryFiles(), func(f component.File) bool {
-		return filepath.Dir(b.path(f.Path)) == dir
+func (r *reconciler) isUnusedDir(dir string) bool {
+	return !slices.ContainsFunc(r.registryFiles(), func(f component.File) bool {
+		return filepath.Dir(r.path(f.Path)) == dir
 	})
 }

@@ -60,13 +60,13 @@ func TestThreeYears(t *testing.T) {
 }
 
 // takeUp goes through the steps that have to do with certificates, without a cluster.
-func takeUp(t *testing.T, h *Host) *reconciler {
+func takeUp(t *testing.T, h *Agent) *reconciler {
 	t.Helper()
 	p, err := h.plan(stored())
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &reconciler{Host: h, plan: p}
+	r := &reconciler{Agent: h, plan: p}
 	for _, step := range h.Steps(stored()) {
 		if !slices.Contains([]string{"keys", "settings", "Ceph access"}, step.Name) &&
 			!strings.HasPrefix(step.Name, "start ") {
@@ -79,10 +79,10 @@ func takeUp(t *testing.T, h *Host) *reconciler {
 			t.Fatalf("%s: %v", step.Name, err)
 		}
 	}
-	if err := errors.Join(b.configureMetrics(t.Context()), b.enforcePolicies(t.Context())); err != nil {
+	if err := errors.Join(r.configureMetrics(t.Context()), r.enforcePolicies(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	return b
+	return r
 }
 
 // usersOf lists the units that read a certificate, themselves or through their settings.
@@ -117,7 +117,7 @@ func usersOf(t *testing.T, root, name string) (users []string) {
 }
 
 // isShown reports whether the meter serves with a certificate.
-func isShown(h *Host, cert *x509.Certificate) bool {
+func isShown(h *Agent, cert *x509.Certificate) bool {
 	now := h.Metrics.Target()
 	return now != nil && slices.Equal(now.TLS.Certificates[0].Certificate[0], cert.Raw)
 }

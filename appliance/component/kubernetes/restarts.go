@@ -47,7 +47,7 @@ func predict(
 	if c.Kubernetes == nil {
 		return component.Deployment{}
 	}
-	host := &Host{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
+	host := &Agent{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}
 	p := host.configured(c, h.Memory)
 	p.place(placement, h.ID, true)
 	p.setSafeguards(p.spec)

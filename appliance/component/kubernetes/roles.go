@@ -58,18 +58,18 @@ func (p plan) activeNode() string {
 }
 
 // apiReady returns nil if the API is ready: this host's own server, if it has one.
-func (b *reconciler) apiReady(ctx context.Context) error {
+func (r *reconciler) apiReady(ctx context.Context) error {
 	port := proxyPort
-	if b.control {
+	if r.control {
 		port = apiPort
 	}
-	r, err := b.connect(loopbackURL(port), certKubelet)
+	client, err := r.connect(loopbackURL(port), certKubelet)
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	if err = r.Ready(ctx); ctx.Err() == nil {
-		b.observe(func(s *api.KubernetesStatus) { s.APIServer = b.control && err == nil })
+	defer client.Close()
+	if err = client.Ready(ctx); ctx.Err() == nil {
+		r.observe(func(s *api.KubernetesStatus) { s.APIServer = r.control && err == nil })
 	}
 	return err
 }
@@ -83,44 +83,44 @@ func (p plan) unitsBeyond(other plan) []string {
 }
 
 // formerUnits returns the installed units of roles that this host no longer has.
-func (b *reconciler) formerUnits() []string {
-	server := b.plan
+func (r *reconciler) formerUnits() []string {
+	server := r.plan
 	server.localDriver = true
-	server.volumes = b.volumes || b.witness
+	server.volumes = r.volumes || r.witness
 	server.control, server.member, server.ingress = true, true, true
-	return slices.DeleteFunc(server.unitsBeyond(b.plan), func(unit string) bool {
-		_, err := os.Stat(b.path(unitDir + "/" + unit))
+	return slices.DeleteFunc(server.unitsBeyond(r.plan), func(unit string) bool {
+		_, err := os.Stat(r.path(unitDir + "/" + unit))
 		return err != nil
 	})
 }
 
-func (b *reconciler) hasNoFormerRoles(context.Context) error {
-	if units := b.formerUnits(); len(units) > 0 {
+func (r *reconciler) hasNoFormerRoles(context.Context) error {
+	if units := r.formerUnits(); len(units) > 0 {
 		return fmt.Errorf("this host should no longer run %s", strings.Join(units, ", "))
 	}
-	if !b.control {
-		b.observe(func(s *api.KubernetesStatus) { s.APIServer = false })
+	if !r.control {
+		r.observe(func(s *api.KubernetesStatus) { s.APIServer = false })
 	}
 	return nil
 }
 
-func (b *reconciler) stopFormerRoles(ctx context.Context) error {
-	if !b.control {
-		err := b.withClient(certRoost, func(r *kube.Client) error {
-			return r.MergePatch(ctx, kube.NodePath(b.node),
+func (r *reconciler) stopFormerRoles(ctx context.Context) error {
+	if !r.control {
+		err := r.withClient(certRoost, func(client *kube.Client) error {
+			return client.MergePatch(ctx, kube.NodePath(r.node),
 				kube.Object{"metadata": kube.Object{"labels": kube.Object{controlRole: nil}}})
 		})
 		if err != nil && !errors.Is(err, kube.ErrNotFound) {
-			b.Log.Warn("cannot remove the role control-plane from this node", "error", err)
+			r.Log.Warn("cannot remove the role control-plane from this node", "error", err)
 		}
 	}
-	if !b.ingress {
-		if err := os.RemoveAll(b.path(ingressDir)); err != nil { // it has the TLS keys of all namespaces
+	if !r.ingress {
+		if err := os.RemoveAll(r.path(ingressDir)); err != nil { // it has the TLS keys of all namespaces
 			return err
 		}
 	}
-	for _, unit := range b.formerUnits() {
-		if err := b.removeUnit(ctx, unit); err != nil {
+	for _, unit := range r.formerUnits() {
+		if err := r.removeUnit(ctx, unit); err != nil {
 			return err
 		}
 	}
@@ -129,54 +129,54 @@ func (b *reconciler) stopFormerRoles(ctx context.Context) error {
 
 // enableLeaderElection stops the programs that may run without leader election once it is needed, and reports that.
 // Later steps start them again.
-func (b *reconciler) enableLeaderElection(ctx context.Context) error {
-	if b.elect && !b.observed().LeaderElection {
-		joining := b.plan
+func (r *reconciler) enableLeaderElection(ctx context.Context) error {
+	if r.elect && !r.observed().LeaderElection {
+		joining := r.plan
 		joining.member = false
-		for _, name := range b.unitsBeyond(joining) {
+		for _, name := range r.unitsBeyond(joining) {
 			unitFileOnly := component.Unit{Name: name, Reads: []string{unitDir + "/" + name}}
-			if component.Runs(ctx, b.Machine, b.Root, unitFileOnly, "active") == nil {
+			if component.Runs(ctx, r.Machine, r.Root, unitFileOnly, "active") == nil {
 				continue
 			}
-			if err := b.Machine.StopUnit(ctx, name); err != nil {
+			if err := r.Machine.StopUnit(ctx, name); err != nil {
 				return err
 			}
 		}
 	}
-	b.observe(func(s *api.KubernetesStatus) { s.LeaderElection = b.elect })
+	r.observe(func(s *api.KubernetesStatus) { s.LeaderElection = r.elect })
 	return nil
 }
 
 // observe updates the status. The function must replace slices instead of modifying them.
-func (h *Host) observe(change func(*api.KubernetesStatus)) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	change(&h.status)
+func (a *Agent) observe(change func(*api.KubernetesStatus)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	change(&a.status)
 }
 
-func (h *Host) observed() api.KubernetesStatus {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.status
+func (a *Agent) observed() api.KubernetesStatus {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.status
 }
 
 // Report adds the node's address, and the state of a controller that can be a server.
-func (h *Host) Report(c *spec.Config, out *api.ServiceStatus) {
-	out.LocalVolumes = len(h.usedLocalVolumes())
-	if c != nil && h.Wanted(c) {
-		h.binding.Report(c, spec.RoleCluster, out)
+func (a *Agent) Report(c *spec.Config, out *api.ServiceStatus) {
+	out.LocalVolumes = len(a.usedLocalVolumes())
+	if c != nil && a.Wanted(c) {
+		a.binding.Report(c, spec.RoleCluster, out)
 	}
-	inImage := slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+	inImage := slices.ContainsFunc(a.Image, func(part images.Component) bool { return part.Name == name })
 	if inImage {
-		out.ProtectionBlocker, out.ProtectionPod = h.protectionBlocker(c)
-		out.OSDMemoryBlocker = h.osdMemoryBlocker(c)
+		out.ProtectionBlocker, out.ProtectionPod = a.protectionBlocker(c)
+		out.OSDMemoryBlocker = a.osdMemoryBlocker(c)
 	}
-	if h.Store == nil || !inImage || c != nil && !h.Wanted(c) {
+	if a.Store == nil || !inImage || c != nil && !a.Wanted(c) {
 		return
 	}
-	own, status := roles{}, h.observed()
-	own.place(h.Placement(), h.ID, true)
-	status.Ingress = own.control && h.hasIngress(cmp.Or(c, &spec.Config{}).Kubernetes)
+	own, status := roles{}, a.observed()
+	own.place(a.Placement(), a.ID, true)
+	status.Ingress = own.control && a.hasIngress(cmp.Or(c, &spec.Config{}).Kubernetes)
 	if !own.coordinates {
 		status.DNS, status.Removed = nil, nil
 	}

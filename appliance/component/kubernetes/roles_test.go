@@ -33,7 +33,7 @@ func servers(list ...string) *api.Placement {
 }
 
 // place reconciles a host with a placement, and returns what it did and what it reports.
-func place(t *testing.T, h *Host, p *api.Placement) (string, api.KubernetesStatus) {
+func place(t *testing.T, h *Agent, p *api.Placement) (string, api.KubernetesStatus) {
 	t.Helper()
 	m := h.Machine.(*fakeMachine)
 	h.Placement, m.acts = func() *api.Placement { return p }, nil
@@ -114,10 +114,10 @@ func TestAPIOutage(t *testing.T) {
 		t.Errorf("only %d steps need the API", failed)
 	}
 	h.FailoverTimeout = time.Minute
-	b := &reconciler{Host: h}
-	steps := b.throughAPI([]component.Step{{Check: func(ctx context.Context) error {
+	r := &reconciler{Agent: h}
+	steps := r.throughAPI([]component.Step{{Check: func(ctx context.Context) error {
 		defer setDown(false)
-		return b.apiReady(ctx)
+		return r.apiReady(ctx)
 	}}})
 	if err := steps[0].Check(t.Context()); err != nil {
 		t.Errorf("a failover is reported: %v", err)
@@ -219,10 +219,10 @@ func TestClaimNode(t *testing.T) {
 		c.put(kube.NodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:%q},"annotations":{%q:%q}}}`,
 			hostLabel, test.owner, joinedAnnotation, test.joined))
 		c.takeChanges("")
-		b := &reconciler{Host: h, plan: plan{node: "one", roles: roles{placement: &api.Placement{
+		r := &reconciler{Agent: h, plan: plan{node: "one", roles: roles{placement: &api.Placement{
 			Departures: []api.Departure{{Host: "old", Name: "one", State: test.departure}},
 		}}}}
-		err := b.claimNode(t.Context())
+		err := r.claimNode(t.Context())
 		if claimed := len(c.takeChanges("PATCH")) > 0; claimed != (test.want == "") || claimed != (err == nil) ||
 			err != nil && !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%+v: claimed %v, %v", test, claimed, err)
@@ -244,7 +244,7 @@ func TestForgottenServerYields(t *testing.T) {
 	}
 	c.put(kube.NodePath("one"), fmt.Sprintf(`{"metadata":{"labels":{%q:"h3"},"annotations":{%q:"1970",%q:"h0,h1"}}}`,
 		hostLabel, joinedAnnotation, formerAnnotation))
-	first := (&reconciler{Host: h, plan: p}).localSteps(wanted())[0]
+	first := (&reconciler{Agent: h, plan: p}).localSteps(wanted())[0]
 	if err := first.Check(t.Context()); err == nil || !m.started["kubelet.service"].IsZero() {
 		t.Errorf("got %v, and the kubelet has run since %v", err, m.started["kubelet.service"])
 	}
@@ -288,7 +288,7 @@ func TestDNSReplicas(t *testing.T) {
 		if test.want > 0 {
 			want = []string{fmt.Sprintf(`PATCH %s/scale {"spec":{"replicas":%d}}`, dnsDeployment, test.want)}
 		}
-		err := (&reconciler{Host: h}).scaleDNS(t.Context())
+		err := (&reconciler{Agent: h}).scaleDNS(t.Context())
 		if got := c.takeChanges("PATCH " + dnsDeployment); err != nil || !slices.Equal(got, want) {
 			t.Errorf("%+v: did %q, %v", test, got, err)
 		}

@@ -115,33 +115,33 @@ func (v *roomVerdict) blocker() api.ProtectionBlocker {
 }
 
 // checkRoom records the node's blocker. It raises no alarm.
-func (h *Host) checkRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
+func (a *Agent) checkRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
 	var r room
-	if c.Kubernetes.ProtectHosts == nil && !*h.resolve(c.Kubernetes).ProtectHosts {
-		r, err = h.measureRoom(ctx, c)
+	if c.Kubernetes.ProtectHosts == nil && !*a.resolve(c.Kubernetes).ProtectHosts {
+		r, err = a.measureRoom(ctx, c)
 	}
 	if err == nil && r.allocatable > 0 {
-		r, err = h.withRefusedPod(ctx, c, r)
+		r, err = a.withRefusedPod(ctx, c, r)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.protectionRoom.record(r)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.protectionRoom.record(r)
 	return err
 }
 
 // protectionBlocker returns why kubernetes.protectHosts must wait, or "".
-func (h *Host) protectionBlocker(c *spec.Config) (blocker api.ProtectionBlocker, pod string) {
-	if c != nil && (!h.Wanted(c) || *h.resolve(c.Kubernetes).ProtectHosts) {
+func (a *Agent) protectionBlocker(c *spec.Config) (blocker api.ProtectionBlocker, pod string) {
+	if c != nil && (!a.Wanted(c) || *a.resolve(c.Kubernetes).ProtectHosts) {
 		return "", ""
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.protectionRoom.blocker(), h.protectionRoom.pod
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.protectionRoom.blocker(), a.protectionRoom.pod
 }
 
 // measureRoom returns the zero value after an error.
-func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
-	p, err := h.plan(c)
+func (a *Agent) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
+	p, err := a.plan(c)
 	if err != nil {
 		return room{}, err
 	}
@@ -150,15 +150,15 @@ func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
 		Status struct{ Allocatable memoryAmount }
 	}
 	pods, services := kube.List[podRequests]{}, kube.List[loadbalancer.Service]{}
-	err = h.asNode(c, func(r *kube.Client) error {
-		if err := r.Get(ctx, kube.NodePath(h.Node), &node); err != nil {
+	err = a.asNode(c, func(client *kube.Client) error {
+		if err := client.Get(ctx, kube.NodePath(a.Node), &node); err != nil {
 			return err
 		}
-		own := url.QueryEscape("spec.nodeName=" + h.Node)
-		if err := r.Get(ctx, "/api/v1/pods?fieldSelector="+own, &pods); err != nil {
+		own := url.QueryEscape("spec.nodeName=" + a.Node)
+		if err := client.Get(ctx, "/api/v1/pods?fieldSelector="+own, &pods); err != nil {
 			return err
 		}
-		return r.Get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
+		return client.Get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
 	})
 	if err != nil {
 		return room{}, err
@@ -168,15 +168,15 @@ func (h *Host) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
 	out := room{
 		drained: node.Metadata.Annotations[cordonAnnotation] != "", allocatable: node.Status.Allocatable.bytes(),
 		reserve:   int64(protected.reservedMemory()-p.reservedMemory()) << 20,
-		used:      h.number(podsCgroup+"/memory.current", "") - h.number(podsCgroup+"/memory.stat", "inactive_file "),
+		used:      a.number(podsCgroup+"/memory.current", "") - a.number(podsCgroup+"/memory.stat", "inactive_file "),
 		takesPort: slices.ContainsFunc(services.Items, p.takesPlatformPort),
 	}
 	for _, pod := range pods.Items {
 		out.requested += pod.bytes()
 	}
 	if k := p.spec.Kubelet; k == nil || k.PodPidsLimit == 0 {
-		for _, cgroup := range h.podCgroups {
-			out.processes = max(out.processes, h.number(cgroup+"/pids.current", ""))
+		for _, cgroup := range a.podCgroups {
+			out.processes = max(out.processes, a.number(cgroup+"/pids.current", ""))
 		}
 	}
 	return out, nil

@@ -12,41 +12,41 @@ import (
 )
 
 // checkCephRoom records whether the default of ceph.osdMemory would disturb this node's pods. It raises no alarm.
-func (h *Host) checkCephRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
+func (a *Agent) checkCephRoom(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
 	var r room
-	if h.Placement().AwaitsOSDMemory(c) {
-		r, err = h.measureRoom(ctx, c)
+	if a.Placement().AwaitsOSDMemory(c) {
+		r, err = a.measureRoom(ctx, c)
 	}
 	if err == nil && r.allocatable > 0 {
-		r, err = h.besideCeph(c, r)
+		r, err = a.besideCeph(c, r)
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.cephRoom.record(r)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.cephRoom.record(r)
 	return err
 }
 
 // osdMemoryBlocker returns why the default of ceph.osdMemory must wait, or "".
-func (h *Host) osdMemoryBlocker(c *spec.Config) api.ProtectionBlocker {
-	if c != nil && (!h.Wanted(c) || !h.Placement().AwaitsOSDMemory(c)) {
+func (a *Agent) osdMemoryBlocker(c *spec.Config) api.ProtectionBlocker {
+	if c != nil && (!a.Wanted(c) || !a.Placement().AwaitsOSDMemory(c)) {
 		return ""
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.cephRoom.blocker()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.cephRoom.blocker()
 }
 
 // besideCeph returns a measured room with the reserve that the default of ceph.osdMemory adds, or the zero value after
 // an error. The reserve includes that of a pending kubernetes.protectHosts, which the site may turn on at any moment.
-func (h *Host) besideCeph(c *spec.Config, measured room) (room, error) {
-	now, err := h.plan(c)
+func (a *Agent) besideCeph(c *spec.Config, measured room) (room, error) {
+	now, err := a.plan(c)
 	if err != nil {
 		return room{}, err
 	}
 	larger := *c
 	larger.Ceph = new(*c.Ceph)
 	larger.Ceph.OSDMemory = spec.AutoMemory
-	next, err := h.plan(&larger)
+	next, err := a.plan(&larger)
 	if err != nil {
 		return room{}, err
 	}

@@ -26,8 +26,8 @@ type containerPort struct {
 
 // withRefusedPod returns a measured room with the first pod that the protection would refuse, or the zero value after
 // an error. Each server checks the pods of all nodes, because its own configuration decides which ports it refuses.
-func (h *Host) withRefusedPod(ctx context.Context, c *spec.Config, measured room) (room, error) {
-	p, err := h.plan(c)
+func (a *Agent) withRefusedPod(ctx context.Context, c *spec.Config, measured room) (room, error) {
+	p, err := a.plan(c)
 	if err != nil {
 		return room{}, err
 	}
@@ -35,9 +35,9 @@ func (h *Host) withRefusedPod(ctx context.Context, c *spec.Config, measured room
 		return measured, nil
 	}
 	var pods kube.List[podPorts]
-	b := &reconciler{Host: h, plan: p}
-	listPods := func(r *kube.Client) error { return r.Get(ctx, "/api/v1/pods", &pods) }
-	if err := b.withClient(certRoost, listPods); err != nil {
+	r := &reconciler{Agent: a, plan: p}
+	listPods := func(client *kube.Client) error { return client.Get(ctx, "/api/v1/pods", &pods) }
+	if err := r.withClient(certRoost, listPods); err != nil {
 		return room{}, err
 	}
 	if i := slices.IndexFunc(pods.Items, p.refusesPod); i >= 0 {

@@ -51,42 +51,42 @@ func (Authority) Combine(all []component.Secrets, state api.Secrets) (out compon
 }
 
 // rotationSteps returns the coordinator's steps that precede the restart of the hosts, or follow a rotation.
-func (b *reconciler) rotationSteps() []component.Step {
-	state := b.placement.Secrets
-	if b.coordinates && !state.Rotates(name) && state.Generations[name] > 0 {
-		withdraw := component.Step{Name: "withdraw CAs", Serves: component.Always, Apply: b.withdrawCAs}
-		return []component.Step{component.PerGeneration(withdraw, b.Keys, state.Generations[name])}
+func (r *reconciler) rotationSteps() []component.Step {
+	state := r.placement.Secrets
+	if r.coordinates && !state.Rotates(name) && state.Generations[name] > 0 {
+		withdraw := component.Step{Name: "withdraw CAs", Serves: component.Always, Apply: r.withdrawCAs}
+		return []component.Step{component.PerGeneration(withdraw, r.Keys, state.Generations[name])}
 	}
-	if !b.coordinates || !state.Rotates(name) || state.Rotation.Stage != api.SecretsRestarting ||
+	if !r.coordinates || !state.Rotates(name) || state.Rotation.Stage != api.SecretsRestarting ||
 		state.Rotation.Restarting != "" || len(state.Rotation.Restarted) > 0 {
 		return nil
 	}
-	rewrite := component.Step{Name: "rewrite Secrets", Serves: component.Always, Apply: b.rewriteSecrets}
+	rewrite := component.Step{Name: "rewrite Secrets", Serves: component.Always, Apply: r.rewriteSecrets}
 	return []component.Step{
-		{Name: "CAs of pods", Check: b.podsHaveCAs, Limit: 2 * time.Minute, Serves: component.Always},
-		component.PerGeneration(rewrite, b.Keys, state.Generations[name]),
+		{Name: "CAs of pods", Check: r.podsHaveCAs, Limit: 2 * time.Minute, Serves: component.Always},
+		component.PerGeneration(rewrite, r.Keys, state.Generations[name]),
 	}
 }
 
 // withdrawCAs has the API servers publish their CAs again, once none has the old ones. They only ever add to the
 // ConfigMap from which the controller manager, the scheduler and aggregated API servers take their trust.
-func (b *reconciler) withdrawCAs(ctx context.Context) error {
+func (r *reconciler) withdrawCAs(ctx context.Context) error {
 	const path = "/api/v1/namespaces/kube-system/configmaps/extension-apiserver-authentication"
-	return b.withClient(certRoost, func(r *kube.Client) error {
-		return kube.IgnoreNotFound(r.Do(ctx, http.MethodDelete, path, "", nil, nil))
+	return r.withClient(certRoost, func(client *kube.Client) error {
+		return kube.IgnoreNotFound(client.Do(ctx, http.MethodDelete, path, "", nil, nil))
 	})
 }
 
 // podsHaveCAs returns nil if the controller manager has published both CAs in all namespaces.
-func (b *reconciler) podsHaveCAs(ctx context.Context) error {
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) podsHaveCAs(ctx context.Context) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		var published kube.List[struct {
 			Metadata kube.Meta
 			Data     map[string]string
 		}]
-		err := r.Get(ctx, "/api/v1/configmaps?fieldSelector=metadata.name%3Dkube-root-ca.crt", &published)
+		err := client.Get(ctx, "/api/v1/configmaps?fieldSelector=metadata.name%3Dkube-root-ca.crt", &published)
 		for _, c := range published.Items {
-			if c.Data["ca.crt"] != string(b.read(clusterCA+".crt")) {
+			if c.Data["ca.crt"] != string(r.read(clusterCA+".crt")) {
 				return fmt.Errorf("namespace %s does not have the new CA yet", c.Metadata.Namespace)
 			}
 		}
@@ -99,9 +99,9 @@ const tokenAnnotation = "roost/token-generation"
 
 // rewriteSecrets has each Secret encrypted with the new key, which the API server does even for an empty patch. It
 // removes the tokens of service accounts, so that the controller manager signs new ones.
-func (b *reconciler) rewriteSecrets(ctx context.Context) error {
-	generation := strconv.Itoa(b.placement.Secrets.Generations[name])
-	return b.withClient(certRoost, func(r *kube.Client) error {
+func (r *reconciler) rewriteSecrets(ctx context.Context) error {
+	generation := strconv.Itoa(r.placement.Secrets.Generations[name])
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		for next := ""; ; {
 			var page struct {
 				Metadata struct{ Continue string }
@@ -114,7 +114,7 @@ func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 					}
 				}
 			}
-			if err := r.Get(ctx, "/api/v1/secrets?limit=50&continue="+url.QueryEscape(next), &page); err != nil {
+			if err := client.Get(ctx, "/api/v1/secrets?limit=50&continue="+url.QueryEscape(next), &page); err != nil {
 				return err
 			}
 			for _, s := range page.Items {
@@ -124,7 +124,7 @@ func (b *reconciler) rewriteSecrets(ctx context.Context) error {
 					patch["data"] = kube.Object{"token": nil}
 					patch["metadata"] = kube.Object{"annotations": kube.Object{tokenAnnotation: generation}}
 				}
-				err := r.MergePatch(ctx, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
+				err := client.MergePatch(ctx, "/api/v1/namespaces/"+m.Namespace+"/secrets/"+m.Name, patch)
 				if kube.IgnoreNotFound(err) != nil {
 					return fmt.Errorf("cannot rewrite the Secret %s/%s: %w", m.Namespace, m.Name, err)
 				}

@@ -23,23 +23,23 @@ func (p plan) serviceRoute() []string {
 
 // hasServiceRoute detects that the kernel has deleted the route with its source address, as it does when a DHCP
 // address loses its link. While kube-proxy is starting or the address is missing, nothing can be done.
-func (b *reconciler) hasServiceRoute(ctx context.Context) error {
-	services, err := netip.ParsePrefix(b.spec.Services)
+func (r *reconciler) hasServiceRoute(ctx context.Context) error {
+	services, err := netip.ParsePrefix(r.spec.Services)
 	if err != nil {
 		return err
 	}
-	table, err := os.ReadFile(b.path("proc/net/route")) // see proc_net(5)
+	table, err := os.ReadFile(r.path("proc/net/route")) // see proc_net(5)
 	entry := fmt.Sprintf("\nlo\t%08X\t", binary.NativeEndian.Uint32(services.Masked().Addr().AsSlice()))
-	if err != nil || strings.Contains(string(table), entry) || !slices.Contains(b.Machine.Addresses(), b.address) {
+	if err != nil || strings.Contains(string(table), entry) || !slices.Contains(r.Machine.Addresses(), r.address) {
 		return nil
 	}
-	if state, _ := b.Machine.UnitState(ctx, "kube-proxy.service"); state != "active" {
+	if state, _ := r.Machine.UnitState(ctx, "kube-proxy.service"); state != "active" {
 		return nil
 	}
 	return fmt.Errorf("this host has no route to the services at %s", services)
 }
 
 // restoreServiceRoute restarts kube-proxy, whose unit adds the route. Its rules stay in effect meanwhile.
-func (b *reconciler) restoreServiceRoute(ctx context.Context) error {
-	return b.Machine.StartUnit(ctx, "kube-proxy.service")
+func (r *reconciler) restoreServiceRoute(ctx context.Context) error {
+	return r.Machine.StartUnit(ctx, "kube-proxy.service")
 }

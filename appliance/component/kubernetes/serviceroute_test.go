@@ -19,8 +19,8 @@ func TestServiceRoute(t *testing.T) {
 		if err := (component.File{Path: "proc/net/route", Mode: 0o644, Text: test.table}).Write(m.root); err != nil {
 			t.Fatal(err)
 		}
-		b := &reconciler{Host: h, plan: plan{spec: wanted().Kubernetes.Defaults(), address: test.address}}
-		if err := b.hasServiceRoute(t.Context()); (err != nil) != test.missing {
+		r := &reconciler{Agent: h, plan: plan{spec: wanted().Kubernetes.Defaults(), address: test.address}}
+		if err := r.hasServiceRoute(t.Context()); (err != nil) != test.missing {
 			t.Errorf("%+v: got %v", test, err)
 		}
 	}

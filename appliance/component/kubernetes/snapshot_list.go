@@ -32,8 +32,8 @@ type snapshotContent struct {
 // Snapshots returns the complete snapshots of Roost's driver that are not about to be deleted.
 func (c Claims) Snapshots(ctx context.Context) (all []Snapshot, err error) {
 	var contents map[string]snapshotContent
-	err = c.with(ctx, func(r *kube.Client) (err error) {
-		contents, err = kube.ListByName(ctx, r, "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
+	err = c.with(ctx, func(client *kube.Client) (err error) {
+		contents, err = kube.ListByName(ctx, client, "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
 			func(c *snapshotContent) kube.Meta { return c.Metadata })
 		return err
 	})

@@ -29,19 +29,19 @@ func (p plan) snapshotUnits() []component.Unit {
 
 // snapshotControllerStep returns the step that starts Roost's snapshot controller, or stops it for a user's. It also
 // waits for the CRDs, without which the controller exits.
-func (b *reconciler) snapshotControllerStep() component.Step {
-	start, wanted := b.start(snapshotController), false
+func (r *reconciler) snapshotControllerStep() component.Step {
+	start, wanted := r.start(snapshotController), false
 	step := start
 	step.Check = func(ctx context.Context) error {
 		crd := &installed{}
-		err := b.withClient(certRoost, func(r *kube.Client) error { return r.Get(ctx, snapshotCRD, crd) })
+		err := r.withClient(certRoost, func(client *kube.Client) error { return client.Get(ctx, snapshotCRD, crd) })
 		if err := kube.IgnoreNotFound(err); err != nil {
 			return err
 		}
 		if wanted = !crd.isUsersCRD(); wanted {
 			return start.Check(ctx)
 		}
-		state, err := b.Machine.UnitState(ctx, snapshotController)
+		state, err := r.Machine.UnitState(ctx, snapshotController)
 		if state == "active" || state == "activating" {
 			return errors.New("the snapshot controller must stop, because the cluster does not have Roost's CRDs")
 		}
@@ -51,7 +51,7 @@ func (b *reconciler) snapshotControllerStep() component.Step {
 		if wanted {
 			return start.Apply(ctx)
 		}
-		return b.Machine.StopUnit(ctx, snapshotController)
+		return r.Machine.StopUnit(ctx, snapshotController)
 	}
 	return step
 }

@@ -75,32 +75,32 @@ type podOwner struct {
 func (g nodePod) String() string { return g.Metadata.Namespace + "/" + g.Metadata.Name }
 
 // Stop reports the effects of a restart of this host on its pods.
-func (h *Host) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
-	p, err := h.plan(c)
+func (a *Agent) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
+	p, err := a.plan(c)
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
-	b := &reconciler{Host: h, plan: p}
+	r := &reconciler{Agent: a, plan: p}
 	var pods []nodePod
-	err = b.withClient(certKubelet, func(r *kube.Client) (err error) {
-		if pods, err = podsOf(ctx, r, h.Node); err != nil {
+	err = r.withClient(certKubelet, func(client *kube.Client) (err error) {
+		if pods, err = podsOf(ctx, client, a.Node); err != nil {
 			return err
 		}
-		return pinPods(ctx, r, pods, h.usedLocalVolumes())
+		return pinPods(ctx, client, pods, a.usedLocalVolumes())
 	})
 	if err != nil {
 		return api.RestartImpact{}, errors.Join(errors.New("cannot list the pods of this host"), err)
 	}
 	movable := false
 	if slices.ContainsFunc(pods, nodePod.moves) {
-		err = b.withClient(certProxy, func(r *kube.Client) (err error) { // the kubelet may read only its own node
-			movable, err = hasOtherNode(ctx, r, h.Node, p.alone)
+		err = r.withClient(certProxy, func(client *kube.Client) (err error) { // the kubelet may read only its own node
+			movable, err = hasOtherNode(ctx, client, a.Node, p.alone)
 			return err
 		})
 	}
 	grace := p.spec.Kubelet.Grace()
 	impact := stops(pods, p.alone, movable, grace-criticalGrace(grace))
-	impact.Blockers = h.strandedBlockers()
+	impact.Blockers = a.strandedBlockers()
 	return impact, err
 }
 

@@ -72,57 +72,57 @@ type pullVerdict struct {
 	at       time.Time
 }
 
-// CheckStop is like [Host.Stop], and first looks for stranded pods. That may use the uplink, so Stop only repeats the
+// CheckStop is like [Agent.Stop], and first looks for stranded pods. That may use the uplink, so Stop only repeats the
 // result.
-func (h *Host) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
+func (a *Agent) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpact, error) {
 	var stranded map[string]string
-	err := h.asNode(c, func(r *kube.Client) error {
-		pods, err := podsOf(ctx, r, h.Node)
+	err := a.asNode(c, func(client *kube.Client) error {
+		pods, err := podsOf(ctx, client, a.Node)
 		if err == nil {
-			stranded, err = h.findStranded(ctx, c, r, pods)
+			stranded, err = a.findStranded(ctx, c, client, pods)
 		}
 		return err
 	})
 	if err == nil {
-		h.mu.Lock()
-		h.stranded = blockedEvictions{at: h.Now(), pods: slices.Sorted(maps.Values(stranded))}
-		h.mu.Unlock()
+		a.mu.Lock()
+		a.stranded = blockedEvictions{at: a.Now(), pods: slices.Sorted(maps.Values(stranded))}
+		a.mu.Unlock()
 	}
-	impact, err := h.Stop(ctx, c)
-	if impact.Blockers = h.strandedBlockers(); impact.Blockers != nil {
+	impact, err := a.Stop(ctx, c)
+	if impact.Blockers = a.strandedBlockers(); impact.Blockers != nil {
 		return impact, nil
 	}
 	return impact, err
 }
 
-// strandedBlockers returns the result of a recent [Host.CheckStop].
-func (h *Host) strandedBlockers() []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if len(h.stranded.pods) == 0 || h.Now().Sub(h.stranded.at).Abs() > strandedGrace {
+// strandedBlockers returns the result of a recent [Agent.CheckStop].
+func (a *Agent) strandedBlockers() []string {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.stranded.pods) == 0 || a.Now().Sub(a.stranded.at).Abs() > strandedGrace {
 		return nil
 	}
-	return []string{h.stranded.summary()}
+	return []string{a.stranded.summary()}
 }
 
 // findStranded returns the stranded ones among the pods of this node, each with the reason.
-func (h *Host) findStranded(
+func (a *Agent) findStranded(
 	ctx context.Context, c *spec.Config, node *kube.Client, pods []nodePod,
 ) (map[string]string, error) {
 	// Nodes may reach registries that the site's registry does not use.
-	own, _ := os.ReadDir(filepath.Join("/", h.Root, userRegistriesDir))
-	if h.CheckPull == nil || !c.Kubernetes.UsesSiteRegistry() || len(own) > 0 {
+	own, _ := os.ReadDir(filepath.Join("/", a.Root, userRegistriesDir))
+	if a.CheckPull == nil || !c.Kubernetes.UsesSiteRegistry() || len(own) > 0 {
 		return nil, nil
 	}
 	pods = slices.Clone(pods)
-	if err := pinPods(ctx, node, pods, h.usedLocalVolumes()); err != nil {
+	if err := pinPods(ctx, node, pods, a.usedLocalVolumes()); err != nil {
 		return nil, err
 	}
 	pods = slices.DeleteFunc(pods, func(p nodePod) bool {
 		return !p.moves() || p.Status.Phase != "Running" || p.Metadata.Deleted != ""
 	})
-	verdicts, others := h.checkPulls(ctx, pods), sync.OnceValues(func() ([]imageNode, error) {
-		return h.otherNodes(ctx, c)
+	verdicts, others := a.checkPulls(ctx, pods), sync.OnceValues(func() ([]imageNode, error) {
+		return a.otherNodes(ctx, c)
 	})
 	stranded := map[string]string{}
 	for _, p := range pods {
@@ -131,7 +131,7 @@ func (h *Host) findStranded(
 			if i.PullPolicy == "Never" {
 				obstacle = "its pull policy is Never"
 			}
-			if obstacle == "" || h.isBuiltIn(i) {
+			if obstacle == "" || a.isBuiltIn(i) {
 				continue
 			}
 			nodes, err := others()
@@ -156,8 +156,8 @@ func strandedReason(p nodePod, i podImage, node, obstacle string) string {
 }
 
 // isBuiltIn reports whether every node has an image from its release, and does not pull it.
-func (h *Host) isBuiltIn(i podImage) bool {
-	return i.PullPolicy != "Always" && i.isAmong(h.containers())
+func (a *Agent) isBuiltIn(i podImage) bool {
+	return i.PullPolicy != "Always" && i.isAmong(a.containers())
 }
 
 func (i podImage) isAmong(names []string) bool {
@@ -170,14 +170,14 @@ func (i podImage) isAmong(names []string) bool {
 
 // checkPulls asks the site for the images of pods, all at once, because each may wait for a timeout. If the site does
 // not respond, nothing is known against an image: the restart may be the fix.
-func (h *Host) checkPulls(ctx context.Context, pods []nodePod) map[pullRequest]pullVerdict {
-	h.mu.Lock()
-	last := h.verdicts // never modified
-	h.mu.Unlock()
+func (a *Agent) checkPulls(ctx context.Context, pods []nodePod) map[pullRequest]pullVerdict {
+	a.mu.Lock()
+	last := a.verdicts // never modified
+	a.mu.Unlock()
 	var requests []pullRequest
 	for _, p := range pods {
 		for _, i := range p.images() {
-			if i.PullPolicy != "Never" && !h.isBuiltIn(i) && !slices.Contains(requests, p.request(i)) {
+			if i.PullPolicy != "Never" && !a.isBuiltIn(i) && !slices.Contains(requests, p.request(i)) {
 				requests = append(requests, p.request(i))
 			}
 		}
@@ -185,7 +185,7 @@ func (h *Host) checkPulls(ctx context.Context, pods []nodePod) map[pullRequest]p
 	results := make([]pullVerdict, len(requests))
 	var group sync.WaitGroup
 	for at, q := range requests {
-		age := h.Now().Sub(last[q].at).Abs()
+		age := a.Now().Sub(last[q].at).Abs()
 		if age < strandedGrace {
 			results[at] = last[q]
 		}
@@ -193,10 +193,10 @@ func (h *Host) checkPulls(ctx context.Context, pods []nodePod) map[pullRequest]p
 			continue
 		}
 		group.Go(func() {
-			if obstacle, err := h.CheckPull(ctx, q.image, q.hasSecret); err == nil {
-				results[at] = pullVerdict{obstacle, h.Now()}
+			if obstacle, err := a.CheckPull(ctx, q.image, q.hasSecret); err == nil {
+				results[at] = pullVerdict{obstacle, a.Now()}
 			} else {
-				h.Log.Warn("cannot determine whether other nodes can pull an image", "error", err)
+				a.Log.Warn("cannot determine whether other nodes can pull an image", "error", err)
 			}
 		})
 	}
@@ -205,9 +205,9 @@ func (h *Host) checkPulls(ctx context.Context, pods []nodePod) map[pullRequest]p
 	for at, q := range requests {
 		verdicts[q] = results[at]
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.verdicts = verdicts
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.verdicts = verdicts
 	return verdicts
 }
 
@@ -225,18 +225,18 @@ type imageNode struct {
 }
 
 // otherNodes returns all nodes but this one, sorted by name.
-func (h *Host) otherNodes(ctx context.Context, c *spec.Config) (list []imageNode, err error) {
-	p, err := h.plan(c)
+func (a *Agent) otherNodes(ctx context.Context, c *spec.Config) (list []imageNode, err error) {
+	p, err := a.plan(c)
 	if err != nil {
 		return nil, err
 	}
 	var nodes map[string]imageNode
-	err = (&reconciler{Host: h, plan: p}).withClient(certProxy, func(r *kube.Client) (err error) {
-		nodes, err = kube.ListByName(ctx, r, "/api/v1/nodes", func(n *imageNode) kube.Meta { return n.Metadata })
+	err = (&reconciler{Agent: a, plan: p}).withClient(certProxy, func(client *kube.Client) (err error) {
+		nodes, err = kube.ListByName(ctx, client, "/api/v1/nodes", func(n *imageNode) kube.Meta { return n.Metadata })
 		return err
 	})
 	for _, key := range slices.Sorted(maps.Keys(nodes)) {
-		if n := nodes[key]; n.Metadata.Name != h.Node {
+		if n := nodes[key]; n.Metadata.Name != a.Node {
 			list = append(list, n)
 		}
 	}

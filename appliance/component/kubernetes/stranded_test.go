@@ -12,10 +12,10 @@ import (
 	"roost/appliance/component"
 )
 
-var _ component.StopChecker = (*Host)(nil)
+var _ component.StopChecker = (*Agent)(nil)
 
 // strandedHost returns a host whose site has only the image "cached", and no uplink.
-func strandedHost(t *testing.T) (h *Host, put func(spec, node string)) {
+func strandedHost(t *testing.T) (h *Agent, put func(spec, node string)) {
 	h, _, c := newHostOf(t)
 	follow(t, h)
 	if err := ensure(t, h, wanted()); err != nil {

@@ -39,23 +39,23 @@ func obsoletePods(pods map[string]kube.Pod) []kube.Meta {
 }
 
 // deleteObsoletePods deletes pods for a limited time. It leaves the others, and any that fail, to the next pass.
-func (b *reconciler) deleteObsoletePods(ctx context.Context) error {
-	pods, _ := b.Enforcer.Pods()
+func (r *reconciler) deleteObsoletePods(ctx context.Context) error {
+	pods, _ := r.Enforcer.Pods()
 	obsolete := obsoletePods(pods)
 	if len(obsolete) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	return b.withClient(certRoost, func(r *kube.Client) error {
+	return r.withClient(certRoost, func(client *kube.Client) error {
 		for _, m := range obsolete {
 			path := "/api/v1/namespaces/" + url.PathEscape(m.Namespace) + "/pods/" + url.PathEscape(m.Name)
-			err := forceDelete(ctx, r, path, kube.Object{"uid": m.UID})
+			err := forceDelete(ctx, client, path, kube.Object{"uid": m.UID})
 			if ctx.Err() != nil {
 				break
 			}
 			if err != nil && !errors.Is(err, kube.ErrNotFound) {
-				b.Log.Debug("cannot delete a terminated pod", "namespace", m.Namespace, "pod", m.Name, "error", err)
+				r.Log.Debug("cannot delete a terminated pod", "namespace", m.Namespace, "pod", m.Name, "error", err)
 			}
 		}
 		return nil

@@ -27,29 +27,29 @@ const (
 
 // TestWorkload runs a pod on a node for roost site verify, and connects to it from this host, which must be a server.
 // It waits up to timeout for the pod, and then removes it.
-func (h *Host) TestWorkload(ctx context.Context, c *spec.Config, node string, timeout time.Duration) error {
-	if !h.Wanted(c) {
+func (a *Agent) TestWorkload(ctx context.Context, c *spec.Config, node string, timeout time.Duration) error {
+	if !a.Wanted(c) {
 		return errors.New("this host does not run Kubernetes")
 	}
-	p, err := h.plan(c)
-	image, missing := h.container("coredns")
+	p, err := a.plan(c)
+	image, missing := a.container("coredns")
 	if err := errors.Join(err, missing); err != nil {
 		return err
 	}
-	r, err := (&reconciler{Host: h, plan: p}).api(certRoost)
+	client, err := (&reconciler{Agent: a, plan: p}).api(certRoost)
 	if err != nil {
 		return err
 	}
-	defer r.Close()
-	return runTestPod(ctx, r, node, testPod(node, imageOn(ctx, r, node, image), h.hasVolumes(c)), timeout)
+	defer client.Close()
+	return runTestPod(ctx, client, node, testPod(node, imageOn(ctx, client, node, image), a.hasVolumes(c)), timeout)
 }
 
 // imageOn returns the tag of an image that a node has, because the node may run another release.
-func imageOn(ctx context.Context, r *kube.Client, node, image string) string {
+func imageOn(ctx context.Context, client *kube.Client, node, image string) string {
 	var n struct {
 		Status struct{ Images []struct{ Names []string } }
 	}
-	_ = r.Get(ctx, kube.NodePath(node), &n) // the pod then reports what is wrong
+	_ = client.Get(ctx, kube.NodePath(node), &n) // the pod then reports what is wrong
 	found := image
 	for _, entry := range n.Status.Images {
 		for _, name := range entry.Names {
@@ -106,24 +106,26 @@ func testPod(node, image string, hasVolume bool) kube.Object {
 	}
 }
 
-func runTestPod(ctx context.Context, r *kube.Client, node string, manifest kube.Object, timeout time.Duration) error {
+func runTestPod(
+	ctx context.Context, client *kube.Client, node string, manifest kube.Object, timeout time.Duration,
+) error {
 	remove := func() error { // also those of an interrupted test
 		selector := url.QueryEscape(testLabel + "=" + node)
-		return r.Do(ctx, http.MethodDelete, testNamespace+"/pods?labelSelector="+selector, "", nil, nil)
+		return client.Do(ctx, http.MethodDelete, testNamespace+"/pods?labelSelector="+selector, "", nil, nil)
 	}
 	if err := remove(); err != nil {
 		return err
 	}
-	if err := r.Apply(ctx, manifest); err != nil {
+	if err := client.Apply(ctx, manifest); err != nil {
 		return err
 	}
 	name := manifest["metadata"].(kube.Object)["name"].(string)
-	failure := retryFor(ctx, timeout, func() error { return reachTestPod(ctx, r, name) })
+	failure := retryFor(ctx, timeout, func() error { return reachTestPod(ctx, client, name) })
 	if err := errors.Join(failure, remove()); err != nil {
 		return err
 	}
 	return retryFor(ctx, timeout, func() error {
-		err := r.Get(ctx, testNamespace+"/pods/"+name, nil)
+		err := client.Get(ctx, testNamespace+"/pods/"+name, nil)
 		if errors.Is(err, kube.ErrNotFound) {
 			return nil
 		}
@@ -139,13 +141,13 @@ func retryFor(ctx context.Context, timeout time.Duration, f func() error) error 
 	}
 }
 
-func reachTestPod(ctx context.Context, r *kube.Client, name string) error {
+func reachTestPod(ctx context.Context, client *kube.Client, name string) error {
 	var p kube.Pod
-	if err := r.Get(ctx, testNamespace+"/pods/"+name, &p); err != nil {
+	if err := client.Get(ctx, testNamespace+"/pods/"+name, &p); err != nil {
 		return err
 	}
 	if !p.IsReady() {
-		return fmt.Errorf("the pod is not ready, in the state %s%s", podState(&p), lastWarning(ctx, r, name))
+		return fmt.Errorf("the pod is not ready, in the state %s%s", podState(&p), lastWarning(ctx, client, name))
 	}
 	dialer := net.Dialer{Timeout: 3 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(p.Status.PodIP, strconv.Itoa(testPort)))
@@ -156,10 +158,10 @@ func reachTestPod(ctx context.Context, r *kube.Client, name string) error {
 }
 
 // lastWarning returns the message of a pod's last warning event as a suffix, or "".
-func lastWarning(ctx context.Context, r *kube.Client, name string) string {
+func lastWarning(ctx context.Context, client *kube.Client, name string) string {
 	var events kube.List[struct{ Message string }]
 	selector := url.QueryEscape("type=Warning,involvedObject.name=" + name)
-	if r.Get(ctx, testNamespace+"/events?fieldSelector="+selector, &events) != nil || len(events.Items) == 0 {
+	if client.Get(ctx, testNamespace+"/events?fieldSelector="+selector, &events) != nil || len(events.Items) == 0 {
 		return ""
 	}
 	return ": " + events.Items[len(events.Items)-1].Message

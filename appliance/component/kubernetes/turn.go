@@ -21,19 +21,19 @@ const (
 )
 
 // startAPIServer returns the step that starts the API server. One that is ready waits for its turn to restart.
-func (b *reconciler) startAPIServer() component.Step {
-	step := b.start("kube-apiserver.service")
-	if b.alone {
+func (r *reconciler) startAPIServer() component.Step {
+	step := r.start("kube-apiserver.service")
+	if r.alone {
 		return step
 	}
 	restart := step.Apply
-	step.Serves = b.runsPods
+	step.Serves = r.runsPods
 	step.Apply = func(ctx context.Context) error {
-		if b.apiReady(ctx) != nil {
+		if r.apiReady(ctx) != nil {
 			return restart(ctx)
 		}
-		return b.withClient(certRoost, func(r *kube.Client) error {
-			b.turn = takeTurn(ctx, r, b.node)
+		return r.withClient(certRoost, func(client *kube.Client) error {
+			r.turn = takeTurn(ctx, client, r.node)
 			if err := ctx.Err(); err != nil {
 				return err
 			}
@@ -42,12 +42,12 @@ func (b *reconciler) startAPIServer() component.Step {
 			}
 			within, cancel := context.WithTimeout(ctx, turnTimeout)
 			defer cancel()
-			for step.Check(within) != nil || b.apiReady(within) != nil {
+			for step.Check(within) != nil || r.apiReady(within) != nil {
 				if !sleep.For(within, time.Second) {
 					break
 				}
 			}
-			b.finishTurn(ctx, r)
+			r.finishTurn(ctx, client)
 			return nil
 		})
 	}
@@ -55,26 +55,26 @@ func (b *reconciler) startAPIServer() component.Step {
 }
 
 // finishTurn ends the turn of this server once the proxies have noticed its return.
-func (b *reconciler) finishTurn(ctx context.Context, r *kube.Client) {
+func (r *reconciler) finishTurn(ctx context.Context, client *kube.Client) {
 	if sleep.For(ctx, 2*time.Second) {
-		endTurn(ctx, r, b.turn)
+		endTurn(ctx, client, r.turn)
 	}
 	if ctx.Err() == nil {
-		b.turn = ""
+		r.turn = ""
 	}
 }
 
 // checkAPI is apiReady, and also ends a turn that a new configuration or placement has interrupted.
-func (b *reconciler) checkAPI(ctx context.Context) error {
-	if err := b.apiReady(ctx); err != nil || b.turn == "" {
+func (r *reconciler) checkAPI(ctx context.Context) error {
+	if err := r.apiReady(ctx); err != nil || r.turn == "" {
 		return err
 	}
-	return b.withClient(certRoost, func(r *kube.Client) error { b.finishTurn(ctx, r); return nil })
+	return r.withClient(certRoost, func(client *kube.Client) error { r.finishTurn(ctx, client); return nil })
 }
 
 // takeTurn waits until it has created the Lease, and returns its UID. It returns "" if the API fails for turnTimeout,
 // because the restart may be what repairs it.
-func takeTurn(ctx context.Context, r *kube.Client, holder string) (uid string) {
+func takeTurn(ctx context.Context, client *kube.Client, holder string) (uid string) {
 	body, _ := json.Marshal(kube.Object{"metadata": kube.Object{"name": turnName},
 		"spec": kube.Object{"holderIdentity": holder}})
 	for seen, since := "", time.Now(); ; {
@@ -82,9 +82,9 @@ func takeTurn(ctx context.Context, r *kube.Client, holder string) (uid string) {
 			Metadata struct{ UID string }
 			Spec     struct{ HolderIdentity string }
 		}
-		err := r.Do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease)
+		err := client.Do(ctx, http.MethodPost, turnLeases, "application/json", body, &lease)
 		if err != nil {
-			err = r.Get(ctx, turnLeases+"/"+turnName, &lease)
+			err = client.Get(ctx, turnLeases+"/"+turnName, &lease)
 		}
 		switch uid = lease.Metadata.UID; {
 		case lease.Spec.HolderIdentity == holder: // also after an interrupted turn
@@ -95,7 +95,7 @@ func takeTurn(ctx context.Context, r *kube.Client, holder string) (uid string) {
 		case uid == "" || time.Since(since) > 2*turnTimeout:
 			return ""
 		default:
-			endTurn(ctx, r, uid)
+			endTurn(ctx, client, uid)
 		}
 		if !sleep.For(ctx, time.Second) {
 			return ""
@@ -104,8 +104,8 @@ func takeTurn(ctx context.Context, r *kube.Client, holder string) (uid string) {
 }
 
 // endTurn deletes the Lease, unless another server holds it by now. After an error it expires.
-func endTurn(ctx context.Context, r *kube.Client, uid string) {
+func endTurn(ctx context.Context, client *kube.Client, uid string) {
 	if uid != "" {
-		_ = forceDelete(ctx, r, turnLeases+"/"+turnName, kube.Object{"uid": uid})
+		_ = forceDelete(ctx, client, turnLeases+"/"+turnName, kube.Object{"uid": uid})
 	}
 }

@@ -68,13 +68,13 @@ func TestTurns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r, began := kube.NewClient("", test.api), time.Now()
+				client, began := kube.NewClient("", test.api), time.Now()
 				var servers sync.WaitGroup
 				for _, server := range []string{"a", "b", "c"} {
 					servers.Go(func() {
-						uid := takeTurn(t.Context(), r, server)
+						uid := takeTurn(t.Context(), client, server)
 						time.Sleep(restart)
-						endTurn(t.Context(), r, uid)
+						endTurn(t.Context(), client, uid)
 					})
 				}
 				servers.Wait()

@@ -12,9 +12,9 @@ import (
 )
 
 // isUninstalled returns nil if Kubernetes is not installed on the running machine.
-func (h *Host) isUninstalled(context.Context) error {
+func (a *Agent) isUninstalled(context.Context) error {
 	for _, dir := range []string{runDir, unitDir + "/kubelet.service", netFile} {
-		if _, err := os.Stat(filepath.Join("/", h.Root, dir)); err == nil {
+		if _, err := os.Stat(filepath.Join("/", a.Root, dir)); err == nil {
 			return fmt.Errorf("not removed yet: /%s", dir)
 		}
 	}
@@ -23,20 +23,20 @@ func (h *Host) isUninstalled(context.Context) error {
 
 // uninstall stops Kubernetes and removes its configuration. It keeps keys and state, in case the host runs Kubernetes
 // again.
-func (h *Host) uninstall(ctx context.Context) error {
-	h.observe(func(s *api.KubernetesStatus) { *s = api.KubernetesStatus{} })
-	h.Enforcer.SetTarget(nil)
-	if h.Metrics != nil {
-		h.Metrics.SetTarget(nil)
+func (a *Agent) uninstall(ctx context.Context) error {
+	a.observe(func(s *api.KubernetesStatus) { *s = api.KubernetesStatus{} })
+	a.Enforcer.SetTarget(nil)
+	if a.Metrics != nil {
+		a.Metrics.SetTarget(nil)
 	}
 	everything := plan{roles: roles{control: true, member: true}, volumes: true, snapshots: true, ingress: true}
-	everything.localDriver = h.hasLocalDriver()
+	everything.localDriver = a.hasLocalDriver()
 	for _, u := range slices.Backward(everything.units()) {
-		if err := h.removeUnit(ctx, u.Name); err != nil {
+		if err := a.removeUnit(ctx, u.Name); err != nil {
 			return err
 		}
 	}
-	if err := h.Machine.StopUnit(ctx, "kubepods.slice"); err != nil { // pods outlive the kubelet
+	if err := a.Machine.StopUnit(ctx, "kubepods.slice"); err != nil { // pods outlive the kubelet
 		return err
 	}
 	program := ""
@@ -44,11 +44,11 @@ func (h *Host) uninstall(ctx context.Context) error {
 		// kube-proxy does not remove its tables, which affect ports of this host
 		program += "table " + name + " {\n}\ndelete table " + name + "\n"
 	}
-	if err := h.Machine.Load(ctx, program); err != nil {
+	if err := a.Machine.Load(ctx, program); err != nil {
 		return err
 	}
 	for _, dir := range []string{netFile, runtimeExtra, runDir} {
-		if err := os.RemoveAll(filepath.Join("/", h.Root, dir)); err != nil {
+		if err := os.RemoveAll(filepath.Join("/", a.Root, dir)); err != nil {
 			return err
 		}
 	}
@@ -56,9 +56,9 @@ func (h *Host) uninstall(ctx context.Context) error {
 }
 
 // removeUnit stops a unit and deletes its file.
-func (h *Host) removeUnit(ctx context.Context, unit string) error {
-	if err := h.Machine.StopUnit(ctx, unit); err != nil {
+func (a *Agent) removeUnit(ctx context.Context, unit string) error {
+	if err := a.Machine.StopUnit(ctx, unit); err != nil {
 		return err
 	}
-	return os.RemoveAll(filepath.Join("/", h.Root, unitDir, unit))
+	return os.RemoveAll(filepath.Join("/", a.Root, unitDir, unit))
 }

@@ -15,8 +15,8 @@ import (
 const versionFile = "version"
 
 // version returns the Kubernetes version of the running release; empty if the release does not declare it.
-func (h *Host) version() string {
-	for _, c := range h.Image {
+func (a *Agent) version() string {
+	for _, c := range a.Image {
 		if c.Name == name {
 			return c.Version
 		}
@@ -26,31 +26,31 @@ func (h *Host) version() string {
 
 // versionSkewStep checks that this control plane can use the data of the previous one. It precedes the API server, so
 // that a failed trial boot rolls back with the store untouched.
-func (b *reconciler) versionSkewStep() component.Step {
+func (r *reconciler) versionSkewStep() component.Step {
 	check := func(context.Context) error {
-		last, err := b.Keys.Read(versionFile)
+		last, err := r.Keys.Read(versionFile)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		return checkVersionSkew(string(last), b.version())
+		return checkVersionSkew(string(last), r.version())
 	}
 	return component.Step{Name: "version", Check: check, Apply: check, Permanent: true}
 }
 
 // recordVersionStep records the running version.
-func (b *reconciler) recordVersionStep() component.Step {
+func (r *reconciler) recordVersionStep() component.Step {
 	return component.Step{
 		Name: "version record",
 		Check: func(context.Context) error {
-			if last := string(b.read(versionFile)); last != b.version() {
-				return fmt.Errorf("recorded version is %q, running is %q", last, b.version())
+			if last := string(r.read(versionFile)); last != r.version() {
+				return fmt.Errorf("recorded version is %q, running is %q", last, r.version())
 			}
 			return nil
 		},
-		Apply: func(context.Context) error { return b.Keys.Write(versionFile, []byte(b.version())) },
+		Apply: func(context.Context) error { return r.Keys.Write(versionFile, []byte(r.version())) },
 	}
 }
 

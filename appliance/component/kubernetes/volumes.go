@@ -38,51 +38,51 @@ const (
 )
 
 // hasVolumes reports whether the pods of this host have volumes on Ceph.
-func (h *Host) hasVolumes(c *spec.Config) bool {
-	return component.MountsPodVolumes(c, h.Witness) &&
-		slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == volumesPart })
+func (a *Agent) hasVolumes(c *spec.Config) bool {
+	return component.MountsPodVolumes(c, a.Witness) &&
+		slices.ContainsFunc(a.Image, func(part images.Component) bool { return part.Name == volumesPart })
 }
 
 // volumeSteps returns the steps that start the volume driver.
-func (b *reconciler) volumeSteps() []component.Step {
-	if !b.volumes && b.witness {
-		return []component.Step{{Name: "former Ceph access", Check: b.deleteVolumeKey}}
+func (r *reconciler) volumeSteps() []component.Step {
+	if !r.volumes && r.witness {
+		return []component.Step{{Name: "former Ceph access", Check: r.deleteVolumeKey}}
 	}
-	if !b.volumes {
+	if !r.volumes {
 		return nil
 	}
-	fetch := component.Step{Name: "Ceph access", Check: b.hasVolumeAccess, Apply: b.fetchVolumeAccess}
-	steps := []component.Step{component.PerGeneration(fetch, b.Keys, b.cephGeneration),
-		{Name: "Ceph monitors", Check: b.followMonitors},
-		{Name: "Ceph blocklist", Check: b.isNotBlocklisted, Limit: 10 * time.Minute}}
-	for _, u := range b.volumeUnits() {
+	fetch := component.Step{Name: "Ceph access", Check: r.hasVolumeAccess, Apply: r.fetchVolumeAccess}
+	steps := []component.Step{component.PerGeneration(fetch, r.Keys, r.cephGeneration),
+		{Name: "Ceph monitors", Check: r.followMonitors},
+		{Name: "Ceph blocklist", Check: r.isNotBlocklisted, Limit: 10 * time.Minute}}
+	for _, u := range r.volumeUnits() {
 		if u.Name == snapshotController {
-			steps = append(steps, b.snapshotControllerStep())
+			steps = append(steps, r.snapshotControllerStep())
 		} else {
-			steps = append(steps, b.start(u.Name))
+			steps = append(steps, r.start(u.Name))
 		}
 	}
-	return append(steps, component.Step{Name: "volumes", Check: b.volumesServed, Limit: 2 * time.Minute})
+	return append(steps, component.Step{Name: "volumes", Check: r.volumesServed, Limit: 2 * time.Minute})
 }
 
 // deleteVolumeKey deletes the key that a witness has from an earlier release, or from its time with ceph.monitor.
-func (b *reconciler) deleteVolumeKey(context.Context) error {
-	if err := os.Remove(b.path(keyDir + "/" + volumesKey)); !errors.Is(err, fs.ErrNotExist) {
+func (r *reconciler) deleteVolumeKey(context.Context) error {
+	if err := os.Remove(r.path(keyDir + "/" + volumesKey)); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-func (b *reconciler) hasVolumeAccess(context.Context) error {
-	if b.read(volumesConf) == nil || b.read(volumesKey) == nil {
+func (r *reconciler) hasVolumeAccess(context.Context) error {
+	if r.read(volumesConf) == nil || r.read(volumesKey) == nil {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
 	return nil
 }
 
 // fetchVolumeAccess requests the Ceph credentials for Kubernetes from the site.
-func (b *reconciler) fetchVolumeAccess(ctx context.Context) error {
-	material, err := b.Ceph(ctx, api.CredentialRequest{Schema: 1})
+func (r *reconciler) fetchVolumeAccess(ctx context.Context) error {
+	material, err := r.Ceph(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
 	}
@@ -91,10 +91,10 @@ func (b *reconciler) fetchVolumeAccess(ctx context.Context) error {
 		return err
 	}
 	for name, text := range map[string][]byte{volumesConf: conf, volumesKey: keyring} {
-		if bytes.Equal(b.read(name), text) {
+		if bytes.Equal(r.read(name), text) {
 			continue
 		}
-		if err := b.Keys.Write(name, text); err != nil {
+		if err := r.Keys.Write(name, text); err != nil {
 			return err
 		}
 	}
@@ -127,22 +127,22 @@ rbd_blocklist_expire_seconds = 315360000
 
 // followMonitors writes the monitors of the placement to ceph.conf, without the site. Ceph's programs read the file at
 // each call, and attached volumes follow the monitor map. While the placement has no monitor, the last ones remain.
-func (b *reconciler) followMonitors(context.Context) error {
-	have := b.read(volumesConf)
+func (r *reconciler) followMonitors(context.Context) error {
+	have := r.read(volumesConf)
 	setting := func(name string) string {
 		_, rest, _ := strings.Cut(string(have), "\n"+name+" = ")
 		value, _, _ := strings.Cut(rest, "\n")
 		return value
 	}
-	want := renderVolumesConf(setting("fsid"), cmp.Or(b.Placement().MonHost(), setting("mon_host")))
+	want := renderVolumesConf(setting("fsid"), cmp.Or(r.Placement().MonHost(), setting("mon_host")))
 	if have == nil || bytes.Equal(have, want) {
 		return nil
 	}
-	return b.Keys.Write(volumesConf, want)
+	return r.Keys.Write(volumesConf, want)
 }
 
 // volumesServed returns nil if the driver is registered with the kubelet of this host.
-func (b *reconciler) volumesServed(ctx context.Context) error {
+func (r *reconciler) volumesServed(ctx context.Context) error {
 	node := struct {
 		Spec struct {
 			Drivers []struct {
@@ -150,8 +150,10 @@ func (b *reconciler) volumesServed(ctx context.Context) error {
 			} `json:"drivers"`
 		} `json:"spec"`
 	}{}
-	err := b.withClient(certKubelet,
-		func(r *kube.Client) error { return r.Get(ctx, "/apis/storage.k8s.io/v1/csinodes/"+b.node, &node) })
+	err := r.withClient(certKubelet,
+		func(client *kube.Client) error {
+			return client.Get(ctx, "/apis/storage.k8s.io/v1/csinodes/"+r.node, &node)
+		})
 	if err != nil {
 		return err
 	}
@@ -160,7 +162,7 @@ func (b *reconciler) volumesServed(ctx context.Context) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the driver %[2]s is not registered on node %[1]s yet", b.node, driverName)
+	return fmt.Errorf("the driver %[2]s is not registered on node %[1]s yet", r.node, driverName)
 }
 
 // volumeUnits returns the volume services in start order.

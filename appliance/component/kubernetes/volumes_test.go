@@ -14,7 +14,7 @@ import (
 )
 
 // withVolumes is a host of a site with Ceph, whose release has the driver.
-func withVolumes(t *testing.T) (*Host, *fakeMachine) {
+func withVolumes(t *testing.T) (*Agent, *fakeMachine) {
 	h, m := newHost(t)
 	h.Image = append(h.Image, images.Component{Name: volumesPart})
 	h.Ceph = func(context.Context, api.CredentialRequest) (*api.Credentials, error) {
@@ -125,12 +125,12 @@ func TestWitnessGivesUpVolumes(t *testing.T) {
 func TestNoVolumes(t *testing.T) {
 	for _, test := range []struct {
 		name   string
-		change func(*Host)
+		change func(*Agent)
 		config *spec.Config
 	}{
-		{"no Ceph", func(*Host) {}, wanted()},
-		{"no driver", func(h *Host) { h.Image = h.Image[:1] }, stored()},
-		{"witness", func(h *Host) { h.Witness = true }, stored()},
+		{"no Ceph", func(*Agent) {}, wanted()},
+		{"no driver", func(h *Agent) { h.Image = h.Image[:1] }, stored()},
+		{"witness", func(h *Agent) { h.Witness = true }, stored()},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			h, m := withVolumes(t)

@@ -15,12 +15,12 @@ import (
 
 // Workloads returns the pods of all nodes, except finished ones. It uses the network policy enforcer's pod cache, which
 // is current only while the API server responds.
-func (h *Host) Workloads(ctx context.Context, c *spec.Config) ([]api.Workload, error) {
-	pods, synced := h.Enforcer.Pods()
-	if !h.Wanted(c) || !synced {
+func (a *Agent) Workloads(ctx context.Context, c *spec.Config) ([]api.Workload, error) {
+	pods, synced := a.Enforcer.Pods()
+	if !a.Wanted(c) || !synced {
 		return nil, errors.New("the pods of the cluster have not been read yet")
 	}
-	if err := h.asNode(c, func(r *kube.Client) error { return r.Ready(ctx) }); err != nil {
+	if err := a.asNode(c, func(client *kube.Client) error { return client.Ready(ctx) }); err != nil {
 		return nil, fmt.Errorf("the API server is not ready: %w", err)
 	}
 	return workloadsOf(pods, time.Now()), nil

@@ -17,30 +17,30 @@ type failedWrite struct {
 }
 
 // attempt runs a task, and leaves it to [reconciler.retryWrites] if it fails.
-func (b *reconciler) attempt(ctx context.Context, name string, run func(context.Context) error) {
+func (r *reconciler) attempt(ctx context.Context, name string, run func(context.Context) error) {
 	if run(ctx) != nil {
-		b.failed = append(b.failed, failedWrite{name, run})
+		r.failed = append(r.failed, failedWrite{name, run})
 	}
 }
 
 // write returns the step that attempts a task.
-func (b *reconciler) write(name string, run func(context.Context) error) component.Step {
+func (r *reconciler) write(name string, run func(context.Context) error) component.Step {
 	return component.Step{Name: name, Serves: component.Always, Check: func(ctx context.Context) error {
-		b.attempt(ctx, name, run)
+		r.attempt(ctx, name, run)
 		return ctx.Err()
 	}}
 }
 
 // retryWrites runs the failed tasks again, and returns the first error.
-func (b *reconciler) retryWrites(ctx context.Context) (first error) {
+func (r *reconciler) retryWrites(ctx context.Context) (first error) {
 	var left []failedWrite
-	for _, w := range b.failed {
+	for _, w := range r.failed {
 		if err := w.run(ctx); err != nil {
 			if left = append(left, w); first == nil {
 				first = fmt.Errorf("%s: %w", w.name, err)
 			}
 		}
 	}
-	b.failed = left
+	r.failed = left
 	return first
 }

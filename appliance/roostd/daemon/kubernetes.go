@@ -27,7 +27,7 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 	}
 	enforcer := &networkpolicy.Enforcer{Root: env.root, Firewall: env.machine, Routes: env.machine, Log: env.log}
 	a := env.assignment
-	host := &kubernetes.Host{
+	host := &kubernetes.Agent{
 		Root: env.root, Machine: env.machine, Keys: keys, Enforcer: enforcer, Node: a.Name,
 		ID: a.Host, Placement: env.services.Placement, FailoverTimeout: apiFailoverTimeout,
 		RunsWorkloads: a.Personality.RunsWorkloads(), Witness: a.Personality == "witness",

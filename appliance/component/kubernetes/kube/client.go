@@ -46,13 +46,13 @@ func NewTransport(
 }
 
 // Close closes the idle connections.
-func (r *Client) Close() { r.http.CloseIdleConnections() }
+func (c *Client) Close() { c.http.CloseIdleConnections() }
 
 // Do sends one request and decodes the response into out, unless that is nil.
-func (r *Client) Do(ctx context.Context, method, path, kind string, body []byte, out any) error {
+func (c *Client) Do(ctx context.Context, method, path, kind string, body []byte, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	response, err := r.send(ctx, method, path, kind, body)
+	response, err := c.send(ctx, method, path, kind, body)
 	if err != nil {
 		return err
 	}
@@ -68,15 +68,15 @@ func (r *Client) Do(ctx context.Context, method, path, kind string, body []byte,
 	return nil
 }
 
-func (r *Client) send(ctx context.Context, method, path, kind string, body []byte) (*http.Response, error) {
-	request, err := http.NewRequestWithContext(ctx, method, r.base+path, bytes.NewReader(body))
+func (c *Client) send(ctx context.Context, method, path, kind string, body []byte) (*http.Response, error) {
+	request, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, fmt.Errorf("cannot query Kubernetes: %w", err)
 	}
 	if kind != "" {
 		request.Header.Set("Content-Type", kind)
 	}
-	response, err := r.http.Do(request)
+	response, err := c.http.Do(request)
 	if err != nil {
 		return nil, unavailableError{fmt.Errorf("cannot query Kubernetes: %w", err)}
 	}
@@ -97,24 +97,24 @@ func (r *Client) send(ctx context.Context, method, path, kind string, body []byt
 }
 
 // Ready returns nil if the API server is ready.
-func (r *Client) Ready(ctx context.Context) error {
-	return r.Do(ctx, http.MethodGet, "/readyz", "", nil, nil)
+func (c *Client) Ready(ctx context.Context) error {
+	return c.Do(ctx, http.MethodGet, "/readyz", "", nil, nil)
 }
 
 // Get decodes an object or a list into out, unless that is nil.
-func (r *Client) Get(ctx context.Context, path string, out any) error {
-	return r.Do(ctx, http.MethodGet, path, "", nil, out)
+func (c *Client) Get(ctx context.Context, path string, out any) error {
+	return c.Do(ctx, http.MethodGet, path, "", nil, out)
 }
 
 // Apply creates or updates an object with server-side apply, which preserves the fields of other managers.
-func (r *Client) Apply(ctx context.Context, o Object) error { return r.patch(ctx, o, "") }
+func (c *Client) Apply(ctx context.Context, o Object) error { return c.patch(ctx, o, "") }
 
 // ApplyStatus is like apply, for the status subresource.
-func (r *Client) ApplyStatus(ctx context.Context, o Object) error {
-	return r.patch(ctx, o, "/status")
+func (c *Client) ApplyStatus(ctx context.Context, o Object) error {
+	return c.patch(ctx, o, "/status")
 }
 
-func (r *Client) patch(ctx context.Context, o Object, subresource string) error {
+func (c *Client) patch(ctx context.Context, o Object, subresource string) error {
 	path, err := PathOf(o)
 	if err != nil {
 		return err
@@ -123,15 +123,15 @@ func (r *Client) patch(ctx context.Context, o Object, subresource string) error 
 	if err != nil {
 		return fmt.Errorf("cannot apply %s: %w", path, err)
 	}
-	return r.Do(ctx, http.MethodPatch, path+subresource+"?fieldManager=roost&force=true",
+	return c.Do(ctx, http.MethodPatch, path+subresource+"?fieldManager=roost&force=true",
 		"application/apply-patch+yaml", body, nil)
 }
 
 // MergePatch changes an object with a JSON merge patch.
-func (r *Client) MergePatch(ctx context.Context, path string, change Object) error {
+func (c *Client) MergePatch(ctx context.Context, path string, change Object) error {
 	body, err := json.Marshal(change)
 	if err != nil {
 		return err
 	}
-	return r.Do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
+	return c.Do(ctx, http.MethodPatch, path, "application/merge-patch+json", body, nil)
 }

@@ -14,7 +14,7 @@ type Warning struct {
 }
 
 // Warn records a warning as an event, and again after the event expires. kubectl describe selects events by UID.
-func (r *Client) Warn(ctx context.Context, w Warning, now time.Time) error {
+func (c *Client) Warn(ctx context.Context, w Warning, now time.Time) error {
 	if w.Message == "" {
 		return nil
 	}
@@ -34,11 +34,11 @@ func (r *Client) Warn(ctx context.Context, w Warning, now time.Time) error {
 		Message string `json:"message"`
 		Object  Meta   `json:"involvedObject"`
 	}{}
-	err = r.Get(ctx, path, &existing)
+	err = c.Get(ctx, path, &existing)
 	if err == nil && existing.Message == w.Message && existing.Object.UID == w.Of.UID {
 		return nil
 	}
 	at := now.UTC().Format(time.RFC3339)
 	event["firstTimestamp"], event["lastTimestamp"], event["count"] = at, at, 1
-	return r.Apply(ctx, event)
+	return c.Apply(ctx, event)
 }

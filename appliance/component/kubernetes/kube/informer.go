@@ -35,9 +35,9 @@ func NewInformer[T any](path string, metadata func(*T) Meta, notify chan<- struc
 }
 
 // ListByName returns all objects at a path, by namespace/name or by name. It reads them in pages.
-func ListByName[T any](ctx context.Context, r *Client, path string, metadata func(*T) Meta) (map[string]T, error) {
+func ListByName[T any](ctx context.Context, c *Client, path string, metadata func(*T) Meta) (map[string]T, error) {
 	all := NewInformer(path, metadata, nil)
-	_, err := all.list(ctx, r)
+	_, err := all.list(ctx, c)
 	return all.items, err
 }
 

@@ -59,9 +59,9 @@ func (c *Controller) Sync(ctx context.Context) error {
 
 // Unreachable returns why services cannot be reached, by namespace/name. It reads the conditions that
 // [Controller.Sync] has set.
-func Unreachable(ctx context.Context, r *kube.Client) (map[string]string, error) {
+func Unreachable(ctx context.Context, client *kube.Client) (map[string]string, error) {
 	services := kube.List[Service]{}
-	err := r.Get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
+	err := client.Get(ctx, "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", &services)
 	problems := map[string]string{}
 	for _, s := range services.Items {
 		if message := s.condition().Message; message != "" {
@@ -72,7 +72,7 @@ func Unreachable(ctx context.Context, r *kube.Client) (map[string]string, error)
 }
 
 // balancerNodes returns the nodes with an address. Nodes with the exclusion label count as not ready.
-func balancerNodes(ctx context.Context, r *kube.Client) (nodes []balancerNode, err error) {
+func balancerNodes(ctx context.Context, client *kube.Client) (nodes []balancerNode, err error) {
 	list := struct {
 		Items []struct {
 			Metadata kube.Meta `json:"metadata"`
@@ -82,7 +82,7 @@ func balancerNodes(ctx context.Context, r *kube.Client) (nodes []balancerNode, e
 			} `json:"status"`
 		} `json:"items"`
 	}{}
-	if err := r.Get(ctx, "/api/v1/nodes", &list); err != nil {
+	if err := client.Get(ctx, "/api/v1/nodes", &list); err != nil {
 		return nil, err
 	}
 	for _, n := range list.Items {
@@ -100,7 +100,7 @@ func balancerNodes(ctx context.Context, r *kube.Client) (nodes []balancerNode, e
 }
 
 // nodesOf returns the nodes on which pods of a service are ready.
-func nodesOf(ctx context.Context, r *kube.Client, s *Service) (nodes []string, err error) {
+func nodesOf(ctx context.Context, client *kube.Client, s *Service) (nodes []string, err error) {
 	list := struct {
 		Items []struct {
 			Endpoints []struct {
@@ -113,7 +113,7 @@ func nodesOf(ctx context.Context, r *kube.Client, s *Service) (nodes []string, e
 	}{}
 	path := "/apis/discovery.k8s.io/v1/namespaces/" + url.PathEscape(s.Metadata.Namespace) +
 		"/endpointslices?labelSelector=" + url.QueryEscape("kubernetes.io/service-name="+s.Metadata.Name)
-	if err := r.Get(ctx, path, &list); err != nil {
+	if err := client.Get(ctx, path, &list); err != nil {
 		return nil, err
 	}
 	for _, slice := range list.Items {

@@ -61,17 +61,18 @@ func (l *Provisioner) Sync(ctx context.Context) (changed bool, err error) {
 	return changed && err == nil, err
 }
 
-func listInto[T any](ctx context.Context, r *kube.Client, path string, items *[]T) error {
+func listInto[T any](ctx context.Context, client *kube.Client, path string, items *[]T) error {
 	all := kube.List[T]{}
-	err := r.Get(ctx, path, &all)
+	err := client.Get(ctx, path, &all)
 	*items = all.Items
 	return err
 }
 
 // readStorage lists the claims before the volumes, so that the volume of each bound claim is listed.
-func (s *state) readStorage(ctx context.Context, r *kube.Client) error {
-	return cmp.Or(listInto(ctx, r, classesPath, &s.classes),
-		listInto(ctx, r, "/api/v1/persistentvolumeclaims", &s.claims), listInto(ctx, r, volumesPath, &s.volumes))
+func (s *state) readStorage(ctx context.Context, client *kube.Client) error {
+	return cmp.Or(listInto(ctx, client, classesPath, &s.classes),
+		listInto(ctx, client, "/api/v1/persistentvolumeclaims", &s.claims),
+		listInto(ctx, client, volumesPath, &s.volumes))
 }
 
 // versions identifies the settings, and the results of readStorage.
@@ -90,19 +91,19 @@ func (s *state) versions() string {
 }
 
 // ensureLocalDriver creates the CSIDriver. It is never deleted, because existing volumes need it.
-func ensureLocalDriver(ctx context.Context, r *kube.Client, enabled bool) error {
-	err := r.Get(ctx, "/apis/storage.k8s.io/v1/csidrivers/"+local.Driver, nil)
+func ensureLocalDriver(ctx context.Context, client *kube.Client, enabled bool) error {
+	err := client.Get(ctx, "/apis/storage.k8s.io/v1/csidrivers/"+local.Driver, nil)
 	if !errors.Is(err, kube.ErrNotFound) || !enabled {
 		return kube.IgnoreNotFound(err)
 	}
-	return r.Apply(ctx, kube.Object{
+	return client.Apply(ctx, kube.Object{
 		"apiVersion": "storage.k8s.io/v1", "kind": "CSIDriver", "metadata": kube.Object{"name": local.Driver},
 		"spec": kube.Object{"attachRequired": false, "storageCapacity": true, "fsGroupPolicy": "File"},
 	})
 }
 
 // send sends a request. If the object has changed or is gone, the next pass decides again.
-func (w apiWrite) send(ctx context.Context, r *kube.Client) (err error) {
+func (w apiWrite) send(ctx context.Context, client *kube.Client) (err error) {
 	var body []byte
 	if w.body != nil {
 		if body, err = json.Marshal(w.body); err != nil {
@@ -113,7 +114,7 @@ func (w apiWrite) send(ctx context.Context, r *kube.Client) (err error) {
 	if w.method == http.MethodPatch {
 		kind = "application/strategic-merge-patch+json"
 	}
-	err = r.Do(ctx, w.method, w.path, kind, body, nil)
+	err = client.Do(ctx, w.method, w.path, kind, body, nil)
 	if kube.HasStatus(err, http.StatusConflict) {
 		return nil
 	}
@@ -121,7 +122,7 @@ func (w apiWrite) send(ctx context.Context, r *kube.Client) (err error) {
 }
 
 // record creates the event, unless the claim has it.
-func (w claimWarning) record(ctx context.Context, r *kube.Client, now time.Time) error {
+func (w claimWarning) record(ctx context.Context, client *kube.Client, now time.Time) error {
 	m, at := w.claim.Metadata, now.UTC().Format(time.RFC3339)
 	event := kube.Object{
 		"apiVersion": "v1", "kind": "Event",
@@ -136,8 +137,8 @@ func (w claimWarning) record(ctx context.Context, r *kube.Client, now time.Time)
 	if err != nil {
 		return err
 	}
-	if have := (struct{ Message string }{}); r.Get(ctx, path, &have) == nil && have.Message == w.message {
+	if have := (struct{ Message string }{}); client.Get(ctx, path, &have) == nil && have.Message == w.message {
 		return nil
 	}
-	return r.Apply(ctx, event)
+	return client.Apply(ctx, event)
 }

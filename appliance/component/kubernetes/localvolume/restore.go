@@ -21,9 +21,9 @@ type Host struct {
 }
 
 // Hosts returns the nodes that are ready and schedulable, by name.
-func Hosts(ctx context.Context, r *kube.Client) (all []Host, err error) {
+func Hosts(ctx context.Context, client *kube.Client) (all []Host, err error) {
 	var nodes []kubeNode
-	err = listInto(ctx, r, "/api/v1/nodes", &nodes)
+	err = listInto(ctx, client, "/api/v1/nodes", &nodes)
 	for _, n := range nodes {
 		if report, current := n.report(); current && !n.isTainted() {
 			all = append(all, Host{n.host(), n.Metadata.Name, report.Available})
@@ -40,13 +40,13 @@ func AffinityTo(host string) kube.Object {
 }
 
 // Pin replaces a persistent volume, because its affinity is immutable. The claim remains, and is bound again.
-func Pin(ctx context.Context, r *kube.Client, name, host string) error {
+func Pin(ctx context.Context, client *kube.Client, name, host string) error {
 	var have struct {
 		Metadata versionedMeta
 		Spec     kube.Object
 	}
 	path := volumesPath + "/" + url.PathEscape(name)
-	if err := r.Get(ctx, path, &have); err != nil {
+	if err := client.Get(ctx, path, &have); err != nil {
 		return kube.IgnoreNotFound(err)
 	}
 	have.Spec["nodeAffinity"] = AffinityTo(host)
@@ -58,15 +58,15 @@ func Pin(ctx context.Context, r *kube.Client, name, host string) error {
 	})
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Minute) // the claim must not remain lost
 	defer cancel()
-	if err := r.Do(ctx, http.MethodDelete, path, "", nil, nil); err != nil {
+	if err := client.Do(ctx, http.MethodDelete, path, "", nil, nil); err != nil {
 		return err
 	}
 	for {
 		release := kube.Object{"metadata": kube.Object{"uid": have.Metadata.UID, "finalizers": nil}}
-		err := errors.Join(kube.IgnoreNotFound(r.MergePatch(ctx, path, release)),
-			r.Do(ctx, http.MethodPost, volumesPath, "application/json", body, nil))
+		err := errors.Join(kube.IgnoreNotFound(client.MergePatch(ctx, path, release)),
+			client.Do(ctx, http.MethodPost, volumesPath, "application/json", body, nil))
 		var now PersistentVolume
-		if r.Get(ctx, path, &now) == nil && now.Host() == host {
+		if client.Get(ctx, path, &now) == nil && now.Host() == host {
 			return nil
 		}
 		select {
