@@ -42,7 +42,7 @@ func (c *Control) connectGlance(ctx context.Context, sessions *openstack.Session
 	if err != nil {
 		return nil, err
 	}
-	return &vmimage.Cloud{Glance: s.Service("image"), Cinder: s.Service("volumev3"), Project: s.Project}, nil
+	return &vmimage.Cloud{Glance: s.Service("image"), Cinder: s.Service("volumev3"), Project: s.Project()}, nil
 }
 
 func (c *Control) declaresImage(ctx context.Context, name string) (declared bool, err error) {

@@ -40,21 +40,24 @@ func derivedPassword(credentialKey, user string) string {
 	return hex.EncodeToString(mac.Sum(nil))
 }
 
-// password returns the password of a user that Roost manages.
-func (p plan) password(user string) string {
-	if stored, ok := p.secrets[userSecret(user)]; ok {
+// passwordOf returns the password of a user that Roost manages.
+func passwordOf(secrets map[string]string, user string) string {
+	if stored, ok := secrets[userSecret(user)]; ok {
 		return stored
 	}
-	return derivedPassword(p.secrets[credentialKeys()[0]], user)
+	return derivedPassword(secrets[credentialKeys()[0]], user)
 }
 
-// administrator returns the user as which roostd manages OpenStack.
-func (p plan) administrator() string {
-	if p.accounts.Personal() {
+// administratorOf returns the user as which roostd manages OpenStack.
+func administratorOf(accounts *api.Accounts) string {
+	if accounts.Personal() {
 		return ownUser
 	}
 	return "admin"
 }
+
+// password returns the password of a user that Roost manages.
+func (p plan) password(user string) string { return passwordOf(p.secrets, user) }
 
 // sharedUsers returns the keystone role of each user that operators share.
 func (p plan) sharedUsers() map[string]string {
@@ -71,7 +74,7 @@ func (b *controlReconciler) accountStep() component.Step {
 			if b.accounts == nil {
 				return nil
 			}
-			c, err := b.connect(ctx, act)
+			c, err := b.configurator(ctx, act)
 			if err != nil {
 				return err
 			}
@@ -94,8 +97,8 @@ func listAll[T any](
 }
 
 // syncAccounts revokes access first, so that no other failure can delay that.
-func (c *cloud) syncAccounts(ctx context.Context) error {
-	identity := c.service("identity")
+func (c *configurator) syncAccounts(ctx context.Context) error {
+	identity := c.Service("identity")
 	all, err := listAll(ctx, users.List(identity, users.ListOpts{DomainID: "default"}), users.ExtractUsers)
 	if err != nil {
 		return fmt.Errorf("cannot list users: %w", err)
@@ -128,7 +131,7 @@ func (c *cloud) syncAccounts(ctx context.Context) error {
 }
 
 // revoke deletes a personal user whose account has ended, and disables a shared one that is retired.
-func (c *cloud) revoke(ctx context.Context, identity *gophercloud.ServiceClient, u users.User) error {
+func (c *configurator) revoke(ctx context.Context, identity *gophercloud.ServiceClient, u users.User) error {
 	current := slices.ContainsFunc(c.plan.accounts.Users, func(a api.Account) bool { return a.User == u.Name })
 	switch {
 	case u.Description == accountNote && !current:
@@ -142,7 +145,9 @@ func (c *cloud) revoke(ctx context.Context, identity *gophercloud.ServiceClient,
 }
 
 // group ensures a group, and returns its ID.
-func (c *cloud) group(ctx context.Context, identity *gophercloud.ServiceClient, name string) (id string, err error) {
+func (c *configurator) group(
+	ctx context.Context, identity *gophercloud.ServiceClient, name string,
+) (id string, err error) {
 	list, err := listAll(ctx, groups.List(identity, groups.ListOpts{Name: name, DomainID: "default"}),
 		groups.ExtractGroups)
 	if err != nil {
@@ -162,7 +167,7 @@ func (c *cloud) group(ctx context.Context, identity *gophercloud.ServiceClient, 
 }
 
 // grantGroup gives a group a role on projects, whose IDs are given by name.
-func (c *cloud) grantGroup(
+func (c *configurator) grantGroup(
 	ctx context.Context, identity *gophercloud.ServiceClient, group, role string, projects map[string]string,
 ) error {
 	has, err := listAll(ctx, roles.ListAssignments(identity,
@@ -185,7 +190,7 @@ func (c *cloud) grantGroup(
 }
 
 // members ensures the personal users of a role in their group. ids has the existing users by name.
-func (c *cloud) members(
+func (c *configurator) members(
 	ctx context.Context, identity *gophercloud.ServiceClient, group, role string, ids map[string]string, project string,
 ) error {
 	has, err := listAll(ctx, users.ListInGroup(identity, group, nil), users.ExtractUsers)

@@ -93,7 +93,7 @@ func (h *Compute) PublishAddresses(ctx context.Context, config func() *spec.Conf
 				continue
 			}
 			g.checked = now
-			logIn := func(ctx context.Context) (*cloud, error) {
+			logIn := func(ctx context.Context) (*novaClient, error) {
 				_, client, err := h.logIn(ctx, c)
 				return client, err
 			}
@@ -107,7 +107,7 @@ func (h *Compute) PublishAddresses(ctx context.Context, config func() *spec.Conf
 
 // publishAddresses calls neutron only if the NICs of a guest or their addresses have changed.
 func (h *Host) publishAddresses(
-	ctx context.Context, file string, g *watchedGuest, logIn func(context.Context) (*cloud, error),
+	ctx context.Context, file string, g *watchedGuest, logIn func(context.Context) (*novaClient, error),
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -144,7 +144,9 @@ func (h *Host) publishAddresses(
 }
 
 // tagPorts adds addresses to the ports of a VM that have none in neutron, and returns those ports by MAC address.
-func (c *cloud) tagPorts(ctx context.Context, vm string, addresses map[string][]string) (map[string]string, error) {
+func (c *novaClient) tagPorts(
+	ctx context.Context, vm string, addresses map[string][]string,
+) (map[string]string, error) {
 	var page struct {
 		Ports []struct {
 			ID    string
@@ -153,7 +155,7 @@ func (c *cloud) tagPorts(ctx context.Context, vm string, addresses map[string][]
 			Tags  []string
 		}
 	}
-	client, ports := c.service("network"), map[string]string{}
+	client, ports := c.Service("network"), map[string]string{}
 	_, err := client.Get(ctx, client.ServiceURL("ports")+"?device_id="+vm, &page, nil)
 	for _, p := range page.Ports {
 		if len(p.Fixed) > 0 {

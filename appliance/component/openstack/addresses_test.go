@@ -27,8 +27,8 @@ func TestPublishAddresses(t *testing.T) {
 			"tags": ["x", "roost:address=192.0.2.1"]},
 			{"id": "b", "mac_address": "fa:16:3e:00:00:02", "fixed_ips": [{}]}]}`)
 	})
-	logIn := func(context.Context) (*cloud, error) {
-		return &cloud{plan: plan{address: "10.0.0.2"}, provider: client}, nil
+	logIn := func(context.Context) (*novaClient, error) {
+		return &novaClient{Session: client}, nil
 	}
 	h, g, log := &Host{Root: t.TempDir()}, &watchedGuest{}, ""
 	dir := filepath.Join(h.Root, instancesDir, "id")

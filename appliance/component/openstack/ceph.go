@@ -256,7 +256,7 @@ func (b *controlReconciler) storageSteps() []component.Step {
 
 // storesImages returns nil if Ceph is glance's default store.
 func (b *controlReconciler) storesImages(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.configurator(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -266,7 +266,7 @@ func (b *controlReconciler) storesImages(ctx context.Context) error {
 			Default any    `json:"default"`
 		} `json:"stores"`
 	}
-	client := c.service("image")
+	client := c.Service("image")
 	_, err = client.Get(ctx, client.ServiceURL("info", "stores", "detail"), &response,
 		&gophercloud.RequestOpts{OkCodes: []int{http.StatusOK}})
 	if err != nil {
@@ -281,7 +281,7 @@ func (b *controlReconciler) storesImages(ctx context.Context) error {
 }
 
 func (b *controlReconciler) hasVolumes(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.configurator(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -296,7 +296,7 @@ func (b *controlReconciler) hasVolumes(ctx context.Context) error {
 }
 
 func (b *controlReconciler) ensureVolumeType(ctx context.Context) error {
-	c, err := b.connect(ctx, true)
+	c, err := b.configurator(ctx, true)
 	if err != nil {
 		return err
 	}
@@ -304,8 +304,8 @@ func (b *controlReconciler) ensureVolumeType(ctx context.Context) error {
 }
 
 // volumesUp returns nil if cinder's backend is up and has reported since the given time.
-func (c *cloud) volumesUp(ctx context.Context, since time.Time) error {
-	page, err := volumeservices.List(c.service("volumev3"), volumeservices.ListOpts{Binary: "cinder-volume"}).AllPages(
+func (c *configurator) volumesUp(ctx context.Context, since time.Time) error {
+	page, err := volumeservices.List(c.Service("volumev3"), volumeservices.ListOpts{Binary: "cinder-volume"}).AllPages(
 		ctx)
 	if err != nil {
 		return fmt.Errorf("cannot list services of cinder: %w", err)
@@ -323,8 +323,8 @@ func (c *cloud) volumesUp(ctx context.Context, since time.Time) error {
 }
 
 // volumeType ensures the default volume type.
-func (c *cloud) volumeType(ctx context.Context) error {
-	client := c.service("volumev3")
+func (c *configurator) volumeType(ctx context.Context) error {
+	client := c.Service("volumev3")
 	page, err := volumetypes.List(client, nil).AllPages(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot list volume types: %w", err)

@@ -7,24 +7,42 @@ import (
 	"net/http"
 
 	"github.com/gophercloud/gophercloud/v2"
-	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/endpoints"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/projects"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/roles"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/services"
 	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/users"
+
+	"roost/appliance/component/openstack/session"
 )
 
-// cloud is an authenticated client of the site's OpenStack.
-type cloud struct {
-	plan     plan
-	key      string // identifies the user, endpoint and CA of the session
-	provider *gophercloud.ProviderClient
-	act      bool // create and change resources; otherwise report the first difference
+// configurator compares the resources in OpenStack with the plan, and may create or change them.
+type configurator struct {
+	*session.Session
+	plan plan
+	act  bool // create and change resources; otherwise report the first difference
 }
 
-// connect returns an authenticated client. It reuses the session while its user, endpoint and CA are unchanged.
-func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
+// configurator returns a configurator with the session of the administrator.
+func (b *controlReconciler) configurator(ctx context.Context, act bool) (*configurator, error) {
+	s, err := b.currentSession(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &configurator{Session: s, plan: b.plan, act: act}, nil
+}
+
+// connect returns a client of nova.
+func (b *reconciler) connect(ctx context.Context) (*novaClient, error) {
+	s, err := b.currentSession(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return &novaClient{Session: s}, nil
+}
+
+// currentSession returns a session of this part's user. It reuses one while its user, endpoint and CA are unchanged.
+func (b *reconciler) currentSession(ctx context.Context) (*session.Session, error) {
 	key := b.keystone() + string(b.read("ca.crt"))
 	if b.generation > 0 {
 		key += b.password(b.user)
@@ -32,62 +50,17 @@ func (b *reconciler) connect(ctx context.Context, act bool) (*cloud, error) {
 	if b.user == ownUser { // the session of admin ends with the retirement of shared credentials
 		key += b.user
 	}
-	b.mu.Lock()
-	cached := b.session
-	b.mu.Unlock()
-	if cached == nil || cached.key != key {
-		provider, err := b.logIn(ctx)
-		if err != nil {
-			return nil, err
-		}
-		cached = &cloud{key: key, provider: provider}
-		b.mu.Lock()
-		b.session = cached
-		b.mu.Unlock()
-	}
-	return &cloud{plan: b.plan, provider: cached.provider, act: act}, nil
+	return b.sessions.Get(key, func() (*session.Session, error) { return b.openSession(ctx, b.user, b.project) })
 }
 
-func (b *reconciler) logIn(ctx context.Context) (*gophercloud.ProviderClient, error) {
+// openSession returns a new session of a user in the project with a name.
+func (b *reconciler) openSession(ctx context.Context, user, project string) (*session.Session, error) {
 	transport, err := b.transport()
 	if err != nil {
 		return nil, err
 	}
-	provider, err := openstack.NewClient(b.keystone())
-	if err != nil {
-		return nil, fmt.Errorf("cannot reach OpenStack: %w", err)
-	}
-	provider.HTTPClient = http.Client{Transport: transport}
-	provider.UserAgent.Prepend("roost")
-	err = openstack.Authenticate(ctx, provider, gophercloud.AuthOptions{
-		IdentityEndpoint: b.keystone(), Username: b.user, Password: b.password(b.user),
-		DomainName: "Default",
-		Scope:      &gophercloud.AuthScope{ProjectName: b.project, DomainName: "Default"}, AllowReauth: true,
-	})
-	if err != nil {
-		return nil, fmt.Errorf("cannot log in to OpenStack: %w", err)
-	}
-	return provider, nil
-}
-
-// service returns the client of one API. It takes the endpoint from the plan, because the catalog may not have it yet.
-func (c *cloud) service(kind string) *gophercloud.ServiceClient {
-	for _, x := range catalogProjects() {
-		if x.kind == kind {
-			path := x.path
-			switch kind {
-			case "volumev3":
-				path = "/v3"
-			case "image":
-				path = "/v2"
-			case "network":
-				path = "/v2.0"
-			}
-			return &gophercloud.ServiceClient{ProviderClient: c.provider, Type: kind,
-				Endpoint: c.plan.url(x.port, path) + "/"}
-		}
-	}
-	panic("no project of kind " + kind) // callers pass constants
+	login := session.Login{Address: b.endpoint(), User: user, Password: b.password(user), Project: project}
+	return session.Open(ctx, transport, login)
 }
 
 // catalogProjects returns the projects that have an entry in the service catalog.
@@ -101,7 +74,7 @@ func catalogProjects() (list []project) {
 }
 
 // ensure reports a difference from the configuration or, if c.act is set, fixes it by calling apply.
-func (c *cloud) ensure(resource string, apply func() error) error {
+func (c *configurator) ensure(resource string, apply func() error) error {
 	if !c.act {
 		return fmt.Errorf("%s is missing or differs from the configuration", resource)
 	}
@@ -112,7 +85,7 @@ func (c *cloud) ensure(resource string, apply func() error) error {
 }
 
 func (b *controlReconciler) hasCatalog(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.configurator(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -121,12 +94,12 @@ func (b *controlReconciler) hasCatalog(ctx context.Context) error {
 
 // ensureCatalog updates the catalog. If the admin password differs from the site's, it resets that first.
 func (b *controlReconciler) ensureCatalog(ctx context.Context) error {
-	c, err := b.connect(ctx, true)
+	c, err := b.configurator(ctx, true)
 	if gophercloud.ResponseCodeIs(err, http.StatusUnauthorized) {
 		if err := b.Machine.RunUnit(ctx, unitBootstrap); err != nil {
 			return err
 		}
-		c, err = b.connect(ctx, true)
+		c, err = b.configurator(ctx, true)
 	}
 	if err != nil {
 		return err
@@ -135,8 +108,8 @@ func (b *controlReconciler) ensureCatalog(ctx context.Context) error {
 }
 
 // catalog reconciles the keystone resources of every site: services, endpoints, users and their roles.
-func (c *cloud) catalog(ctx context.Context) error {
-	identity := c.service("identity")
+func (c *configurator) catalog(ctx context.Context) error {
+	identity := c.Service("identity")
 	if err := c.endpoints(ctx, identity); err != nil {
 		return err
 	}
@@ -161,7 +134,7 @@ func (c *cloud) catalog(ctx context.Context) error {
 	return c.rotatePasswords(ctx)
 }
 
-func (c *cloud) endpoints(ctx context.Context, identity *gophercloud.ServiceClient) error {
+func (c *configurator) endpoints(ctx context.Context, identity *gophercloud.ServiceClient) error {
 	page, err := services.List(identity, nil).AllPages(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot read catalog: %w", err)
@@ -207,7 +180,7 @@ func (c *cloud) endpoints(ctx context.Context, identity *gophercloud.ServiceClie
 	return nil
 }
 
-func (c *cloud) endpoint(
+func (c *configurator) endpoint(
 	ctx context.Context, identity *gophercloud.ServiceClient, registered []endpoints.Endpoint, service string,
 	kind gophercloud.Availability, url string,
 ) error {
@@ -229,7 +202,9 @@ func (c *cloud) endpoint(
 }
 
 // project returns the ID of a project in the default domain.
-func (c *cloud) project(ctx context.Context, identity *gophercloud.ServiceClient, name string) (id string, err error) {
+func (c *configurator) project(
+	ctx context.Context, identity *gophercloud.ServiceClient, name string,
+) (id string, err error) {
 	page, err := projects.List(identity, projects.ListOpts{Name: name, DomainID: "default"}).AllPages(ctx)
 	if err != nil {
 		return "", fmt.Errorf("cannot find project %s: %w", name, err)
@@ -252,7 +227,7 @@ func (c *cloud) project(ctx context.Context, identity *gophercloud.ServiceClient
 }
 
 // user ensures a user with roles on a project.
-func (c *cloud) user(
+func (c *configurator) user(
 	ctx context.Context, identity *gophercloud.ServiceClient, name, project string, wanted ...string,
 ) error {
 	page, err := users.List(identity, users.ListOpts{Name: name, DomainID: "default"}).AllPages(ctx)
@@ -284,7 +259,7 @@ func (c *cloud) user(
 }
 
 // grant gives a user roles on a project.
-func (c *cloud) grant(
+func (c *configurator) grant(
 	ctx context.Context, identity *gophercloud.ServiceClient, user, name, project string, wanted []string,
 ) error {
 	yes := true

@@ -232,7 +232,7 @@ func (h *Compute) newReconciler(c *spec.Config) (*computeReconciler, error) {
 }
 
 // logIn returns a reconciler with the stored secrets, and its client.
-func (h *Compute) logIn(ctx context.Context, c *spec.Config) (*computeReconciler, *cloud, error) {
+func (h *Compute) logIn(ctx context.Context, c *spec.Config) (*computeReconciler, *novaClient, error) {
 	b, err := h.newReconciler(c)
 	if err == nil {
 		err = b.readSecrets(hostSecrets())
@@ -240,7 +240,7 @@ func (h *Compute) logIn(ctx context.Context, c *spec.Config) (*computeReconciler
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err := b.connect(ctx, false)
+	client, err := b.connect(ctx)
 	return b, client, err
 }
 
@@ -349,7 +349,7 @@ func (b *computeReconciler) controlPlaneSteps() (steps []component.Step) {
 
 // hasConductor returns nil if nova-conductor, through which nova-compute accesses the database, is up.
 func (b *computeReconciler) hasConductor(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -358,7 +358,7 @@ func (b *computeReconciler) hasConductor(ctx context.Context) error {
 
 // hasNetwork returns nil if neutron reports the agents of this host as alive.
 func (b *computeReconciler) hasNetwork(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -368,7 +368,7 @@ func (b *computeReconciler) hasNetwork(ctx context.Context) error {
 			Alive  bool
 		}
 	}
-	network := c.service("network")
+	network := c.Service("network")
 	if _, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+b.node, &have, nil); err != nil {
 		return fmt.Errorf("cannot list agents of neutron: %w", err)
 	}
@@ -390,7 +390,7 @@ func (b *computeReconciler) hasNetwork(ctx context.Context) error {
 
 // hasHypervisor returns nil if nova can schedule VMs here: the hypervisor is up and mapped to a cell.
 func (b *computeReconciler) hasHypervisor(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.connect(ctx)
 	if err != nil {
 		return err
 	}

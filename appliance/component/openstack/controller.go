@@ -126,7 +126,7 @@ func (b *controlReconciler) workerLanes() [][]component.Step {
 }
 
 // logIn returns a reconciler with the stored secrets, and its client.
-func (h *Controller) logIn(ctx context.Context, c *spec.Config) (*controlReconciler, *cloud, error) {
+func (h *Controller) logIn(ctx context.Context, c *spec.Config) (*controlReconciler, *novaClient, error) {
 	b, err := h.newReconciler(c)
 	if err == nil {
 		err = b.readSecrets(passwords())
@@ -134,7 +134,7 @@ func (h *Controller) logIn(ctx context.Context, c *spec.Config) (*controlReconci
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err := b.connect(ctx, false)
+	client, err := b.connect(ctx)
 	return b, client, err
 }
 
@@ -145,7 +145,7 @@ func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
 		p.ceph = &cephAccess{}
 	}
 	b := &controlReconciler{
-		reconciler: reconciler{Host: &h.Host, plan: p, user: p.administrator(), project: "admin"},
+		reconciler: reconciler{Host: &h.Host, plan: p, user: administratorOf(p.accounts), project: "admin"},
 		controller: h,
 	}
 	b.deploy(&b.plan)

@@ -162,7 +162,7 @@ func (h *Compute) giveUp(ctx context.Context, id string, vm resident, why string
 }
 
 // askNova returns nova's record of a VM, unless that takes long.
-func (h *Compute) askNova(ctx context.Context, c *spec.Config, id string) (*cloud, server, error) {
+func (h *Compute) askNova(ctx context.Context, c *spec.Config, id string) (*novaClient, server, error) {
 	ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 	defer cancel()
 	_, client, err := h.logIn(ctx, c)

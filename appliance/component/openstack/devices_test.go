@@ -200,7 +200,7 @@ func TestFlavorSpecs(t *testing.T) {
 	} {
 		declared := parseCloud(t, `{"flavors": {"app": {"cpus": 1, "memory": 1024`+test.fields+`}}}`)
 		for _, act := range []bool{true, false} {
-			c := &cloud{plan: plan{spec: declared, address: "10.0.0.2"}, provider: client, act: act}
+			c := &configurator{Session: client, plan: plan{spec: declared, address: "10.0.0.2"}, act: act}
 			if err := c.flavors(t.Context()); err != nil || fmt.Sprint(flavor["extra_specs"]) != test.want {
 				t.Errorf("%s: got %v, %v", test.fields, flavor["extra_specs"], err)
 			}

@@ -81,7 +81,7 @@ func departures(host string, running []guest, servers []server, nodes []node, sa
 }
 
 // survey returns the departures of this host's VMs, and all hypervisors.
-func (b *computeReconciler) survey(ctx context.Context, c *cloud) ([]departure, []node, error) {
+func (b *computeReconciler) survey(ctx context.Context, c *novaClient) ([]departure, []node, error) {
 	servers, err := c.servers(ctx, b.node)
 	if err != nil {
 		return nil, nil, err
@@ -310,7 +310,7 @@ func (h *Compute) round(ctx context.Context, c *spec.Config, reason string) (lef
 
 // finishing reports a live migration whose VM has left a host that has yet to release its resources. If nova-compute
 // stopped now, they would stay allocated. Nova never ends the record of one that was interrupted.
-func (c *cloud) finishing(ctx context.Context, host string) (left []string, err error) {
+func (c *novaClient) finishing(ctx context.Context, host string) (left []string, err error) {
 	var page struct {
 		Migrations []struct {
 			Updated string `json:"updated_at"`
@@ -331,7 +331,7 @@ func failedMigration(s server) string {
 }
 
 // cordon disables this host's compute service for a reason, or enables it if that is empty.
-func (b *computeReconciler) cordon(ctx context.Context, c *cloud, reason string) error {
+func (b *computeReconciler) cordon(ctx context.Context, c *novaClient, reason string) error {
 	s, err := c.computeService(ctx, b.node)
 	switch {
 	case err != nil || s == nil:
@@ -355,7 +355,7 @@ const (
 // schedulingStep returns the step that lets nova schedule VMs here again after a drain or an evacuation.
 func (h *Compute) schedulingStep(b *computeReconciler, local bool) component.Step {
 	check := func(ctx context.Context) error {
-		c, err := b.connect(ctx, false)
+		c, err := b.connect(ctx)
 		if err != nil {
 			return err
 		}

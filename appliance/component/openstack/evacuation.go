@@ -189,7 +189,7 @@ const inUse = "another host has its disk open"
 var errUnanswered = errors.New("nova has not responded to the request to evacuate it")
 
 // restart requests the evacuation of a VM, or returns why it must stay.
-func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why string, err error) {
+func (b *reconciler) restart(ctx context.Context, c *novaClient, s server) (why string, err error) {
 	if b.ceph == nil {
 		return "it has a local disk", nil
 	}
@@ -223,7 +223,7 @@ func (b *reconciler) restart(ctx context.Context, c *cloud, s server) (why strin
 }
 
 // evacuating returns the IDs of the VMs whose recent evacuation from a host has one of these statuses.
-func (c *cloud) evacuating(ctx context.Context, host string, statuses ...string) (ids []string, err error) {
+func (c *novaClient) evacuating(ctx context.Context, host string, statuses ...string) (ids []string, err error) {
 	var page struct {
 		Migrations []struct {
 			Server  string `json:"instance_uuid"`
@@ -243,9 +243,9 @@ func (c *cloud) evacuating(ctx context.Context, host string, statuses ...string)
 }
 
 // removeAgents deletes the agents of a forgotten host from neutron, and with them its chassis.
-func (c *cloud) removeAgents(ctx context.Context, host string) error {
+func (c *novaClient) removeAgents(ctx context.Context, host string) error {
 	var page struct{ Agents []struct{ ID string } }
-	network := c.service("network")
+	network := c.Service("network")
 	_, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+host, &page, nil)
 	if err == nil && len(page.Agents) > 0 {
 		_, err = network.Delete(ctx, network.ServiceURL("agents", page.Agents[0].ID), nil)

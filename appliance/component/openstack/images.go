@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/spec"
 )
@@ -37,7 +37,7 @@ func declaredImages(o *spec.OpenStack) (list []vmimage.Source) {
 }
 
 // images ensures the declared images. One that fails does not block the others.
-func (c *cloud) images(ctx context.Context, importer *vmimage.Importer) (err error) {
+func (c *configurator) images(ctx context.Context, importer *vmimage.Importer) (err error) {
 	for _, desired := range declaredImages(&c.plan.spec) {
 		err = errors.Join(err, c.image(ctx, importer, desired))
 	}
@@ -46,8 +46,8 @@ func (c *cloud) images(ctx context.Context, importer *vmimage.Importer) (err err
 
 // image ensures one image. If its file changes, the new image is created before the old one is deleted. Existing VMs
 // keep their disks.
-func (c *cloud) image(ctx context.Context, importer *vmimage.Importer, desired vmimage.Source) error {
-	client, name := c.service("image"), desired.Name
+func (c *configurator) image(ctx context.Context, importer *vmimage.Importer, desired vmimage.Source) error {
+	client, name := c.Service("image"), desired.Name
 	page, err := images.List(client, images.ListOpts{Name: name, Visibility: images.ImageVisibilityPublic}).
 		AllPages(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func (c *cloud) image(ctx context.Context, importer *vmimage.Importer, desired v
 	var current string
 	var old []string
 	var changes images.UpdateOpts
-	for _, i := range ownImages(client, list) {
+	for _, i := range ownImages(c.Session, list) {
 		switch sum, declared := i.Properties[vmimage.DeclaredProperty].(string); {
 		case !declared: // created by a user
 		case current == "" && i.Status == images.ImageStatusActive && strings.EqualFold(sum, desired.SHA256):
@@ -74,7 +74,7 @@ func (c *cloud) image(ctx context.Context, importer *vmimage.Importer, desired v
 	}
 	return c.ensure("image "+name, func() (err error) {
 		if current == "" {
-			err = importer.Import(ctx, &vmimage.Cloud{Glance: client, Cinder: c.service("volumev3")}, desired,
+			err = importer.Import(ctx, &vmimage.Cloud{Glance: client, Cinder: c.Service("volumev3")}, desired,
 				func(progress string) { component.ReportProgress(ctx, "image "+name+": "+progress) })
 		} else if len(changes) > 0 {
 			err = images.Update(ctx, client, current, changes).Err
@@ -82,17 +82,18 @@ func (c *cloud) image(ctx context.Context, importer *vmimage.Importer, desired v
 		if err != nil {
 			return err
 		}
-		return retireAll(ctx, client, name, old)
+		return retireAll(ctx, c.Session, name, old)
 	})
 }
 
-func retireAll(ctx context.Context, client *gophercloud.ServiceClient, name string, ids []string) error {
+func retireAll(ctx context.Context, s *session.Session, name string, ids []string) error {
+	client := s.Service("image")
 	for _, id := range ids {
 		if err := retire(ctx, client, id); err != nil {
 			return err
 		}
 	}
-	return clearHidden(ctx, client, name)
+	return clearHidden(ctx, s, name)
 }
 
 // propertyChanges returns the changes that give an image its desired properties. It keeps those that users have set.

@@ -13,8 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gophercloud/gophercloud/v2"
-
+	"roost/appliance/component/openstack/session/sessiontest"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/openstack/vmimage/vmimagetest"
 	"roost/appliance/spec"
@@ -43,7 +42,7 @@ func TestClearHidden(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	client := &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: server.URL + "/"}
+	client := sessiontest.At(server.URL, "")
 	if err := clearHidden(t.Context(), client, "edge"); err != nil || !slices.Equal(deleted, []string{"/images/free"}) {
 		t.Errorf("deleted %v, %v", deleted, err)
 	}
@@ -79,7 +78,7 @@ func TestImages(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, act := range []bool{true, false} {
-			c := &cloud{plan: plan{spec: desired, address: "10.0.0.2"}, provider: client, act: act}
+			c := &configurator{Session: client, plan: plan{spec: desired, address: "10.0.0.2"}, act: act}
 			if err := c.images(t.Context(), importer); err == nil || strings.Contains(err.Error(), "image os") {
 				t.Errorf("%+v: %v", step, err)
 			}

@@ -15,17 +15,16 @@ import (
 
 // removeLeftovers removes both as the user nova, because neutron allows only services to delete a binding.
 func (b *reconciler) removeLeftovers(ctx context.Context, s server) error {
-	nova := reconciler{Host: b.Host, plan: b.plan, user: "nova", project: "service"}
-	provider, err := nova.logIn(ctx)
+	service, err := b.openSession(ctx, "nova", "service")
 	if err != nil {
 		return err
 	}
-	c := &cloud{plan: b.plan, provider: provider}
+	c := &novaClient{Session: service}
 	return errors.Join(c.removeInactiveBindings(ctx, s), c.removeUnusedAttachments(ctx, s))
 }
 
 // removeInactiveBindings deletes the bindings that a migration has prepared on its target.
-func (c *cloud) removeInactiveBindings(ctx context.Context, s server) error {
+func (c *novaClient) removeInactiveBindings(ctx context.Context, s server) error {
 	list, err := c.inactiveBindings(ctx, s)
 	if err != nil {
 		return err
@@ -36,8 +35,8 @@ func (c *cloud) removeInactiveBindings(ctx context.Context, s server) error {
 // binding connects a port to a host.
 type binding struct{ port, host string }
 
-func (c *cloud) inactiveBindings(ctx context.Context, s server) (inactive []binding, err error) {
-	network := c.service("network")
+func (c *novaClient) inactiveBindings(ctx context.Context, s server) (inactive []binding, err error) {
+	network := c.Service("network")
 	var list struct{ Ports []struct{ ID string } }
 	if _, err := network.Get(ctx, network.ServiceURL("ports")+"?device_id="+s.ID, &list, nil); err != nil {
 		return nil, fmt.Errorf("cannot list the ports of VM %s: %w", s.Name, err)
@@ -58,8 +57,8 @@ func (c *cloud) inactiveBindings(ctx context.Context, s server) (inactive []bind
 	return inactive, nil
 }
 
-func (c *cloud) deleteBindings(ctx context.Context, list []binding) error {
-	network := c.service("network")
+func (c *novaClient) deleteBindings(ctx context.Context, list []binding) error {
+	network := c.Service("network")
 	for _, b := range list {
 		if _, err := network.Delete(ctx, network.ServiceURL("ports", b.port, "bindings", b.host), nil); err != nil {
 			return fmt.Errorf("cannot delete a binding of port %s: %w", b.port, err)
@@ -69,7 +68,7 @@ func (c *cloud) deleteBindings(ctx context.Context, list []binding) error {
 }
 
 // removeUnusedAttachments deletes the attachments of a VM's volumes that nova no longer refers to.
-func (c *cloud) removeUnusedAttachments(ctx context.Context, s server) error {
+func (c *novaClient) removeUnusedAttachments(ctx context.Context, s server) error {
 	if len(s.Volumes) == 0 {
 		return nil
 	}
@@ -80,7 +79,7 @@ func (c *cloud) removeUnusedAttachments(ctx context.Context, s server) error {
 	var all struct {
 		Attachments []struct{ ID, Instance string }
 	}
-	compute, storage := c.service("compute"), c.service("volumev3")
+	compute, storage := c.Service("compute"), c.Service("volumev3")
 	compute.Microversion, storage.Microversion, storage.Type = "2.89", "3.27", "volume"
 	_, err := compute.Get(ctx, compute.ServiceURL("servers", s.ID, "os-volume_attachments"), &used, nil)
 	if err == nil {

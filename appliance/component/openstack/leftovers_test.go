@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gophercloud/gophercloud/v2"
+	"roost/appliance/component/openstack/session/sessiontest"
 )
 
 // cannedAPIs responds to GET requests by their path, and records the others.
@@ -43,8 +43,7 @@ func TestLeftoversOfAMigration(t *testing.T) {
 			{"id": "shared", "instance": "db"}]}`,
 		"/v2.1/servers/web/os-volume_attachments": `{"volumeAttachments": [{"attachment_id": "new"}]}`,
 	}}
-	c := &cloud{plan: plan{address: "10.0.0.2"},
-		provider: &gophercloud.ProviderClient{HTTPClient: http.Client{Transport: apis}}}
+	c := &novaClient{Session: sessiontest.Through(apis)}
 	s := server{ID: "web", Volumes: []struct{ ID string }{{"v"}}}
 	err := errors.Join(c.removeInactiveBindings(t.Context(), s), c.removeUnusedAttachments(t.Context(), s))
 	want := []string{"DELETE /v2.0/ports/p/bindings/b", "DELETE /v3/attachments/old"}

@@ -78,7 +78,7 @@ func (h *Compute) hasNovaTasks(ctx context.Context, b *computeReconciler) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 	defer cancel()
-	c, err := b.connect(ctx, false)
+	c, err := b.connect(ctx)
 	if err != nil {
 		return false
 	}
@@ -101,7 +101,7 @@ func (h *Compute) reconnectStep(b *computeReconciler) component.Step {
 		}
 		ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 		defer cancel()
-		if c, err := b.connect(ctx, false); err == nil {
+		if c, err := b.connect(ctx); err == nil {
 			_ = c.nova(ctx, http.MethodGet, "servers/"+running[i].id+"/diagnostics", nil, nil)
 		}
 		return nil

@@ -57,7 +57,7 @@ func TestExternalDHCP(t *testing.T) {
 		}
 	})
 	p := plan{spec: *spec.NewOpenStack(), address: "10.0.0.2", mtus: mtus{physical: map[string]int{spec.LAN: 9000}}}
-	_, err := (&cloud{plan: p, provider: client, act: true}).networks(t.Context())
+	_, err := (&configurator{Session: client, plan: p, act: true}).networks(t.Context())
 	if n := created.Network; err != nil || n["port_security_enabled"] != false || n["mtu"] != 1500.0 {
 		t.Errorf("got %v, %v", n, err)
 	}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
+
+	"roost/appliance/component/openstack/session"
 )
 
 // microversion is the last one of the compute API that reports the memory of hypervisors. With it, an evacuation also
@@ -58,9 +60,12 @@ type computeService struct {
 	ForcedDown        bool   `json:"forced_down"`
 }
 
+// novaClient sends requests about VMs and hypervisors to nova, and to the services that have parts of VMs.
+type novaClient struct{ *session.Session }
+
 // nova sends a request to the compute API. in and out may be nil.
-func (c *cloud) nova(ctx context.Context, method, path string, in, out any) error {
-	client := c.service("compute")
+func (c *novaClient) nova(ctx context.Context, method, path string, in, out any) error {
+	client := c.Service("compute")
 	client.Microversion = microversion
 	_, err := client.Request(ctx, method, client.Endpoint+path, &gophercloud.RequestOpts{
 		JSONBody: in, JSONResponse: out, OkCodes: []int{http.StatusOK, http.StatusAccepted, http.StatusNoContent},
@@ -85,7 +90,7 @@ type refusal struct {
 func (r refusal) Error() string { return r.message }
 
 // servers returns the VMs of all projects on a host.
-func (c *cloud) servers(ctx context.Context, host string) ([]server, error) {
+func (c *novaClient) servers(ctx context.Context, host string) ([]server, error) {
 	var page struct{ Servers []server } // of 1,000
 	err := c.nova(ctx, http.MethodGet, "servers/detail?all_tenants=1&host="+url.QueryEscape(host), nil, &page)
 	if err != nil {
@@ -94,7 +99,7 @@ func (c *cloud) servers(ctx context.Context, host string) ([]server, error) {
 	return page.Servers, nil
 }
 
-func (c *cloud) server(ctx context.Context, id string) (server, error) {
+func (c *novaClient) server(ctx context.Context, id string) (server, error) {
 	var response struct{ Server server }
 	err := c.nova(ctx, http.MethodGet, "servers/"+id, nil, &response)
 	if response.Server.Status == statusUnknown && response.Server.State == "" {
@@ -104,7 +109,7 @@ func (c *cloud) server(ctx context.Context, id string) (server, error) {
 }
 
 // nodes returns all hypervisors.
-func (c *cloud) nodes(ctx context.Context) ([]node, error) {
+func (c *novaClient) nodes(ctx context.Context) ([]node, error) {
 	var page struct{ Hypervisors []node }
 	if err := c.nova(ctx, http.MethodGet, "os-hypervisors/detail", nil, &page); err != nil {
 		return nil, fmt.Errorf("cannot list hypervisors of nova: %w", err)
@@ -113,7 +118,7 @@ func (c *cloud) nodes(ctx context.Context) ([]node, error) {
 }
 
 // computeService returns the record of a host, or nil if it has not registered.
-func (c *cloud) computeService(ctx context.Context, host string) (*computeService, error) {
+func (c *novaClient) computeService(ctx context.Context, host string) (*computeService, error) {
 	var page struct{ Services []*computeService }
 	err := c.nova(ctx, http.MethodGet, "os-services?binary=nova-compute&host="+url.QueryEscape(host), nil, &page)
 	if err != nil {
@@ -134,11 +139,11 @@ func ago(d time.Duration) string { return time.Now().Add(-d).UTC().Format("2006-
 // object is the body of a request.
 type object map[string]any
 
-func (c *cloud) updateService(ctx context.Context, s *computeService, change object) error {
+func (c *novaClient) updateService(ctx context.Context, s *computeService, change object) error {
 	return c.nova(ctx, http.MethodPut, "os-services/"+s.ID, change, nil)
 }
 
 // request starts an action of a VM.
-func (c *cloud) request(ctx context.Context, s server, action string, options object) error {
+func (c *novaClient) request(ctx context.Context, s server, action string, options object) error {
 	return c.nova(ctx, http.MethodPost, "servers/"+s.ID+"/action", object{action: options}, nil)
 }

@@ -14,24 +14,25 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gophercloud/gophercloud/v2"
-
 	"roost/appliance/api"
+	"roost/appliance/component/openstack/session"
+	"roost/appliance/component/openstack/session/sessiontest"
 	"roost/images"
 )
 
 // fakeNova has the parts of the compute API that drains and evacuations use, and of the program rbd. The scenario cloud
 // runs them against the real ones.
 type fakeNova struct {
+	session *session.Session // session of the host that was attached last
 	machine
 	servers    []server
 	nodes      []node
-	service    computeService // of the host "a"
+	service    computeService // compute service of the host "a"
 	evacuating []string
 	migrated   string         // the last update of a live migration that is running
-	ports      string         // of VMs in Open vSwitch
+	ports      string         // ports of VMs in Open vSwitch
 	disks      map[string]int // watchers, by the name of an image
-	actions    []string       // that were requested, as "evacuate web"
+	actions    []string       // requested actions, such as "evacuate web"
 	down       bool
 	slow       bool // the client gives up before an action is answered
 
@@ -159,8 +160,11 @@ func (n *fakeNova) attach(t *testing.T, h *Host, name string) {
 		return list, nil
 	}
 	h.Image = []images.Component{{Name: "openstack-controller"}, {Name: "openstack-compute"}, {Name: cephPart}}
-	h.session = &cloud{key: plan{address: "10.0.0.2"}.keystone(),
-		provider: &gophercloud.ProviderClient{HTTPClient: http.Client{Transport: n}}}
+	n.session = sessiontest.Through(n)
+	_, err = h.sessions.Get(session.KeystoneURL("10.0.0.2"), func() (*session.Session, error) { return n.session, nil })
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // writeFile creates a file below a host's root.

@@ -62,7 +62,7 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 	if _, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: requests}); err != nil {
 		return err
 	}
-	c, err := b.connect(ctx, false)
+	c, err := b.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 
 // migrationsHaveEnded returns nil unless a start of nova-compute would lose track of a live migration. libvirt would
 // complete that alone, so one that nova-compute has left behind is aborted.
-func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *cloud) error {
+func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *novaClient) error {
 	running, err := b.guests()
 	state, stateErr := b.Machine.UnitState(ctx, unitCompute)
 	if err := errors.Join(err, stateErr); err != nil {
@@ -104,7 +104,7 @@ func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *cloud) e
 }
 
 // claim returns nil if each VM of this host runs here or is free, and adopts nova's ID of this host.
-func (b *computeReconciler) claim(ctx context.Context, c *cloud, free func(server) error) error {
+func (b *computeReconciler) claim(ctx context.Context, c *novaClient, free func(server) error) error {
 	servers, serversErr := c.servers(ctx, b.node)
 	nodes, nodesErr := c.nodes(ctx)
 	running, err := b.guests()
@@ -205,14 +205,14 @@ func (h *Compute) destroyStray(ctx context.Context, g guest) error {
 
 // mustYield reports whether a VM that nova has on another host is about to start there or elsewhere. It has arrived
 // here by a migration or an evacuation that nova will never complete.
-func (c *cloud) mustYield(ctx context.Context, s server) bool {
+func (c *novaClient) mustYield(ctx context.Context, s server) bool {
 	starts := []string{"rebooting_hard", "reboot_pending_hard", "reboot_started_hard", "powering-on"}
 	return s.Host != "" && (slices.Contains(starts, s.Task) || c.isStray(ctx, s))
 }
 
 // isStray reports whether a VM's host is down, and the VM is not arriving from there. An evacuation records the new
 // host last, so the VM is read again after the evacuations.
-func (c *cloud) isStray(ctx context.Context, s server) bool {
+func (c *novaClient) isStray(ctx context.Context, s server) bool {
 	service, err := c.computeService(ctx, s.Host)
 	if err != nil || service == nil || service.State != "down" {
 		return false

@@ -2,7 +2,6 @@ package openstack
 
 import (
 	"cmp"
-	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/access"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/spec"
 )
 
@@ -77,25 +77,27 @@ type project struct {
 func allProjects() []project {
 	return []project{
 		{name: "keystone", env: "OS_KEYSTONE_CONFIG_FILES=%d/keystone.conf", kind: "identity", title: "keystone",
-			user: "keystone", port: 5000, path: "/v3", script: "keystone-wsgi-public", health: "/v3",
+			user: "keystone", port: access.KeystonePort, path: "/v3", script: "keystone-wsgi-public", health: "/v3",
 			schemas: []schema{{"keystone", "keystone/common/sql/migrations/versions"}}},
 		{name: "placement", env: "OS_PLACEMENT_CONFIG_DIR=%d", kind: "placement", title: "placement",
-			user: "placement", port: 8778, script: "placement-api", health: "/",
+			user: "placement", port: session.PlacementPort, script: "placement-api", health: "/",
 			schemas: []schema{{"placement", "placement/db/sqlalchemy/alembic/versions"}}},
-		{name: "glance", env: "OS_GLANCE_CONFIG_DIR=%d", kind: "image", title: "glance", user: "glance", port: 9292,
+		{name: "glance", env: "OS_GLANCE_CONFIG_DIR=%d", kind: "image", title: "glance", user: "glance",
+			port:   session.GlancePort,
 			script: "glance-wsgi-api", health: "/healthcheck",
 			// By default, uwsgi aborts a transfer that stalls for 4 s.
 			args:    []string{"--socket-timeout", "300", "--chunked-input-timeout", "300"},
 			schemas: []schema{{"glance", "glance/db/sqlalchemy/alembic_migrations/versions"}}},
 		{name: "neutron", env: "OS_NEUTRON_CONFIG_FILES=%d/neutron.conf", kind: "network", title: "neutron",
-			user: "neutron", port: 9696, script: "neutron-api", health: "/healthcheck",
+			user: "neutron", port: session.NeutronPort, script: "neutron-api", health: "/healthcheck",
 			args:    []string{"--ini", "/" + neutronIni},
 			schemas: []schema{{"neutron", "neutron/db/migration/alembic_migrations/versions"}}},
 		{name: "nova", env: "OS_NOVA_CONFIG_FILES=/etc/nova/api-paste.ini;%d/nova.conf", kind: "compute",
-			title: "nova", user: "nova", port: 8774, path: "/v2.1", script: "nova-api-wsgi", health: "/",
+			title: "nova", user: "nova", port: session.NovaPort, path: "/v2.1", script: "nova-api-wsgi", health: "/",
 			schemas: []schema{{"nova_api", "nova/db/api/migrations/versions"},
 				{"nova", "nova/db/main/migrations/versions"}, {"nova_cell0", "nova/db/main/migrations/versions"}}},
-		{name: "cinder", kind: "volumev3", title: "cinderv3", user: "cinder", port: 8776, path: "/v3/%(project_id)s",
+		{name: "cinder", kind: "volumev3", title: "cinderv3", user: "cinder", port: session.CinderPort,
+			path:   "/v3/%(project_id)s",
 			script: "cinder-wsgi", args: []string{"--pyargv", "--config-file=%d/cinder.conf"}, health: "/",
 			schemas: []schema{{"cinder", "cinder/db/migrations/versions"}}},
 		{
@@ -130,15 +132,9 @@ func (p plan) serviceHost() string {
 	return p.node
 }
 
-func (p plan) url(port int, path string) string {
-	host := p.endpoint()
-	if strings.Contains(host, ":") {
-		host = "[" + host + "]"
-	}
-	return fmt.Sprintf("https://%s:%d%s", host, port, path)
-}
+func (p plan) url(port int, path string) string { return session.URL(p.endpoint(), port, path) }
 
-func (p plan) keystone() string { return p.url(access.KeystonePort, "/v3") }
+func (p plan) keystone() string { return session.KeystoneURL(p.endpoint()) }
 
 // service has the settings in which OpenStack's services differ; [service.unit] adds the common ones.
 type service struct {

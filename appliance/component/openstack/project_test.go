@@ -35,10 +35,10 @@ func TestNamesakesOfAnotherProject(t *testing.T) {
 		})
 		var token tokens.CreateResult
 		token.Body = map[string]any{"token": map[string]any{"project": map[string]any{"id": "own"}}}
-		if err := client.SetTokenAndAuthResult(token); err != nil {
+		if err := client.Provider.SetTokenAndAuthResult(token); err != nil {
 			t.Fatal(err)
 		}
-		c := &cloud{plan: plan{spec: desired, address: "10.0.0.2"}, provider: client}
+		c := &configurator{Session: client, plan: plan{spec: desired, address: "10.0.0.2"}}
 		_, networkErr := c.networks(t.Context())
 		routerErr := c.routers(t.Context(), nil)
 		imageErr := c.images(t.Context(), nil)

@@ -45,9 +45,10 @@ func quotas() []quotaSet {
 
 // liftQuotas removes the limits on the VMs of the default project in a new cloud. That is one without flavors, which
 // are created next. Operators can set quotas afterwards, and those of older clouds remain.
-func (c *cloud) liftQuotas(ctx context.Context) error {
+func (c *configurator) liftQuotas(ctx context.Context) error {
 	var page struct{ Flavors []struct{} }
-	if err := c.nova(ctx, http.MethodGet, "flavors?is_public=None&limit=1", nil, &page); err != nil {
+	compute := &novaClient{Session: c.Session}
+	if err := compute.nova(ctx, http.MethodGet, "flavors?is_public=None&limit=1", nil, &page); err != nil {
 		return fmt.Errorf("cannot read flavors: %w", err)
 	}
 	if len(page.Flavors) > 0 {
@@ -64,8 +65,8 @@ func (c *cloud) liftQuotas(ctx context.Context) error {
 }
 
 // tenant ensures a project with the operators' roles and its quotas.
-func (c *cloud) tenant(ctx context.Context, name string, desired map[string]int) error {
-	identity := c.service("identity")
+func (c *configurator) tenant(ctx context.Context, name string, desired map[string]int) error {
+	identity := c.Service("identity")
 	id, err := c.project(ctx, identity, name)
 	if err != nil {
 		return err
@@ -96,11 +97,11 @@ func (c *cloud) tenant(ctx context.Context, name string, desired map[string]int)
 }
 
 // quota ensures the quotas of a project in one service. desired uses the names of its API.
-func (c *cloud) quota(ctx context.Context, l quotaSet, project string, desired map[string]int) error {
+func (c *configurator) quota(ctx context.Context, l quotaSet, project string, desired map[string]int) error {
 	if len(desired) == 0 {
 		return nil
 	}
-	client := c.service(l.kind)
+	client := c.Service(l.kind)
 	url := client.ServiceURL(l.path + project)
 	var have map[string]map[string]any
 	if _, err := client.Get(ctx, url, &have, nil); err != nil {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gophercloud/gophercloud/v2"
-
+	"roost/appliance/component/openstack/session"
+	"roost/appliance/component/openstack/session/sessiontest"
 	"roost/appliance/spec"
 )
 
@@ -41,7 +41,7 @@ func TestQuotas(t *testing.T) {
 			have["key_pairs"], have["ram"])
 	})
 	look := func(act bool) error {
-		c := &cloud{plan: plan{spec: spec.OpenStack{}, address: "10.0.0.2"}, provider: client, act: act}
+		c := &configurator{Session: client, plan: plan{spec: spec.OpenStack{}, address: "10.0.0.2"}, act: act}
 		return c.quota(t.Context(), quotas()[0], "p", map[string]int{"cores": 4, "key_pairs": -1, "ram": 51200})
 	}
 	if err := look(false); err == nil || !strings.Contains(err.Error(), "cores, key_pairs") {
@@ -74,7 +74,7 @@ func TestLiftQuotas(t *testing.T) {
 			}[r.URL.Path], "{}"))
 		})
 		declared := spec.OpenStack{Projects: map[string]map[string]int{"admin": {"cores": 8}}}
-		c := &cloud{plan: plan{spec: declared, address: "10.0.0.2"}, provider: client, act: true}
+		c := &configurator{Session: client, plan: plan{spec: declared, address: "10.0.0.2"}, act: true}
 		if err := c.liftQuotas(t.Context()); err != nil || string(got) != want {
 			t.Errorf("with the flavors %s: got %s, %v", flavors, got, err)
 		}
@@ -82,7 +82,7 @@ func TestLiftQuotas(t *testing.T) {
 }
 
 // serveCloud serves requests to any of OpenStack's services, and returns who makes them.
-func serveCloud(t *testing.T, handler http.HandlerFunc) *gophercloud.ProviderClient {
+func serveCloud(t *testing.T, handler http.HandlerFunc) *session.Session {
 	t.Helper()
 	server := httptest.NewTLSServer(handler)
 	t.Cleanup(server.Close)
@@ -92,6 +92,5 @@ func serveCloud(t *testing.T, handler http.HandlerFunc) *gophercloud.ProviderCli
 	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, network, server.Listener.Addr().String())
 	}
-	client.Transport = transport
-	return &gophercloud.ProviderClient{HTTPClient: *client}
+	return sessiontest.Through(transport)
 }

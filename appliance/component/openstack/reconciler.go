@@ -3,7 +3,6 @@ package openstack
 import (
 	"bytes"
 	"context"
-	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
@@ -21,6 +20,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -60,10 +60,10 @@ type Host struct {
 
 	mu       sync.Mutex // guards the fields below
 	throttle component.Throttle
-	session  *cloud
 
 	responded map[string]time.Time // time of the last response of each API
 
+	sessions   session.Cache
 	sanRenewal component.SANRenewal
 	wasUp      atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
 }
@@ -296,17 +296,14 @@ func (b *reconciler) transport() (*http.Transport, error) {
 	if !roots.AppendCertsFromPEM(b.read("ca.crt")) {
 		return nil, errors.New("cannot reach OpenStack: the site's CA certificate is missing")
 	}
-	return &http.Transport{
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots}, DialContext: b.Dial,
-		IdleConnTimeout: 30 * time.Second, TLSHandshakeTimeout: 10 * time.Second,
-	}, nil
+	return session.NewTransport(roots, b.Dial), nil
 }
 
 // forgetResponses discards the cached responses of the services, because their data has changed.
 func (h *Host) forgetResponses() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.session = nil
+	h.sessions.Forget()
 	h.throttle.Reset()
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/networks"
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/subnets"
 
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/spec"
 )
@@ -30,7 +31,7 @@ func (b *controlReconciler) ensureResources(ctx context.Context) error { return 
 
 // resources checks the resources that the configuration declares, and creates or changes them if act is set.
 func (b *controlReconciler) resources(ctx context.Context, act bool) error {
-	c, err := b.connect(ctx, act)
+	c, err := b.configurator(ctx, act)
 	if err != nil {
 		return err
 	}
@@ -57,7 +58,7 @@ func (b *controlReconciler) resources(ctx context.Context, act bool) error {
 
 // novaIsUp returns nil if nova's conductor and scheduler are up.
 func (b *controlReconciler) novaIsUp(ctx context.Context) error {
-	c, err := b.connect(ctx, false)
+	c, err := b.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,8 +66,8 @@ func (b *controlReconciler) novaIsUp(ctx context.Context) error {
 }
 
 // novaServicesUp returns nil if the named nova services are up.
-func (c *cloud) novaServicesUp(ctx context.Context, names ...string) error {
-	page, err := services.List(c.service("compute"), nil).AllPages(ctx)
+func (c *novaClient) novaServicesUp(ctx context.Context, names ...string) error {
+	page, err := services.List(c.Service("compute"), nil).AllPages(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot list services of nova: %w", err)
 	}
@@ -84,8 +85,8 @@ func (c *cloud) novaServicesUp(ctx context.Context, names ...string) error {
 
 // flavors ensures the declared flavors. Flavors are immutable, so one that differs is replaced. Existing VMs are not
 // affected.
-func (c *cloud) flavors(ctx context.Context) error {
-	compute := c.service("compute")
+func (c *configurator) flavors(ctx context.Context) error {
+	compute := c.Service("compute")
 	compute.Microversion = "2.61" // lists extra specs
 	page, err := flavors.ListDetail(compute, flavors.ListOpts{AccessType: flavors.AllAccess}).AllPages(ctx)
 	if err != nil {
@@ -127,8 +128,8 @@ func (c *cloud) flavors(ctx context.Context) error {
 type networkIDs struct{ network, subnet string }
 
 // networks ensures the declared networks and their subnets. It returns the IDs of those that have one.
-func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
-	client := c.service("network")
+func (c *configurator) networks(ctx context.Context) (map[string]networkIDs, error) {
+	client := c.Service("network")
 	page, err := networks.List(client, networks.ListOpts{}).AllPages(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read networks: %w", err)
@@ -142,7 +143,7 @@ func (c *cloud) networks(ctx context.Context) (map[string]networkIDs, error) {
 	if err := networks.ExtractNetworksInto(page, &list); err != nil {
 		return nil, fmt.Errorf("cannot read networks: %w", err)
 	}
-	list = OwnedBy(projectOf(c.provider), list, func(n network) string { return n.ProjectID })
+	list = OwnedBy(c.Project(), list, func(n network) string { return n.ProjectID })
 	ids := map[string]networkIDs{}
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Networks)) {
 		desired, id := c.plan.spec.Networks[name], ""
@@ -204,7 +205,7 @@ func checkSegment(name string, desired spec.CloudNetwork, have provider.NetworkP
 		have.PhysicalNetwork, vlan)
 }
 
-func (c *cloud) networkOpts(name string, n spec.CloudNetwork) networks.CreateOptsBuilder {
+func (c *configurator) networkOpts(name string, n spec.CloudNetwork) networks.CreateOptsBuilder {
 	yes := true
 	var opts networks.CreateOptsBuilder = networks.CreateOpts{Name: name, AdminStateUp: &yes, Shared: &yes}
 	if n.Physical != "" {
@@ -225,7 +226,7 @@ func (c *cloud) networkOpts(name string, n spec.CloudNetwork) networks.CreateOpt
 	return opts
 }
 
-func (c *cloud) subnet(
+func (c *configurator) subnet(
 	ctx context.Context, client *gophercloud.ServiceClient, network, name string, desired spec.CloudNetwork,
 ) (id string, err error) {
 	page, err := subnets.List(client, subnets.ListOpts{NetworkID: network, CIDR: desired.Subnet}).AllPages(ctx)
@@ -274,7 +275,8 @@ func (c *cloud) subnet(
 
 // clearHidden deletes former images of a name that are no longer in use. The others are tried again at the next
 // change.
-func clearHidden(ctx context.Context, client *gophercloud.ServiceClient, name string) error {
+func clearHidden(ctx context.Context, s *session.Session, name string) error {
+	client := s.Service("image")
 	page, err := images.List(client, images.ListOpts{Name: name, Hidden: true}).AllPages(ctx)
 	if err != nil {
 		return fmt.Errorf("cannot read hidden images: %w", err)
@@ -283,7 +285,7 @@ func clearHidden(ctx context.Context, client *gophercloud.ServiceClient, name st
 	if err != nil {
 		return fmt.Errorf("cannot read hidden images: %w", err)
 	}
-	for _, i := range ownImages(client, list) {
+	for _, i := range ownImages(s, list) {
 		if i.Properties[vmimage.DeclaredProperty] == nil || !i.Hidden {
 			continue // created by a user
 		}

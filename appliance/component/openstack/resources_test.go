@@ -39,7 +39,7 @@ func TestExternal(t *testing.T) {
 	see := func(wanted, act bool) error {
 		desired := spec.OpenStack{Networks: map[string]spec.CloudNetwork{"out": {Subnet: "10.9.0.0/24",
 			Physical: "plant", External: wanted}}}
-		_, err := (&cloud{plan: plan{spec: desired, address: "10.0.0.2"}, provider: client, act: act}).networks(
+		_, err := (&configurator{Session: client, plan: plan{spec: desired, address: "10.0.0.2"}, act: act}).networks(
 			t.Context())
 		return err
 	}

@@ -64,7 +64,7 @@ func (b *computeReconciler) restoreSteps(h *Compute) []component.Step {
 				return err
 			}
 			b.forgetResponses()
-			c, err := b.connect(ctx, false)
+			c, err := b.connect(ctx)
 			if err != nil {
 				return err
 			}
@@ -77,7 +77,7 @@ func (b *computeReconciler) restoreSteps(h *Compute) []component.Step {
 	}
 }
 
-func (b *computeReconciler) followRestore(ctx context.Context, c *cloud) error {
+func (b *computeReconciler) followRestore(ctx context.Context, c *novaClient) error {
 	domains, err := b.virsh(ctx, "", "list", "--all", "--uuid")
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (b *computeReconciler) returnedStep() component.Step {
 		}
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		c, err := b.connect(ctx, false)
+		c, err := b.connect(ctx)
 		if err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (h *Host) runs(id string) bool {
 }
 
 // allDisksAreFree returns nil if no client has a disk of a VM open, apart from volumes that several VMs may share.
-func (b *computeReconciler) allDisksAreFree(ctx context.Context, c *cloud, s server) error {
+func (b *computeReconciler) allDisksAreFree(ctx context.Context, c *novaClient, s server) error {
 	images, err := b.images(ctx)
 	for _, image := range images {
 		id, isVolume := strings.CutPrefix(image, "volume-")
@@ -169,8 +169,8 @@ func (b *computeReconciler) allDisksAreFree(ctx context.Context, c *cloud, s ser
 	return err
 }
 
-func (c *cloud) isShared(ctx context.Context, volume string) bool {
-	v, err := volumes.Get(ctx, c.service("volumev3"), volume).Extract()
+func (c *novaClient) isShared(ctx context.Context, volume string) bool {
+	v, err := volumes.Get(ctx, c.Service("volumev3"), volume).Extract()
 	return err == nil && v.Multiattach
 }
 

@@ -55,7 +55,7 @@ func TestHypervisorFollowsRestore(t *testing.T) {
 	}
 	h.Machine = l
 	b := &computeReconciler{reconciler{Host: &h.Host, plan: plan{node: "a", ceph: &cephAccess{}}}}
-	c := &cloud{plan: b.plan, provider: h.session.provider}
+	c := &novaClient{Session: n.session}
 	if err := b.followRestore(t.Context(), c); err == nil || !strings.Contains(err.Error(), "VM left") {
 		t.Errorf("while another host runs one of its VMs: %v", err)
 	}

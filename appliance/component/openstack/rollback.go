@@ -53,7 +53,7 @@ func (h *Compute) rollBackMigrations(ctx context.Context, config *spec.Config) e
 }
 
 // rollBack removes what a migration has left. It returns errUnsettled unless the VM is idle on the source.
-func (c *cloud) rollBack(ctx context.Context, m liveMigration, source string) error {
+func (c *novaClient) rollBack(ctx context.Context, m liveMigration, source string) error {
 	idle := func() (server, error) {
 		s, err := c.server(ctx, m.Server)
 		if err == nil && (s.Host != source || s.Task != "") {
@@ -81,8 +81,8 @@ func (c *cloud) rollBack(ctx context.Context, m liveMigration, source string) er
 		c.removeUnusedAttachments(ctx, s))
 }
 
-func (c *cloud) activateBindings(ctx context.Context, list []binding, host string) error {
-	network := c.service("network")
+func (c *novaClient) activateBindings(ctx context.Context, list []binding, host string) error {
+	network := c.Service("network")
 	for _, b := range list {
 		if b.host != host {
 			continue
@@ -103,13 +103,13 @@ type allocations struct {
 	Generation *int           `json:"consumer_generation"` // nil if it has none
 }
 
-func (c *cloud) placementAPI() *gophercloud.ServiceClient {
-	client := c.service("placement")
+func (c *novaClient) placementAPI() *gophercloud.ServiceClient {
+	client := c.Service("placement")
 	client.Microversion = "1.28" // the first with generations of consumers
 	return client
 }
 
-func (c *cloud) allocations(ctx context.Context, consumer string) (a allocations, err error) {
+func (c *novaClient) allocations(ctx context.Context, consumer string) (a allocations, err error) {
 	client := c.placementAPI()
 	if _, err := client.Get(ctx, client.ServiceURL("allocations", consumer), &a, nil); err != nil {
 		return a, fmt.Errorf("cannot read the allocations of %s: %w", consumer, err)
@@ -119,7 +119,7 @@ func (c *cloud) allocations(ctx context.Context, consumer string) (a allocations
 
 // returnAllocations gives a VM the resources that its migration holds on the source, in place of those on the target.
 // A VM that has got others on the source since keeps those.
-func (c *cloud) returnAllocations(ctx context.Context, m liveMigration, held, own allocations) error {
+func (c *novaClient) returnAllocations(ctx context.Context, m liveMigration, held, own allocations) error {
 	if len(held.Providers) == 0 {
 		return nil
 	}

@@ -45,7 +45,7 @@ func TestRollBackMigration(t *testing.T) {
 		apis.bodies[test.path] = test.body
 		f, h := newFakeHypervisor(t, newLedger("a"))
 		noError(t, f.boot("web", "running", ""))
-		h.session.provider.HTTPClient.Transport = apis
+		f.session.Provider.HTTPClient.Transport = apis
 		for range 2 {
 			if err := h.rollBackMigrations(t.Context(), cephConfig()); err != nil && err != errUnsettled {
 				t.Errorf("%s: %v", name, err)

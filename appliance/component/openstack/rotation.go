@@ -51,18 +51,18 @@ func (p plan) userAttributes() map[string]any {
 
 // rotatePasswords sets the passwords of Roost's users, which also revokes their tokens. The administrator has its
 // password from the bootstrap.
-func (c *cloud) rotatePasswords(ctx context.Context) error {
+func (c *configurator) rotatePasswords(ctx context.Context) error {
 	if c.plan.generation == 0 {
 		return nil
 	}
-	identity, want := c.service("identity"), strconv.Itoa(c.plan.generation)
+	identity, want := c.Service("identity"), strconv.Itoa(c.plan.generation)
 	all, err := listAll(ctx, users.List(identity, users.ListOpts{DomainID: "default"}), users.ExtractUsers)
 	if err != nil {
 		return fmt.Errorf("cannot list users: %w", err)
 	}
 	for _, u := range all {
 		managed := u.Description == accountNote || c.plan.secrets[userSecret(u.Name)] != ""
-		if !managed || u.Name == c.plan.administrator() || u.Extra[generationField] == want {
+		if !managed || u.Name == administratorOf(c.plan.accounts) || u.Extra[generationField] == want {
 			continue
 		}
 		change := users.UpdateOpts{Password: c.plan.password(u.Name), Extra: c.plan.userAttributes()}

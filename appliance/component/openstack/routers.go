@@ -15,8 +15,8 @@ import (
 const routerMark = "of the site's configuration"
 
 // routers ensures the declared routers.
-func (c *cloud) routers(ctx context.Context, ids map[string]networkIDs) error {
-	client := c.service("network")
+func (c *configurator) routers(ctx context.Context, ids map[string]networkIDs) error {
+	client := c.Service("network")
 	for _, name := range slices.Sorted(maps.Keys(c.plan.spec.Routers)) {
 		desired := c.plan.spec.Routers[name]
 		id, err := c.router(ctx, client, name, ids[desired.External].network)
@@ -31,7 +31,7 @@ func (c *cloud) routers(ctx context.Context, ids map[string]networkIDs) error {
 }
 
 // router ensures one router, with a gateway on an external network or without one.
-func (c *cloud) router(
+func (c *configurator) router(
 	ctx context.Context, client *gophercloud.ServiceClient, name, external string,
 ) (id string, err error) {
 	page, err := routers.List(client, routers.ListOpts{Name: name, Description: routerMark}).AllPages(ctx)
@@ -42,7 +42,7 @@ func (c *cloud) router(
 	if err != nil {
 		return "", fmt.Errorf("cannot read routers: %w", err)
 	}
-	list = OwnedBy(projectOf(c.provider), list, func(r routers.Router) string { return r.ProjectID })
+	list = OwnedBy(c.Project(), list, func(r routers.Router) string { return r.ProjectID })
 	if len(list) == 0 {
 		err = c.ensure("router "+name, func() error {
 			opts := routers.CreateOpts{Name: name, Description: routerMark}
@@ -68,7 +68,7 @@ func (c *cloud) router(
 
 // attach reconciles a router's interfaces on the declared networks. It leaves interfaces on other networks to their
 // users.
-func (c *cloud) attach(
+func (c *configurator) attach(
 	ctx context.Context, client *gophercloud.ServiceClient, id, name string, wanted []string, ids map[string]networkIDs,
 ) error {
 	page, err := ports.List(client, ports.ListOpts{DeviceID: id, DeviceOwner: "network:router_interface"}).AllPages(ctx)

@@ -106,7 +106,7 @@ func TestRouters(t *testing.T) {
 			t.Fatal(err)
 		}
 		see := func(act bool) error {
-			c := &cloud{plan: plan{spec: desired, address: "10.0.0.2"}, provider: client, act: act}
+			c := &configurator{Session: client, plan: plan{spec: desired, address: "10.0.0.2"}, act: act}
 			return c.routers(t.Context(), places)
 		}
 		if err := see(false); err == nil {

@@ -48,7 +48,7 @@ func (p plan) files() []component.File {
 	list = append(list, p.cephFiles()...)
 	list = append(list, p.dashboard(), p.frontFile(),
 		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
-			p.password(p.administrator()) + "\n"})
+			p.password(administratorOf(p.accounts)) + "\n"})
 	if p.cloud != nil {
 		list = append(list, p.relayPeers(), relayFile(unitRelayServer, Relay{Server: true, Peers: "/" + peersFile,
 			Routes: map[string]string{":" + portQueue: localQueue, ":" + portSouth: "/" + ovnSocket("sb")}}))

@@ -53,21 +53,20 @@ func (h *Controller) TestWorkload(ctx context.Context, c *spec.Config, host stri
 		return errors.New("the control plane of OpenStack does not run on this host")
 	}
 	b, err := h.newReconciler(c)
-	b.user, b.project = "nova", "service"
-	if err := errors.Join(err, b.readSecrets([]string{userSecret(b.user)})); err != nil {
+	if err := errors.Join(err, b.readSecrets([]string{userSecret("nova")})); err != nil {
 		return err
 	}
-	provider, err := b.logIn(ctx)
+	service, err := b.openSession(ctx, "nova", "service")
 	if err != nil {
 		return err
 	}
-	defer provider.HTTPClient.CloseIdleConnections()
-	return testVM{&cloud{plan: b.plan, provider: provider}, "roost-verify-" + host, host}.run(ctx, timeout)
+	defer service.Close()
+	return testVM{&novaClient{Session: service}, "roost-verify-" + host, host}.run(ctx, timeout)
 }
 
 // testVM is the test of one hypervisor.
 type testVM struct {
-	*cloud
+	*novaClient
 	name string // of the VM and its image, and the ID of its flavor
 	host string
 }
@@ -89,17 +88,17 @@ func (t testVM) create(ctx context.Context) (id string, err error) {
 	if s, err := t.computeService(ctx, t.host); err == nil && s != nil && s.Status != "enabled" {
 		return "", fmt.Errorf("its compute service is disabled: %s", cmp.Or(s.Reason, "no reason was given"))
 	}
-	image, err := images.Create(ctx, t.service("image"), images.CreateOpts{
+	image, err := images.Create(ctx, t.Service("image"), images.CreateOpts{
 		Name: t.name, DiskFormat: "raw", ContainerFormat: "bare", Visibility: new(images.ImageVisibilityPrivate),
 		Tags: []string{t.name},
 	}).Extract()
 	if err == nil {
-		err = imagedata.Upload(ctx, t.service("image"), image.ID, bytes.NewReader(testDisk())).ExtractErr()
+		err = imagedata.Upload(ctx, t.Service("image"), image.ID, bytes.NewReader(testDisk())).ExtractErr()
 	}
 	if err != nil {
 		return "", fmt.Errorf("cannot upload an image: %w", err)
 	}
-	if err := flavors.Create(ctx, t.service("compute"), flavors.CreateOpts{
+	if err := flavors.Create(ctx, t.Service("compute"), flavors.CreateOpts{
 		ID: t.name, Name: t.name, VCPUs: 1, RAM: 64, Disk: new(1), IsPublic: new(false),
 	}).Err; err != nil {
 		return "", fmt.Errorf("cannot create a flavor: %w", err)
@@ -150,14 +149,14 @@ func (t testVM) remove(ctx context.Context) error {
 	if err := t.removeServers(ctx); err != nil {
 		return fmt.Errorf("cannot remove the VM %s from the project service: %w", t.name, err)
 	}
-	err := flavors.Delete(ctx, t.service("compute"), t.name).ExtractErr()
+	err := flavors.Delete(ctx, t.Service("compute"), t.name).ExtractErr()
 	if err != nil && !gophercloud.ResponseCodeIs(err, http.StatusNotFound) {
 		return fmt.Errorf("cannot remove the flavor %s: %w", t.name, err)
 	}
 	var page struct{ Images []images.Image }
-	client := t.service("image")
+	client := t.Service("image")
 	_, err = client.Get(ctx, client.ServiceURL("images")+"?visibility=private&name="+t.name+"&tag="+t.name, &page, nil)
-	for _, image := range ownImages(client, page.Images) {
+	for _, image := range ownImages(t.Session, page.Images) {
 		err = errors.Join(err, images.Delete(ctx, client, image.ID).ExtractErr())
 	}
 	if err != nil {

@@ -325,7 +325,7 @@ func (p plan) oneshots() []service {
 		{"/usr/bin/mv", "-T", databaseNew, databaseDir},
 	}
 	bootstrap := oneshot(unitBootstrap, "keystone", manage("keystone-manage", "keystone.conf", "bootstrap",
-		"--bootstrap-username", p.administrator(),
+		"--bootstrap-username", administratorOf(p.accounts),
 		"--bootstrap-project-name", "admin", "--bootstrap-role-name", "admin", "--bootstrap-service-name", "keystone",
 		"--bootstrap-region-id", p.spec.Region,
 		"--bootstrap-public-url", p.keystone(), "--bootstrap-internal-url", p.keystone())...)

@@ -96,7 +96,7 @@ func (c *cloud) sweepGroups(ctx context.Context) error {
 		Groups []group `json:"security_groups"`
 	}
 	err := c.get(ctx, neutron, "security-groups?description="+url.QueryEscape(c.mark()), &page)
-	for _, g := range openstack.OwnedBy(c.site.Project, page.Groups, func(g group) string { return g.Project }) {
+	for _, g := range openstack.OwnedBy(c.site.Project(), page.Groups, func(g group) string { return g.Project }) {
 		if g.Description == c.mark() {
 			err = cmp.Or(err, c.remove(ctx, neutron, "security-groups/"+g.ID))
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 
 	"roost/appliance/api"
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/session"
 	"roost/images/sleep"
 )
 
@@ -40,10 +40,10 @@ const (
 
 // cloud is the access of one request or operation to OpenStack.
 type cloud struct {
-	site    *openstack.Session // of roostd's own user
-	volumes bool               // cinder has Ceph
-	shared  bool               // the cloud has several hosts, and their disks are in Ceph
-	pause   time.Duration      // between the queries of a wait
+	site    *session.Session // session of roostd's own user
+	volumes bool             // cinder has Ceph
+	shared  bool             // the cloud has several hosts, and their disks are in Ceph
+	pause   time.Duration    // between the queries of a wait
 
 	copying, grouping *sync.Mutex // see [Manager]
 

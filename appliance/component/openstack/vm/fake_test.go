@@ -16,10 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gophercloud/gophercloud/v2"
-
 	"roost/appliance/api"
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/session"
+	"roost/appliance/component/openstack/session/sessiontest"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -77,9 +76,7 @@ func newSite(t *testing.T, ceph bool) *site {
 	s.reset()
 	server := httptest.NewServer(s)
 	t.Cleanup(server.Close)
-	session := &openstack.Session{Project: "p", Service: func(string) *gophercloud.ServiceClient {
-		return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: server.URL + "/"}
-	}}
+	signed := sessiontest.At(server.URL, "p")
 	dir, err := os.MkdirTemp("", "vm") // short enough for a socket
 	if err != nil {
 		t.Fatal(err)
@@ -92,7 +89,7 @@ func newSite(t *testing.T, ceph bool) *site {
 			Dir: dir, Unconfined: true, Space: func(string) (int64, error) { return s.spare.Load(), nil },
 		},
 		OpenVolume: func(_ context.Context, id string) (Volume, error) { return &fakeVolume{site: s, id: id}, nil },
-		SignIn:     func(context.Context, string) (*openstack.Session, error) { return session, nil },
+		SignIn:     func(context.Context, string) (*session.Session, error) { return signed, nil },
 	})
 	if _, err := records.Update(t.Context(), func(tx *store.Tx) error {
 		c := &spec.Config{}

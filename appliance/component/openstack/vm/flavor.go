@@ -38,7 +38,7 @@ func (c *cloud) ensureFlavor(ctx context.Context, f flavor) (id string, err erro
 			return "", err
 		}
 	}
-	access := object{"addTenantAccess": object{"tenant": c.site.Project}}
+	access := object{"addTenantAccess": object{"tenant": c.site.Project()}}
 	return id, ignore(http.StatusConflict, c.post(ctx, nova, "flavors/"+id+"/action", access, nil))
 }
 

@@ -45,7 +45,7 @@ func (i *image) gibibytes() int {
 // images returns the default project's images that match a query, the oldest first.
 func (c *cloud) images(ctx context.Context, query string) ([]*image, error) {
 	list, err := c.imagesOfAllProjects(ctx, query)
-	return openstack.OwnedBy(c.site.Project, list, func(i *image) string { return i.Owner }), err
+	return openstack.OwnedBy(c.site.Project(), list, func(i *image) string { return i.Owner }), err
 }
 
 func (c *cloud) imagesOfAllProjects(ctx context.Context, query string) (list []*image, err error) {
@@ -71,7 +71,7 @@ func (c *cloud) findImage(ctx context.Context, ref string, iso bool) (*image, er
 	list, err := c.imagesOfAllProjects(ctx, query)
 	list = slices.DeleteFunc(list, func(i *image) bool {
 		return i.properties["name"] != ref && i.ID != ref ||
-			i.properties["visibility"] != "public" && i.Owner != c.site.Project
+			i.properties["visibility"] != "public" && i.Owner != c.site.Project()
 	})
 	active := slices.DeleteFunc(slices.Clone(list), func(i *image) bool { return i.Status != "active" })
 	if len(active) > 0 { // its replacement may be on its way

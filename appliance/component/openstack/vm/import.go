@@ -238,7 +238,7 @@ func (c *cloud) checkAddress(ctx context.Context, n *network, text string) error
 // userOf names the VM of a port, or else the port.
 func (c *cloud) userOf(ctx context.Context, p *port) string {
 	if p.Device != "" {
-		if s, err := c.server(ctx, p.Device); err == nil && s.Project == c.site.Project {
+		if s, err := c.server(ctx, p.Device); err == nil && s.Project == c.site.Project() {
 			return "the VM " + s.name()
 		}
 	}

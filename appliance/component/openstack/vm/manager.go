@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/store"
 )
@@ -19,7 +19,7 @@ import (
 type Config struct {
 	Store *store.Store
 	// SignIn is [openstack.Sessions.SignIn].
-	SignIn func(ctx context.Context, address string) (*openstack.Session, error)
+	SignIn func(ctx context.Context, address string) (*session.Session, error)
 	Pause  time.Duration // between the queries of a wait; 0: two seconds
 
 	Idle    time.Duration     // for which an import waits for the next request; 0: an hour
@@ -95,7 +95,7 @@ func (m *Manager) List(ctx context.Context) (out *api.VMs, err error) {
 	if err != nil {
 		return nil, err
 	}
-	nics, err := c.nics(ctx, "project_id="+c.site.Project)
+	nics, err := c.nics(ctx, "project_id="+c.site.Project())
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (c *cloud) networks(ctx context.Context) ([]*network, error) {
 	list := c.ownNetworks(page.Networks)
 	for _, n := range page.Networks {
 		n.Name = api.Sanitize(cmp.Or(n.Name, n.ID), maxName)
-		if n.Shared && n.Project != c.site.Project {
+		if n.Shared && n.Project != c.site.Project() {
 			n.sharedAs = n.Name
 			n.Name = n.ID
 			list = append(list, n)
@@ -50,7 +50,7 @@ func (c *cloud) networks(ctx context.Context) ([]*network, error) {
 }
 
 func (c *cloud) ownNetworks(list []*network) []*network {
-	return openstack.OwnedBy(c.site.Project, list, func(n *network) string { return n.Project })
+	return openstack.OwnedBy(c.site.Project(), list, func(n *network) string { return n.Project })
 }
 
 func (c *cloud) findNetwork(ctx context.Context, in *api.VMNICRequest) (*network, error) {
@@ -167,7 +167,7 @@ func (c *cloud) securityGroups(ctx context.Context) (ids []string, err error) {
 		Groups []group `json:"security_groups"`
 		Group  group   `json:"security_group"`
 	}
-	query := "security-groups?name=default&name=" + securityGroup + "&project_id=" + c.site.Project
+	query := "security-groups?name=default&name=" + securityGroup + "&project_id=" + c.site.Project()
 	if err := c.get(ctx, neutron, query, &response); err != nil {
 		return nil, err
 	}

@@ -51,14 +51,14 @@ func (c *cloud) ports(ctx context.Context, query string) ([]*port, error) {
 // ownPorts is like ports, for the default project.
 func (c *cloud) ownPorts(ctx context.Context, query string) ([]*port, error) {
 	list, err := c.ports(ctx, query)
-	return openstack.OwnedBy(c.site.Project, list, func(p *port) string { return p.Project }), err
+	return openstack.OwnedBy(c.site.Project(), list, func(p *port) string { return p.Project }), err
 }
 
 // floatingIPs returns the default project's floating IPs that match a query.
 func (c *cloud) floatingIPs(ctx context.Context, query string) ([]floatingIP, error) {
 	var page struct{ FloatingIPs []floatingIP }
 	err := c.get(ctx, neutron, "floatingips?"+query, &page)
-	return openstack.OwnedBy(c.site.Project, page.FloatingIPs, func(f floatingIP) string { return f.Project }), err
+	return openstack.OwnedBy(c.site.Project(), page.FloatingIPs, func(f floatingIP) string { return f.Project }), err
 }
 
 // nics returns the ports that match a query, by the ID of their VM.
@@ -71,7 +71,7 @@ func (c *cloud) nics(ctx context.Context, query string) (map[string][]api.VMNIC,
 	if err != nil {
 		return nil, err
 	}
-	addresses, err := c.floatingIPs(ctx, "project_id="+c.site.Project)
+	addresses, err := c.floatingIPs(ctx, "project_id="+c.site.Project())
 	names, floating, out := map[string]string{}, map[string]string{}, map[string][]api.VMNIC{}
 	for _, n := range networks {
 		names[n.ID] = n.Name

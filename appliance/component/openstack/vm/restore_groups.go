@@ -64,7 +64,7 @@ func (r *restoration) presentGroups(ctx context.Context, used []string) ([]resou
 	var page struct {
 		Groups []resource `json:"security_groups"`
 	}
-	err := r.get(ctx, neutron, "security-groups?project_id="+r.site.Project, &page)
+	err := r.get(ctx, neutron, "security-groups?project_id="+r.site.Project(), &page)
 	return page.Groups, err
 }
 

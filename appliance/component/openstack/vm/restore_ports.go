@@ -183,7 +183,7 @@ func (r *restoration) restoreFloatingIP(ctx context.Context, p *port, address st
 	}
 	fixed := slices.IndexFunc(p.Addresses, func(a portAddress) bool { return strings.Contains(a.Address, ".") })
 	request := object{"port_id": p.ID, "fixed_ip_address": p.Addresses[fixed].Address}
-	allocated, err := r.floatingIPs(ctx, "project_id="+r.site.Project+"&floating_network_id="+external)
+	allocated, err := r.floatingIPs(ctx, "project_id="+r.site.Project()+"&floating_network_id="+external)
 	if err != nil {
 		return err
 	}

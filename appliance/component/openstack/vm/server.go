@@ -133,7 +133,7 @@ func (s *server) checkComplete() error {
 // find returns the VM with a name or UUID.
 func (c *cloud) find(ctx context.Context, ref string) (*server, error) {
 	if uuid.MatchString(ref) {
-		if s, err := c.server(ctx, ref); ignore(http.StatusNotFound, err) != nil || s.Project == c.site.Project {
+		if s, err := c.server(ctx, ref); ignore(http.StatusNotFound, err) != nil || s.Project == c.site.Project() {
 			return s, err
 		}
 	}

@@ -7,9 +7,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/gophercloud/gophercloud/v2"
-
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/session/sessiontest"
 )
 
 // TestRebuild sees each state that nova records in the rebuild of a stopped VM.
@@ -22,9 +20,7 @@ func TestRebuild(t *testing.T) {
 			fmt.Fprintf(w, `{"server": {"OS-EXT-STS:vm_state": %q, "OS-EXT-STS:task_state": %q}}`, now[0], now[1])
 		}))
 		t.Cleanup(nova.Close)
-		c := &cloud{site: &openstack.Session{Service: func(string) *gophercloud.ServiceClient {
-			return &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: nova.URL + "/"}
-		}}}
+		c := &cloud{site: sessiontest.At(nova.URL, "")}
 		if err := c.rebuild(t.Context(), &server{ID: "web"}, &image{}); (err == nil) != (last == "stopped") {
 			t.Errorf("the VM ends %s, and the result is %v", last, err)
 		}

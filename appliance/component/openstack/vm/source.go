@@ -159,7 +159,7 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 			continue
 		}
 		s := add(KindVM, l)
-		s.OtherProject = l.Project != c.site.Project
+		s.OtherProject = l.Project != c.site.Project()
 		if l.Image != "" && isLocal(l.Host) {
 			s.Local, covered[l.ID] = true, false
 		} else if l.Flavor.Ephemeral > 0 && isLocal(l.Host) {
@@ -207,14 +207,14 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 		if err = c.describeVolume(ctx, s, d, "disk", s.ID); err == nil {
 			err = json.Unmarshal(d.Volumes["disk"], &v)
 		}
-		s.Idle, d.OtherProject = len(v.Attachments) == 0, v.Project != c.site.Project
+		s.Idle, d.OtherProject = len(v.Attachments) == 0, v.Project != c.site.Project()
 	default:
 		s.Idle, s.Disks = true, []SourceDisk{{Name: "disk", Image: GlanceImage(s.ID), Snapshot: "snap"}}
 		var fields object
 		if err = c.get(ctx, glance, "images/"+s.ID, &d.Image); err == nil {
 			err = json.Unmarshal(d.Image, &fields)
 		}
-		d.OtherProject = fields["owner"] != c.site.Project
+		d.OtherProject = fields["owner"] != c.site.Project()
 	}
 	if hasStatus(err, http.StatusNotFound) && (s.Kind != KindVM || d.Server == nil) {
 		return false, nil
@@ -261,7 +261,7 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 			return err
 		}
 	}
-	d.OtherProject = found.Project != c.site.Project
+	d.OtherProject = found.Project != c.site.Project()
 	s.Host, s.Idle = found.Host, found.Task == "" && (found.State == "stopped" || found.Host == "")
 	s.Domain = found.Domain
 	s.Scratch = c.shared && found.Flavor.Ephemeral+found.Flavor.Swap > 0
