@@ -35,6 +35,8 @@ type Condition struct {
 
 	Redundant bool `json:"redundant,omitempty"` // other hosts cover the work, so users are unaffected
 
+	Device string `json:"-"` // kernel name of a disk with errors; only the host that found the condition has it
+
 	// Start of the condition, if the source reports it; an alarm has raised instead.
 	Since time.Time `json:"since,omitzero"`
 }

@@ -16,6 +16,9 @@ type SiteStatus struct {
 	Restored     *Restoration    `json:"restored,omitempty"`  // most recent restore, if any
 	Receivers    *ReceiverStatus `json:"receivers,omitempty"` // number of alarm receivers
 
+	// Those single points of failure that are releases which only one controller has.
+	Unreplicated []string `json:"unreplicated,omitempty"`
+
 	SiteServices
 	Fencing []HostFencing `json:"fencing,omitempty"` // how each host would be fenced
 

@@ -96,6 +96,12 @@ func (l *DataBackups) Find(ref string) (*DataBackup, error) {
 	return found, nil
 }
 
+// UnsavedPart is a part of an item that no backup contains.
+type UnsavedPart struct {
+	Part string `json:"part"` // description of the part, such as "the ephemeral disk"
+	Item string `json:"item"` // name of the item
+}
+
 // BackupJob is a run, a verification or a restore of backups of data.
 type BackupJob struct {
 	ID      string              `json:"id"`                // ID of the job
@@ -114,6 +120,8 @@ type BackupJob struct {
 	Failures  []string `json:"failures,omitempty"` // reasons for the first ten
 	Notes     []string `json:"notes,omitempty"`    // up to ten remarks, such as items that were skipped
 	Error     string   `json:"error,omitempty"`    // failure of the job itself, such as an unreachable target
+	// Code of that failure, if programs can act on it.
+	ErrorCode Code `json:"errorCode,omitempty" enum:"canceled,hidden-backups"`
 
 	// What a restore has not brought back: data, parts of an item, and workloads that do not run again. The job then
 	// fails. Only the first 200 are listed.
@@ -143,17 +151,19 @@ type MissingItem struct {
 
 // DataBackupStatus is the status of the backups of data.
 type DataBackupStatus struct {
-	Target    string     `json:"target"`              // location, without credentials
-	Since     time.Time  `json:"since"`               // time at which it became the target
-	Created   bool       `json:"created,omitempty"`   // it has had a repository, so a missing one is an error
-	Complete  time.Time  `json:"complete,omitzero"`   // start of the last run without any failure
-	Failure   string     `json:"failure,omitempty"`   // reason why the last run that has ended was not complete
-	Run       *BackupJob `json:"run,omitempty"`       // last run
-	Verify    *BackupJob `json:"verify,omitempty"`    // last verification
-	Unsaved   []string   `json:"unsaved,omitempty"`   // data that the last run could not cover
-	ReadOnly  bool       `json:"readOnly,omitempty"`  // as in the setting
-	Tested    time.Time  `json:"tested,omitzero"`     // start of the last weekly test
-	Recovered int64      `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
+	Target   string     `json:"target"`            // location, without credentials
+	Since    time.Time  `json:"since"`             // time at which it became the target
+	Created  bool       `json:"created,omitempty"` // it has had a repository, so a missing one is an error
+	Complete time.Time  `json:"complete,omitzero"` // start of the last run without any failure
+	Failure  string     `json:"failure,omitempty"` // reason why the last run that has ended was not complete
+	Run      *BackupJob `json:"run,omitempty"`     // last run
+	Verify   *BackupJob `json:"verify,omitempty"`  // last verification
+	Unsaved  []string   `json:"unsaved,omitempty"` // data that the last run could not cover
+	// The same data by part and item, without the last entry of unsaved if that only counts further data.
+	UnsavedParts []UnsavedPart `json:"unsavedParts,omitempty"`
+	ReadOnly     bool          `json:"readOnly,omitempty"`  // as in the setting
+	Tested       time.Time     `json:"tested,omitzero"`     // start of the last weekly test
+	Recovered    int64         `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
 
 	Pruned       time.Time `json:"pruned,omitzero"`        // time of the last attempt to delete the expired backups
 	PruneFailure string    `json:"pruneFailure,omitempty"` // reason why it has failed

@@ -61,8 +61,10 @@ type Campaign struct {
 	State State `json:"state" enum:"running,paused,stopped,done,aborted"`
 	// Why it has stopped, or who paused or aborted it. If it is done: the failures that no person has accepted.
 	Reason string `json:"reason,omitempty"`
-	Wave   int    `json:"wave"` // newest wave that has begun; the canaries are wave 0
-	Last   int    `json:"last"` // number of the last wave
+	// Code of the reason, if programs can act on it.
+	ReasonCode Code `json:"reasonCode,omitempty" enum:"pause-requested"`
+	Wave       int  `json:"wave"` // newest wave that has begun; the canaries are wave 0
+	Last       int  `json:"last"` // number of the last wave
 	// No site will change any more. Until then, a campaign that is done still updates new and returning sites.
 	Closed bool `json:"closed,omitempty"`
 
@@ -72,6 +74,12 @@ type Campaign struct {
 
 	Progress []map[TaskState]int `json:"progress,omitempty"` // number of sites by state in each wave; computed on read
 	Failures []FailureCount      `json:"failures,omitempty"` // failed and lost sites by cause; computed on read
+}
+
+// SetReason replaces the reason and its code, which may be empty.
+func (c *Campaign) SetReason(code Code, reason string) {
+	c.Reason = reason
+	c.ReasonCode = code
 }
 
 // Title names what the campaign rolls out.
@@ -118,6 +126,8 @@ type CampaignSite struct {
 	Since   time.Time `json:"since"`             // last change of state
 	Begun   time.Time `json:"begun,omitzero"`    // time at which the hub let it begin
 	Attempt int       `json:"attempt,omitempty"` // number of retries after an outage of the hub
+	// Code of the reason, if programs can act on it.
+	ReasonCode Code `json:"reasonCode,omitempty" enum:"stalled,deselected,skips-release"`
 	// Number of hosts that the site's present update has finished.
 	Hosts int `json:"hosts,omitempty"`
 	// Time of its last progress; absent while the campaign expects none.

@@ -18,6 +18,8 @@ type Claim struct {
 // ClaimResult is the site's decision on a [Claim].
 type ClaimResult struct {
 	Refusal string `json:"refusal,omitempty"` // why the claim is not granted now; absent if it is
+	// Code of the refusal, if the host can act on it.
+	RefusalCode Code `json:"refusalCode,omitempty" enum:"awaits-restore"`
 	// VMs of resume that do not run, and that no other host has had since they ran on this one.
 	Own []string `json:"own,omitempty"`
 }

@@ -15,6 +15,37 @@ const (
 	CodeNoRoute      Code = "no-route"      // the server has no such route; it may run an earlier release
 	CodeUnknownField Code = "unknown-field" // the request has a field that the server does not support
 	CodeCanceled     Code = "canceled"      // an operator canceled the operation
+
+	CodeNoDiskSpace       Code = "no-disk-space"      // the storage has no room for a disk
+	CodeWorkloadStarted   Code = "workload-started"   // a VM or pod started while its disks were read as unused
+	CodeHiddenBackups     Code = "hidden-backups"     // the target may have more backups than it lists
+	CodeControllerRetired Code = "controller-retired" // the hub refuses a controller that was retired from its site
+	CodeTooManyCalls      Code = "too-many-calls"     // the site can take the hub's call only later
+	CodeScreenCodeNeeded  Code = "screen-code-needed" // a waiting machine demands the code on its screen
+)
+
+// The codes of the states of a host and its parts.
+const (
+	CodeNoReport            Code = "no-report"              // the host is offline, and no cause is known
+	CodeRejoining           Code = "rejoining"              // the host is approved without an installation
+	CodeLocked              Code = "locked"                 // a lock is the only reason to report
+	CodeAwaitsControlPlanes Code = "awaits-control-planes"  // its components wait for control planes on other hosts
+	CodeControlPlaneOnTrial Code = "control-plane-on-trial" // the control plane has not run long enough for a trial
+	CodeNotStarted          Code = "not-started"            // the component of a health gate has no status yet
+	CodeAwaitsRestore       Code = "awaits-restore"         // the site has lost data, and has not restored it yet
+	CodeLeaseOff            Code = "lease-off"              // the configuration turns fencing by lease off
+	CodeNoWatchdog          Code = "no-watchdog"            // the host cannot use its watchdog
+)
+
+// The codes of the states of updates and campaigns.
+const (
+	CodeAborted        Code = "aborted"          // an operator aborted the update
+	CodeOutsideWindow  Code = "outside-window"   // the update window is closed, too short or invalid
+	CodeBlockedByAlarm Code = "blocked-by-alarm" // the update would continue if it ignored a kind of alarm
+	CodePauseRequested Code = "pause-requested"  // a person paused the campaign
+	CodeStalled        Code = "stalled"          // the site is connected, but its update makes no progress
+	CodeDeselected     Code = "deselected"       // the site no longer matches the campaign's selector
+	CodeSkipsRelease   Code = "skips-release"    // the site would skip a release of Roost
 )
 
 // Errorf is [fmt.Errorf] for an error with this code. An error of the API gets its code from [Problem.WithCode].

@@ -11,9 +11,6 @@ const (
 	Ready    State = "ready"
 )
 
-// NotStarted follows the name of a component in the problem of its health gate, until the component has a status.
-const NotStarted = "has not started yet"
-
 // Component is the status of a cloud component on a host, such as Kubernetes, Ceph or OpenStack.
 type Component struct {
 	Name string `json:"name"` // name of the component
@@ -25,6 +22,8 @@ type Component struct {
 	Reason  string    `json:"reason,omitempty"` // one sentence on why the step is not complete
 	Since   time.Time `json:"since,omitzero"`   // time of the last state change
 	Serving bool      `json:"serves,omitempty"` // the component is not ready, but still provides its service
+	// Code of the reason, if programs can act on it.
+	ReasonCode Code `json:"reasonCode,omitempty" enum:"awaits-restore"`
 }
 
 // CredentialRequest requests certificates of a component for keys that the caller, a host or an operator, generated.

@@ -135,6 +135,9 @@ type HostReport struct {
 	Vitals    *Vitals    `json:"vitals,omitempty"`    // memory use and boot times
 	Inventory *Inventory `json:"inventory,omitempty"` // sent with the first heartbeat of a boot and after a change
 
+	// ReasonCode is the code of the reason. The site sets it.
+	ReasonCode Code `json:"-"`
+
 	Approved      time.Time `json:"approved,omitzero"`       // time of the approval that an installer carries out
 	InstallFailed bool      `json:"installFailed,omitempty"` // the reason is the error of the last installation attempt
 

@@ -208,6 +208,8 @@ type FleetMembership struct {
 
 	Connected bool   `json:"connected,omitempty"` // the link is up; computed on read
 	Problem   string `json:"problem,omitempty"`   // why the link is down; computed on read
+	// Code of that problem, if programs can act on it; computed on read.
+	ProblemCode Code `json:"problemCode,omitempty" enum:"controller-retired"`
 	// Changed settings that the site undoes unless it reaches the hub with them; computed on read.
 	Trial []string `json:"trial,omitempty"`
 	// The last change that the site has undone, and why; computed on read.

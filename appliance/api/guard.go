@@ -21,6 +21,8 @@ type Guard struct {
 	Expected bool   `json:"expected,omitempty"` // a restart or a network trial is about to interrupt its heartbeats
 	Lease    *Lease `json:"lease,omitempty"`    // lease with which the site has armed it
 	Unarmed  string `json:"unarmed,omitempty"`  // why it is not armed, or would not be with guarded workloads
+	// Code of that reason, if programs can act on it.
+	UnarmedCode Code `json:"unarmedCode,omitempty" enum:"lease-off,no-watchdog"`
 
 	Frozen time.Time   `json:"frozen,omitzero"`  // time of a freeze in the last ten minutes, as the site saw it
 	Reset  bool        `json:"reset,omitempty"`  // the site has tried to reset this boot through the BMC

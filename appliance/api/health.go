@@ -17,9 +17,19 @@ type Finding struct {
 	Name    string `json:"name"`           // name of the affected object
 	Problem string `json:"problem"`        // one sentence that describes the problem
 	Next    string `json:"next,omitempty"` // suggested next step; set by the site, not by hosts
+	// Cause of the problem, if programs can act on it.
+	Code Code `json:"code,omitempty" enum:"control-plane-on-trial,not-started"`
 
 	Alarm    string   `json:"alarm,omitempty"`    // ID of the corresponding alarm; set by the site
 	Severity Severity `json:"severity,omitempty"` // severity of that alarm
+}
+
+// WaitsOnTrial reports whether this is a gate that only waits for the control plane to have run long enough.
+func (f Finding) WaitsOnTrial() bool { return f.Code == CodeControlPlaneOnTrial }
+
+// GateFailure returns the beginning of a host's reason while a health gate fails. The gate's problem follows.
+func GateFailure(gate string) string {
+	return "health gate " + gate + " failed: " // frozen: release 0.4 cuts the reason here
 }
 
 // Health lists the problems of a host.

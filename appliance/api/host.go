@@ -100,6 +100,10 @@ type HostStatus struct {
 	// ITU-T X.731 availability status.
 	Availability State  `json:"availability" enum:"offline,online,starting,available,degraded,failed"`
 	Reason       string `json:"reason,omitempty"` // one sentence: why the host is unavailable or waiting
+	// Code of the reason, if programs can act on it.
+	ReasonCode Code `json:"reasonCode,omitempty" enum:"no-report,rejoining,locked,awaits-control-planes"`
+	// With the code no-report: time since which the active controller has received no report.
+	SilentSince time.Time `json:"silentSince,omitzero"`
 
 	Active bool `json:"active,omitempty"` // the host is the active controller; computed on read
 	// States (joining, member, leaving) of the host's roles in the placement, such as ceph-monitor; computed on read.
@@ -140,6 +144,13 @@ type HostStatus struct {
 	LastSeen time.Time `json:"lastSeen"`
 }
 
+// SetReason replaces the reason and its code, which may be empty.
+func (s *HostStatus) SetReason(code Code, reason string) {
+	s.Reason = reason
+	s.ReasonCode = code
+	s.SilentSince = time.Time{}
+}
+
 // HostAdmission is the enrollment manager's section of a [Host]: how the machine is identified and was approved.
 type HostAdmission struct {
 	Fingerprint images.Digest `json:"fingerprint"`       // SHA-256 of the node's PKIX public key
@@ -168,6 +179,8 @@ type ConfigStatus struct {
 	Config int64 `json:"config,omitempty"` // revision of the committed configuration
 	// ConfigError explains why the latest configuration is not applied, or only in part. The reason repeats it.
 	ConfigError string `json:"configError,omitempty"`
+	// Revision whose network the host has rolled back, while that is its error.
+	RolledBack int64 `json:"rolledBack,omitempty"`
 
 	NetworkTrial bool `json:"networkTrial,omitempty"` // the network of that revision is not confirmed yet
 }

@@ -86,8 +86,12 @@ type Update struct {
 	// State of the update.
 	State State `json:"state" enum:"running,paused,done"`
 	// Why the update is waiting or paused, or why it ended without success.
-	Reason string       `json:"reason,omitempty"`
-	Hosts  []HostUpdate `json:"hosts"` // hosts in rollout order
+	Reason string `json:"reason,omitempty"`
+	// Code of the reason, if programs can act on it; set by the server.
+	ReasonCode Code `json:"reasonCode,omitempty" enum:"aborted,outside-window,blocked-by-alarm"`
+	// With the code blocked-by-alarm: the kind of alarm to add to despite; set by the server.
+	BlockedBy string       `json:"blockedBy,omitempty"`
+	Hosts     []HostUpdate `json:"hosts"` // hosts in rollout order
 
 	LeftOut []LeftOut `json:"leftOut,omitempty"` // hosts in service that run another recipe
 
@@ -95,6 +99,13 @@ type Update struct {
 	PausedBy string    `json:"pausedBy,omitempty"` // operator who paused it; absent if a failed host paused it
 	Started  time.Time `json:"started"`            // start time
 	Finished time.Time `json:"finished,omitzero"`  // end time
+}
+
+// SetReason replaces the reason and its code, which may be empty.
+func (u *Update) SetReason(code Code, reason string) {
+	u.Reason = reason
+	u.ReasonCode = code
+	u.BlockedBy = ""
 }
 
 // MaxParallelism is the maximum number of workers that an update takes out of service at once.

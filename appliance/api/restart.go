@@ -1,9 +1,6 @@
 package api
 
-import (
-	"strings"
-	"time"
-)
+import "time"
 
 // RestartImpact is the current impact of a planned restart, as the host reports it. Each text is a sentence without a
 // period.
@@ -20,19 +17,9 @@ type RestartImpact struct {
 
 	Workloads   []string `json:"loads,omitempty"`       // workloads that move or stop when the host is locked
 	Unreachable []string `json:"unreachable,omitempty"` // data that is inaccessible until the host is back
-}
 
-// LocalVolumePods begins the entry of Stops that names the pods with local volumes.
-const LocalVolumePods = "pods with local volumes"
-
-// Pinned returns the entries of Stops that a lock evicts and no other host can run.
-func (s RestartImpact) Pinned() (list []string) {
-	for _, stop := range s.Stops {
-		if strings.HasPrefix(stop, LocalVolumePods) {
-			list = append(list, stop)
-		}
-	}
-	return list
+	Pinned   []string `json:"pinned,omitempty"`   // entries of stops that a lock evicts and no other host can run
+	ShutDown []string `json:"shutDown,omitempty"` // entries of loads that a lock shuts down, because they cannot move
 }
 
 // Add returns the combined impact of two parts of a host.
@@ -47,6 +34,8 @@ func (s RestartImpact) Add(more RestartImpact) RestartImpact {
 		Stays:       join(s.Stays, more.Stays),
 		Workloads:   join(s.Workloads, more.Workloads),
 		Unreachable: join(s.Unreachable, more.Unreachable),
+		Pinned:      join(s.Pinned, more.Pinned),
+		ShutDown:    join(s.ShutDown, more.ShutDown),
 	}
 }
 

@@ -86,6 +86,9 @@ type Record struct {
 	Subject string `json:"subject"`          // affected object, such as host/ID or update/ID
 	Result  string `json:"result"`           // "ok", or the kind of error
 	Detail  string `json:"detail,omitempty"` // human-readable details
+
+	HostName string `json:"hostName,omitempty"` // name that the affected host had at the time
+	Epoch    int64  `json:"epoch,omitempty"`    // epoch that a failover, switchover or new quorum began
 }
 
 // Event is a change of a stored object, as delivered by a watch.

@@ -39,6 +39,8 @@ type VMImage struct {
 	Done  int64  `json:"done,omitempty"`
 	Total int64  `json:"total,omitempty"` // bytes that the current state has to process; absent if unknown
 	Error string `json:"error,omitempty"` // reason of the failure
+	// Code of the failure, if programs can act on it.
+	ErrorCode Code `json:"errorCode,omitempty" enum:"canceled,interrupted"`
 
 	Snapshot   string `json:"snapshot,omitempty"`   // name of the snapshot of a VM that this image is
 	SnapshotOf string `json:"snapshotOf,omitempty"` // UUID of that VM, which may have been deleted

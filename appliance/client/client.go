@@ -260,6 +260,7 @@ func (c *Client) callWith(ctx context.Context, httpClient *http.Client, method, 
 	if err := json.NewDecoder(io.LimitReader(response.Body, maxResponse)).Decode(out); err != nil {
 		return response.StatusCode, fmt.Errorf("cannot read response to %s %s: %w", method, path, err)
 	}
+	api.AddCodes(out)
 	return response.StatusCode, nil
 }
 
@@ -294,8 +295,8 @@ func problem(response *http.Response) error {
 	if json.Unmarshal(b, p) != nil || p.Detail == "" {
 		return &api.Problem{Status: response.StatusCode, Detail: "cannot use controller's response: " + response.Status}
 	}
-	if p.Hint == "" && (p.Kind == api.NotFound && strings.Contains(p.Detail, ": no such route") ||
-		p.Kind == api.Invalid && strings.HasPrefix(p.Detail, "cannot read request: unknown field")) {
+	api.AddCodes(p)
+	if p.Hint == "" && (p.Code == api.CodeNoRoute || p.Code == api.CodeUnknownField) {
 		p.Hint = "the active controller may run an earlier release of Roost than this program; update the site first"
 	}
 	return p

@@ -41,6 +41,11 @@ func (c *Client) ApplyOrder(ctx context.Context, documents *api.FleetDocuments) 
 }
 
 func (c *Client) membership(ctx context.Context, method, path string, in any) (*api.FleetMembership, error) {
+	if want, ok := in.(*api.FleetMembership); ok && want != nil {
+		request := *want
+		request.ProblemCode = "" // it may be from an earlier response, and release 0.4 refuses the field
+		in = &request
+	}
 	out := &api.FleetMembership{}
 	_, err := c.call(ctx, method, path, in, out)
 	return out, err

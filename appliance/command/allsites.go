@@ -115,7 +115,7 @@ func (s siteResults[T]) print(c *cobra.Command, format string, table func([]T) c
 	for _, a := range s {
 		if a.err != nil {
 			reason := shortError(a.err)
-			failed = append(failed, siteRecord{a.site, map[string]string{"error": reason}})
+			failed = append(failed, siteRecord{a.site, siteFailure{Error: reason, Code: api.CodeOf(a.err)}})
 			missing.Missing = append(missing.Missing, fmt.Errorf("%s: %s", a.site, reason))
 			continue
 		}
@@ -134,6 +134,12 @@ func (s siteResults[T]) print(c *cobra.Command, format string, table func([]T) c
 		return missing
 	}
 	return nil
+}
+
+// siteFailure takes the place of the records of a site that has failed.
+type siteFailure struct {
+	Error string   `json:"error"`
+	Code  api.Code `json:"code,omitempty"`
 }
 
 // siteRecord is the JSON object of a value, with the site as its first field.

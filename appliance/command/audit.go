@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,7 +10,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
-	"roost/appliance/spec"
 )
 
 // Audit returns the roost audit command.
@@ -61,10 +59,8 @@ func auditTable(records []api.Record) cli.Table {
 func hostNames(records []api.Record) map[string]string {
 	names := map[string]string{}
 	for _, r := range records {
-		first, _, _ := strings.Cut(r.Detail, ",")
-		name, found := strings.CutPrefix(first, "name ")
-		if found && strings.HasPrefix(r.Subject, "host/") && name != "" && spec.CheckName(name) == nil {
-			names[r.Subject] = "host/" + name
+		if r.HostName != "" {
+			names[r.Subject] = "host/" + r.HostName
 		}
 	}
 	return names

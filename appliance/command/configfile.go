@@ -1,6 +1,7 @@
 package command
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -41,7 +42,7 @@ func applyInput[T any](c *cobra.Command, file string, text []byte, verb string, 
 	case err == nil:
 		warnOfMisreads(c.ErrOrStderr(), "configuration "+name, text, into)
 		return document.Locate(text, apply(into))
-	case strings.HasSuffix(err.Error(), "?"): // the error already suggests a field
+	case errors.As(err, new(*document.MisspelledError)): // the error already suggests a field
 		return fmt.Errorf("cannot read configuration %s: %w", name, err)
 	default:
 		return fmt.Errorf("cannot read configuration %s: %w; %s --help lists the fields", name, err, verb)

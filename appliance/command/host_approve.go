@@ -66,7 +66,7 @@ func hostApproveCommand() *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			if h.Reason != api.Rejoining {
+			if h.ReasonCode != api.CodeRejoining {
 				fmt.Fprintf(c.ErrOrStderr(), "Installing host %s to disk %s.\n", h.Name, cli.Printable(h.Disk))
 			}
 			if !wait.On {

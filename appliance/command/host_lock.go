@@ -1,7 +1,7 @@
 package command
 
 import (
-	"strings"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -43,7 +43,7 @@ func lockEffects(h *api.Host) [][]string {
 	if h.Stop != nil {
 		for _, workload := range h.Stop.Workloads {
 			effect := "must leave"
-			if strings.HasPrefix(workload, "virtual machines ") { // those that can migrate are in Moves
+			if slices.Contains(h.Stop.ShutDown, workload) {
 				effect = "shuts down"
 			}
 			rows = append(rows, []string{h.Name, effect, workload})
@@ -51,7 +51,7 @@ func lockEffects(h *api.Host) [][]string {
 		for _, workload := range h.Stop.Moves {
 			rows = append(rows, []string{h.Name, "moves", workload})
 		}
-		for _, workload := range h.Stop.Pinned() {
+		for _, workload := range h.Stop.Pinned {
 			rows = append(rows, []string{h.Name, "stops until the unlock", workload})
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -54,9 +53,7 @@ func dialHub(c *cobra.Command, unlisted bool) (*hubclient.Client, error) {
 	hub, newer, err := connect(c.Context(), login, key, hubclient.Route(c.Context()))
 	if errors.Is(err, link.ErrUnknownKey) {
 		urls := charter.Content[api.Charter](login.Documents.Charter).URLs
-		refusing := slices.IndexFunc(urls, func(url string) bool {
-			return strings.Contains(err.Error(), url+": "+link.ErrUnknownKey.Error())
-		})
+		refusing := slices.Index(urls, link.UnknownKeyURL(err))
 		return nil, fmt.Errorf("%w; %s", err, oldKeyHint(urls[max(refusing, 0)], login.Fleet))
 	} else if err != nil {
 		return nil, err

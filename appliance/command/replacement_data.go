@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -206,7 +205,7 @@ func (s *spareState) next(generation int64) string {
 		switch c := s.host.Component(name); {
 		case c == nil && enabled[i]:
 			return "waiting for " + name
-		case c == nil || c.State == api.Ready || s.awaitsData && strings.Contains(c.Reason, "backup restore --all"):
+		case c == nil || c.State == api.Ready || s.awaitsData && c.ReasonCode == api.CodeAwaitsRestore:
 		case c.Serving && c.Step == "health": // a warning of Ceph may never end
 		case c.State == api.Failed:
 			return "waiting for " + name + ": " + c.Reason

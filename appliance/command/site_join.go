@@ -112,7 +112,8 @@ func (j *joining) join(
 		return nil, errors.New("cannot join fleet: the site is in another one; move it with --move-to and --fleet, " +
 			"or leave that with roost site leave")
 	}
-	lockedOut, before := strings.Contains(m.Problem, "it was retired"), *m
+	lockedOut := m.ProblemCode == api.CodeControllerRetired
+	before := *m
 	if j.change(c, m); own.Call != nil && !j.force && before.ClosesPath(m) { // before the hub admits the site
 		return nil, errors.New("cannot change the membership through the hub: without the link, reach and people, " +
 			"only direct access to the site could undo it; keep them, or add --force")

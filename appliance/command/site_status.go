@@ -159,7 +159,7 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 		fmt.Fprintln(w, "The site's API tolerates the loss of any one controller.")
 	}
 	for _, service := range status.SinglePoints {
-		if status.Services == nil || strings.HasPrefix(service, "release ") { // the services cover the components
+		if status.Services == nil || slices.Contains(status.Unreplicated, service) { // the services cover the others
 			fmt.Fprintf(w, "Does not fail over: %s.\n", service)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"math"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -146,7 +145,7 @@ func updateTable(u *api.Update) cli.Table {
 
 // updateState returns the state of an update for a table. In the API, an aborted update is done.
 func updateState(u *api.Update) string {
-	if u.State == api.Done && strings.HasPrefix(u.Reason, "aborted by ") {
+	if u.ReasonCode == api.CodeAborted {
 		return string(api.Aborted)
 	}
 	return string(u.State)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -87,8 +86,7 @@ func checkResume(ctx context.Context, site *client.Client, u *api.Update) error 
 // dropOverriddenReason clears the reason of a running update if it names an alarm that the update ignores. The site
 // replaces the reason only at the update's next step.
 func dropOverriddenReason(u *api.Update) {
-	overrides := func(kind string) bool { return strings.HasSuffix(u.Reason, " --despite "+kind) }
-	if u.State == api.Running && slices.ContainsFunc(u.Despite, overrides) {
-		u.Reason = ""
+	if u.State == api.Running && slices.Contains(u.Despite, u.BlockedBy) {
+		u.SetReason("", "")
 	}
 }

@@ -102,7 +102,8 @@ func TestStatusShowsLaterStart(t *testing.T) {
 }
 
 func TestStatusShowsAbort(t *testing.T) {
-	u := &api.Update{State: api.Done, Reason: "aborted by ann: 1 skipped", Hosts: []api.HostUpdate{{State: "skipped"}}}
+	u := &api.Update{State: api.Done, Hosts: []api.HostUpdate{{State: "skipped"}}}
+	u.SetReason(api.CodeAborted, "aborted by ann: 1 skipped")
 	if got := shownUpdate(t, u); !strings.Contains(got, " aborted ") || strings.Contains(got, "done") {
 		t.Errorf("the state is wrong:\n%s", got)
 	}

@@ -95,7 +95,7 @@ func (a *Agent) Ready(name string) error {
 	state, ok := a.state[name]
 	switch {
 	case !ok:
-		return fmt.Errorf("%s %s", name, api.NotStarted)
+		return api.CodeNotStarted.Errorf("%s has not started yet", name) // frozen: release 0.4 compares it
 	case state.State != api.Ready:
 		return fmt.Errorf("%s is %s at step %s: %s", name, state.State, state.Step, state.Reason)
 	}

@@ -177,6 +177,9 @@ func progress(old api.Component, at position, now time.Time) api.Component {
 		}
 		if at.cause != nil {
 			next.Reason = at.cause.Error()
+			if api.CodeAwaitsRestore.In(at.cause) {
+				next.ReasonCode = api.CodeAwaitsRestore
+			}
 		}
 	}
 	if next.State != old.State {

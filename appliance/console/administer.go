@@ -166,7 +166,7 @@ func (e *effect) addEvictions(h hostView) {
 	for _, workload := range h.Stop.Workloads {
 		e.Stops = append(e.Stops, workload+", to be evicted")
 	}
-	e.Stops = append(e.Stops, h.Stop.Pinned()...)
+	e.Stops = append(e.Stops, h.Stop.Pinned...)
 }
 
 func shutdownEffect(p *page, force bool) (*effect, error) {

@@ -65,7 +65,7 @@ func (p *page) Quorum() (*quorum, error) {
 		out.Verdict = good("The site tolerates the loss of any one controller.")
 	}
 	// The Services page covers the components.
-	out.SinglePoints = only(status.SinglePoints, func(s string) bool { return strings.HasPrefix(s, "release ") })
+	out.SinglePoints = status.Unreplicated
 	return out, nil
 }
 

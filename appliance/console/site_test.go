@@ -120,7 +120,9 @@ func TestButtons(t *testing.T) {
 	} {
 		h := working()
 		h.answers["GET /v1/hosts/worker-1/bmc"] = &api.BMC{}
-		h.answers["GET /v1/updates/latest"].(*api.Update).Reason = "held back, or resume --despite disk-failing"
+		held := h.answers["GET /v1/updates/latest"].(*api.Update)
+		held.SetReason(api.CodeBlockedByAlarm, "held back, or resume --despite disk-failing")
+		held.BlockedBy = "disk-failing"
 		if h.role = c.role; h.answers[c.call] == nil {
 			h.answers[c.call] = struct{}{}
 		}

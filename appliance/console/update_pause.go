@@ -1,10 +1,6 @@
 package console
 
-import (
-	"strings"
-
-	"roost/appliance/api"
-)
+import "roost/appliance/api"
 
 func pauseEffect(p *page) (*effect, error) {
 	u, err := p.selectedUpdate()
@@ -44,7 +40,7 @@ func resumeEffect(p *page) (*effect, error) {
 }
 
 // WaitsForWindow reports whether the window delays the update, or is too short for it.
-func (u updateView) WaitsForWindow() bool { return !u.Now && strings.Contains(u.Reason, " --now ") }
+func (u updateView) WaitsForWindow() bool { return !u.Now && u.ReasonCode == api.CodeOutsideWindow }
 
 func skipActions() []action {
 	skip := func(path, title, flag string, want api.SkipRequest, result string) action {
@@ -71,12 +67,6 @@ func skipActions() []action {
 	}
 }
 
-// Override returns the kind of alarm that the update's reason offers to ignore, or "".
-func (u updateView) Override() string {
-	_, kind, _ := strings.Cut(u.Reason, " --despite ")
-	return kind
-}
-
 func despiteAction() action {
 	return action{
 		path: "/updates/{update}/despite/{kind}", title: "Continue despite {kind}", back: "/updates",
@@ -88,7 +78,7 @@ func despiteAction() action {
 				return nil, err
 			}
 			kind := p.request.PathValue("kind")
-			if u.Override() != kind {
+			if u.BlockedBy != kind {
 				return &effect{Blockers: []string{"the update is not waiting because of " + kind}}, nil
 			}
 			return &effect{

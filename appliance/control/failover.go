@@ -40,7 +40,7 @@ func writeFailover(ctx context.Context, s *store.Store, gap leaderGap) error {
 	if err != nil || active == nil || active.Previous == "" || active.Previous == active.Host {
 		return err
 	}
-	members, epoch := s.Members(ctx), fmt.Sprintf(" (epoch %d)", active.Epoch)
+	members := s.Members(ctx)
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
 		t := takeover{from: store.Hosts().Get(tx, active.Previous), gap: gap}
 		if at := slices.IndexFunc(members, func(m store.Member) bool { return m.Name == active.Previous }); at >= 0 {
@@ -50,7 +50,7 @@ func writeFailover(ctx context.Context, s *store.Store, gap leaderGap) error {
 		}
 		switch last := lastTakeover(tx); {
 		case last == nil:
-		case strings.HasSuffix(last.Detail, epoch):
+		case last.Epoch == active.Epoch:
 			return nil
 		case last.Action == handOver && last.Subject == "host/"+active.Host &&
 			active.Since.Sub(last.Time).Abs() < time.Minute:
@@ -64,14 +64,19 @@ func writeFailover(ctx context.Context, s *store.Store, gap leaderGap) error {
 			t.updating = true
 		}
 		action, cause := t.cause()
-		tx.Audit(store.Actor{Name: "manager/site"}, action, "host/"+active.Host,
-			"took over from "+name+", "+cause+epoch)
+		auditEpoch(tx, action, "host/"+active.Host, "took over from "+name+", "+cause, active.Epoch)
 		return nil
 	})
 	return err
 }
 
 const handOver = "hand over site" // audit action of an operator's switchover request
+
+// auditEpoch writes the event with which an epoch began.
+func auditEpoch(tx *store.Tx, action, subject, detail string, epoch int64) {
+	detail += fmt.Sprintf(" (epoch %d)", epoch) // frozen: release 0.4 matches the suffix
+	tx.AuditEpoch(store.Actor{Name: "manager/site"}, action, subject, detail, epoch)
+}
 
 // lastTakeover returns the newest switchover request, switchover or failover in the recent audit log, or nil.
 func lastTakeover(tx *store.Tx) *api.Record {

@@ -2,8 +2,6 @@ package control
 
 import (
 	"context"
-	"fmt"
-	"strings"
 	"sync"
 	"time"
 
@@ -78,15 +76,14 @@ func writeQuorumLost(ctx context.Context, s *store.Store, lastReport time.Time) 
 	if active.Since.Sub(lastReport) <= maxReportGap || len(s.Members(ctx)) < 2 {
 		return nil
 	}
-	epoch := fmt.Sprintf(" (epoch %d)", active.Epoch)
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
 		for _, r := range store.Records().Before(tx, "", "", 100) {
-			if r.Action == fault.QuorumLost && strings.HasSuffix(r.Detail, epoch) {
+			if r.Action == fault.QuorumLost && r.Epoch == active.Epoch {
 				return nil
 			}
 		}
-		tx.Audit(store.Actor{Name: "manager/site"}, fault.QuorumLost, "site",
-			"quorum is back; the site had none since about "+lastReport.UTC().Format(time.RFC3339)+epoch)
+		auditEpoch(tx, fault.QuorumLost, "site",
+			"quorum is back; the site had none since about "+lastReport.UTC().Format(time.RFC3339), active.Epoch)
 		return nil
 	})
 	return err

@@ -182,6 +182,7 @@ func (m *Manager) Membership(ctx context.Context) (*api.FleetMembership, error) 
 	if r.Connected = m.session != nil; m.problem != nil {
 		r.Problem = m.problem.Error()
 	}
+	r.ProblemCode = api.CodeOf(m.problem)
 	if r.MoveProblem = r.FailedMove.recent(); r.Move != nil {
 		r.MovingTo, r.MoveProblem = r.Move.Next.fleetName(), m.moveProblem
 	}

@@ -252,18 +252,21 @@ func (m *Manager) reconcile(ctx context.Context, s *session, d *api.Desired, dia
 // answer connects a call to its target in the background, or sends the hub the reason why it does not.
 func (m *Manager) answer(ctx context.Context, s *session, call api.Call, allowed bool) {
 	path := "/v1/link/calls/" + url.PathEscape(call.ID)
-	decline := func(reason string) {
-		m.warn(ctx, "cannot decline a call", s.Do(ctx, http.MethodPost, path+"?refused="+url.QueryEscape(reason), nil,
-			nil))
+	decline := func(code api.Code, reason string) {
+		query := url.Values{"refused": {reason}}
+		if code != "" {
+			query.Set("code", string(code))
+		}
+		m.warn(ctx, "cannot decline a call", s.Do(ctx, http.MethodPost, path+"?"+query.Encode(), nil, nil))
 	}
 	if !allowed || !slices.Contains(api.CallTargets(), call.Target) {
-		decline("the site's membership does not allow this call")
+		decline("", "the site's membership does not allow this call")
 		return
 	}
 	select {
 	case s.slots <- struct{}{}:
 	default:
-		decline(link.TooManyCalls)
+		decline(api.CodeTooManyCalls, "the site has too many open calls") // frozen: release 0.4 compares it
 		return
 	}
 	s.calls.Go(func() {
@@ -272,7 +275,7 @@ func (m *Manager) answer(ctx context.Context, s *session, call api.Call, allowed
 		defer cancel()
 		local, err := m.config.Connect(setup, call.Target)
 		if err != nil {
-			decline(err.Error())
+			decline("", err.Error())
 			return
 		}
 		remote, err := s.Call(setup, path)

@@ -12,7 +12,6 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/catalogue"
-	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
 	"roost/images"
 )
@@ -161,7 +160,7 @@ func (r *run) alarms(now time.Time) []alarm {
 		kind, text = "campaign-stopped", " has stopped: "
 	case r.State != api.Paused:
 		return nil
-	case strings.HasPrefix(r.Reason, campaign.PausedBy): // otherwise no person knows of the pause
+	case r.ReasonCode == api.CodePauseRequested: // otherwise no person knows of the pause
 		if raised = raised.Add(longPause); now.Before(raised) {
 			return nil
 		}

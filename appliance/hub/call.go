@@ -1,6 +1,7 @@
 package hub
 
 import (
+	"cmp"
 	"crypto/rand"
 	"net"
 	"net/http"
@@ -30,6 +31,7 @@ type siteCall struct {
 type callAnswer struct {
 	conn    net.Conn // nil if the site has refused
 	refusal string
+	code    api.Code // of the refusal; may be empty
 }
 
 func (h *Hub) callRoutes() []*route {
@@ -37,7 +39,7 @@ func (h *Hub) callRoutes() []*route {
 		stream(http.MethodPost, "/v1/sites/{site}/calls", reader, "callSite", rest.Bytes, h.placeCall).
 			reads("target").takes(rest.Bytes).audited("call site").withKey(),
 		stream(http.MethodPost, "/v1/link/calls/{call}", member, "answerCall", rest.Bytes, h.answerCall).
-			reads("refused").takes(rest.Bytes),
+			reads("refused", "code").takes(rest.Bytes),
 	}
 }
 
@@ -67,8 +69,8 @@ func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
 	name := c.request.PathValue("site")
 	select {
 	case answer := <-pending.answer:
-		if answer.refusal == link.TooManyCalls { // a call ends at the hub before it ends at the site
-			return api.Busy.Errorf("cannot call site %s: %s", name, answer.refusal)
+		if answer.code == api.CodeTooManyCalls { // a call ends at the hub before it ends at the site
+			return api.Busy.Errorf("cannot call site %s: %s", name, answer.refusal).WithCode(answer.code)
 		} else if answer.conn == nil {
 			return api.Conflict.Errorf("cannot call site %s: %s", name, answer.refusal)
 		}
@@ -150,6 +152,7 @@ func (h *Hub) answerCall(c *call, w http.ResponseWriter) error {
 	answer := callAnswer{conn: far}
 	if answer.refusal = api.Sanitize(c.query("refused"), maxText); answer.refusal != "" {
 		answer.conn = nil
+		answer.code = cmp.Or(api.Code(c.query("code")), api.CodeOfSentence(answer.refusal))
 	}
 	id := c.request.PathValue("call")
 	h.mu.Lock()

@@ -60,7 +60,9 @@ func (h *Hub) splitOutdated(r *run, sites []*site) (ready, outdated []*site) {
 func skipOutdated(c *api.Campaign, outdated []*site, now time.Time) (steps []api.CampaignSite) {
 	for _, s := range outdated {
 		step := api.CampaignSite{Site: s.id, Name: s.name, Wave: c.Last, State: api.TaskWaiting}
-		steps = append(steps, campaign.Skip(step, images.ErrSkippedRelease.Error(), now))
+		step = campaign.Skip(step, images.ErrSkippedRelease.Error(), now)
+		step.ReasonCode = api.CodeSkipsRelease
+		steps = append(steps, step)
 	}
 	return steps
 }

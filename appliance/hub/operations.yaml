@@ -37,6 +37,7 @@ parameters:
   q: {description: "Package or Go module with an optional version, such as `openssl<3.5.4`."}
   target: {description: Service on the site's active controller., enum: [api, kubernetes, ssh]}
   refused: {description: Why the site does not accept the call.}
+  code: {description: "The code of that refusal: too-many-calls if the site can take the call later."}
   instance: {description: Random ID that a controller keeps while it is active.}
   size: {type: integer, description: Size of the backup in bytes.}
   offset: {type: integer, description: Position of the request body in the backup.}

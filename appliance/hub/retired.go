@@ -26,7 +26,9 @@ func (s *site) checkRetired(chain []*x509.Certificate) error {
 	for _, cert := range chain {
 		if slices.Contains(s.Retired, trust.Fingerprint(cert.PublicKey)) {
 			return &api.Problem{
-				Kind: api.Denied, Detail: "cannot trust this controller: it was retired from site " + s.name,
+				Kind: api.Denied, Code: api.CodeControllerRetired,
+				// frozen: release 0.4 matches the words about the retirement
+				Detail: "cannot trust this controller: it was retired from site " + s.name,
 				Hint: "after a test of a restore, turn the copy off and run roost fleet readmit " + s.name +
 					"; after a theft, forget the stolen controller and run roost site join directly at the site",
 			}

@@ -14,10 +14,7 @@ import (
 	"roost/images"
 )
 
-const (
-	keptCampaigns = 20 // closed ones
-	deselected    = "it no longer matches the selector"
-)
+const keptCampaigns = 20 // closed ones
 
 // run is a campaign with its sites.
 type run struct {
@@ -43,6 +40,7 @@ func newRun(c api.Campaign) *run {
 func (h *Hub) loadCampaign(row database.Row) error {
 	var c api.Campaign
 	err := json.Unmarshal(row.Body, &c)
+	api.AddCodes(&c)
 	h.campaigns = append(h.campaigns, newRun(c))
 	return err
 }
@@ -58,8 +56,11 @@ func (h *Hub) runOf(row database.Row) (*run, string) {
 
 func (h *Hub) loadCampaignSite(row database.Row) error {
 	r, _ := h.runOf(row)
-	r.sites = append(r.sites, api.CampaignSite{})
-	return json.Unmarshal(row.Body, &r.sites[len(r.sites)-1])
+	var step api.CampaignSite
+	err := json.Unmarshal(row.Body, &step)
+	api.AddCodes(&step)
+	r.sites = append(r.sites, step)
+	return err
 }
 
 func (h *Hub) loadOrder(row database.Row) error {
@@ -191,9 +192,11 @@ func (h *Hub) observe(r *run, id string) campaign.Site {
 		out.Excluded = "a later campaign has another order for it"
 	case !r.selector.Matches(s.values) &&
 		(len(s.Report.Releases()) > 0 || !r.selector.Without("version").Matches(s.values)):
-		out.Excluded = deselected
+		out.Excluded = "it no longer matches the selector" // frozen: release 0.4 compares it
+		out.ExcludedCode = api.CodeDeselected
 	case r.Kind == api.CampaignUpdate && h.skipsRelease(s, r.Releases):
 		out.Excluded = images.ErrSkippedRelease.Error()
+		out.ExcludedCode = api.CodeSkipsRelease
 	}
 	return out
 }
@@ -303,8 +306,8 @@ func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 
 // mayReturn reports whether a site was skipped for a reason that does not last.
 func (h *Hub) mayReturn(r *run, s *site, step api.CampaignSite) bool {
-	return step.State == api.TaskSkipped && (step.Reason == deselected ||
-		step.Reason == images.ErrSkippedRelease.Error() && s.Report != nil && !h.skipsRelease(s, r.Releases))
+	return step.State == api.TaskSkipped && (step.ReasonCode == api.CodeDeselected ||
+		step.ReasonCode == api.CodeSkipsRelease && s.Report != nil && !h.skipsRelease(s, r.Releases))
 }
 
 // wants reports whether a site is selected by an update, and needs it.

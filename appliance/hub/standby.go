@@ -118,7 +118,7 @@ func (h *Hub) claim(ctx context.Context) error {
 		}
 		next := r.Campaign
 		next.State, next.Changed = api.Paused, h.config.Now()
-		next.Reason = "PostgreSQL has failed over, and may have lost the last changes"
+		next.SetReason("", "PostgreSQL has failed over, and may have lost the last changes")
 		if err := h.saveRun(ctx, r, next, r.sites, h.recordState(&next)); err != nil {
 			return err
 		}

@@ -9,7 +9,17 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"roost/appliance/api"
 )
+
+// jsonErrorCode returns the code of a decoding error. Package json has no type for an unknown field.
+func jsonErrorCode(err error) api.Code {
+	if strings.HasPrefix(err.Error(), "json: unknown field ") {
+		return api.CodeUnknownField
+	}
+	return ""
+}
 
 // describeJSONError describes a decoding error with JSON names and types instead of those of Go.
 func describeJSONError(err error) string {

@@ -66,9 +66,9 @@ func Unrouted(mux *http.ServeMux) http.HandlerFunc {
 			}
 		}
 		if len(allowed) == 0 {
-			// frozen: clients match "no such route".
+			// frozen: release 0.4 matches the words after the first colon
 			Fail(w, api.NotFound.Errorf("cannot %s %s: no such route; /v1/openapi.json lists them",
-				r.Method, r.URL.Path))
+				r.Method, r.URL.Path).WithCode(api.CodeNoRoute))
 			return
 		}
 		methods := strings.Join(allowed, ", ")

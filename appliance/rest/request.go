@@ -48,17 +48,23 @@ func (o Operation) Decode(body []byte) (any, error) {
 		decoder.DisallowUnknownFields()
 	}
 	if err := decoder.Decode(in); err != nil {
-		return nil, api.Invalid.Errorf("cannot read request: %s", describeJSONError(err))
+		return nil, unreadable(describeJSONError(err), jsonErrorCode(err))
 	}
 	if carrier, ok := in.(interface{ CheckKnown() error }); ok && !o.Lenient { // it accepts unknown fields
 		if err := carrier.CheckKnown(); err != nil {
-			return nil, api.Invalid.Errorf("cannot read request: %v", err)
+			return nil, unreadable(err.Error(), api.CodeUnknownField)
 		}
 	}
 	if _, err := decoder.Token(); !errors.Is(err, io.EOF) {
 		return nil, api.Invalid.Errorf("cannot read request: there is more than one JSON value")
 	}
 	return in, nil
+}
+
+// unreadable returns the error for a body that cannot be decoded.
+func unreadable(cause string, code api.Code) error {
+	// frozen: release 0.4 matches this prefix, followed by the decoder's words for an unknown field
+	return api.Invalid.Errorf("cannot read request: %s", cause).WithCode(code)
 }
 
 // maxWarnings limits the Warning headers of a response.

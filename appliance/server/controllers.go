@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"net/http"
+	"slices"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -50,7 +51,8 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 		out.Fencing = s.config.Fences.List(tx)
 		model := modelOf(tx, out.Store)
 		out.SiteServices = s.servicesOf(tx, model)
-		out.SinglePoints = append(unreplicated(store.Releases().List(tx), controllers), model.SinglePoints()...)
+		out.Unreplicated = unreplicated(store.Releases().List(tx), controllers)
+		out.SinglePoints = slices.Concat(out.Unreplicated, model.SinglePoints())
 		return nil
 	})
 	return out, err
@@ -60,7 +62,7 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 func unreplicated(releases []*store.Release, controllers int) (out []string) {
 	for _, r := range releases {
 		if controllers > 1 && len(r.Controllers) < 2 {
-			// frozen: the prefix "release"
+			// frozen: release 0.4 matches the first word
 			out = append(out, fmt.Sprintf("release %s %s, which the other controllers still fetch", r.Name, r.Version))
 		}
 	}

@@ -119,10 +119,11 @@ func (c *Client) do(ctx context.Context, method, path string, body []byte, out a
 	if err == nil {
 		err = json.Unmarshal(text, out)
 	}
+	api.AddCodes(problem)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot read the machine's response: %w", err)
-	case problem.Detail == ErrCode.Detail:
+	case problem.Code == api.CodeScreenCodeNeeded:
 		return ErrCode
 	case response.StatusCode != http.StatusOK:
 		return problem

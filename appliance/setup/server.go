@@ -174,7 +174,10 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) {
 }
 
 // ErrCode is the refusal of a machine that demands its [Code].
-var ErrCode = api.Denied.Errorf("cannot use the machine: it needs the code on its screen") // frozen: clients compare it
+var ErrCode = &api.Problem{
+	Kind: api.Denied, Code: api.CodeScreenCodeNeeded,
+	Detail: "cannot use the machine: it needs the code on its screen", // frozen: release 0.4 compares it
+}
 
 // authorize accepts the site's root key, an admin of the fleet's charter or, on a medium that names neither, the code.
 func (s *Server) authorize(r *http.Request) error {

@@ -33,10 +33,33 @@ func (tx *Tx) AuditAccess(by Actor, action, subject, detail string) {
 }
 
 func (tx *Tx) audit(in Table[api.Record], by Actor, action, subject, result, detail string) {
-	in.Put(tx, &api.Record{
+	in.Put(tx, tx.newRecord(by, action, subject, result, detail))
+}
+
+func (tx *Tx) newRecord(by Actor, action, subject, result, detail string) *api.Record {
+	return &api.Record{
 		Schema: 1, ID: tx.NextID(), Time: tx.now, Actor: by.Name, Source: by.Source,
-		Action: action, Subject: subject, Result: result, Detail: detail,
-	})
+		Action: action, Subject: subject, Result: result, Detail: detail, HostName: tx.hostName(subject),
+	}
+}
+
+// AuditEpoch is Audit for an event that began an epoch of the active controller.
+func (tx *Tx) AuditEpoch(by Actor, action, subject, detail string, epoch int64) {
+	record := tx.newRecord(by, action, subject, "ok", detail)
+	record.Epoch = epoch
+	section(by.Name, record.Result).Put(tx, record)
+}
+
+// hostName returns the name of the host that is the subject of an entry, or "".
+func (tx *Tx) hostName(subject string) string {
+	id, isHost := strings.CutPrefix(subject, "host/")
+	if !isHost {
+		return ""
+	}
+	if h := Hosts().Get(tx, id); h != nil {
+		return h.Name
+	}
+	return ""
 }
 
 // auditLog appears to readers as one list. It is stored in sections that are trimmed separately, so that unknown

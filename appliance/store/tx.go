@@ -292,6 +292,7 @@ func (t Table[T]) decode(tx *Tx, id string, value []byte, revision int64) *T {
 		tx.fail(fmt.Errorf("cannot read %s %s: %w", t.kind, id, err))
 		return nil
 	}
+	api.AddCodes(object)
 	if t.stamp != nil {
 		t.stamp(object, revision)
 	}

@@ -95,7 +95,8 @@ func TestAdministration(t *testing.T) {
 			t.Error(err)
 		}
 		tells := host.Facts(func(_ context.Context, r *api.Report) error {
-			r.Stop = &api.RestartImpact{Workloads: []string{"1 pods"}, Stops: []string{api.LocalVolumePods + ": a/db"}}
+			pinned := []string{"pods with local volumes: a/db"}
+			r.Stop = &api.RestartImpact{Workloads: []string{"1 pods"}, Stops: pinned, Pinned: pinned}
 			return nil
 		})
 		node.Parts = append(node.Parts, locks, restarts, tells)

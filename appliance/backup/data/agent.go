@@ -47,6 +47,7 @@ func (a *Agent) Run(ctx context.Context) error {
 			a.execute(current, o, func(out *result, err error) {
 				if out.ID = o.ID; err != nil {
 					out.Error = api.Sanitize(err.Error(), maxError)
+					out.Code = transferCode(err)
 				}
 				status.Store(out)
 				loop.Wake()

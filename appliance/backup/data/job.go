@@ -18,7 +18,7 @@ import (
 const (
 	maxListed   = 10 // failures and notes of a job, and items that are not saved
 	maxMissing  = 200
-	stepOpening = "opening the target"
+	stepOpening = "opening the target" // frozen: release 0.4 compares it
 )
 
 // run is the execution of a job.
@@ -61,6 +61,9 @@ func finish(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob, acti
 	job.State, job.Step, job.Ended = api.Done, "", tx.Now()
 	if failure != nil {
 		job.Error = api.Sanitize(failure.Error(), maxError)
+	}
+	if code := api.CodeOf(failure); code == api.CodeCanceled || code == api.CodeHiddenBackups {
+		job.ErrorCode = code
 	}
 	switch {
 	case failure == errCanceled && job.Failed == 0: // it neither raises nor clears the alarm

@@ -253,7 +253,7 @@ func next(tx *store.Tx, status *api.DataBackupStatus) (*api.BackupJob, string) {
 	return nil, ""
 }
 
-var errCanceled = errors.New("it was canceled")
+var errCanceled = api.CodeCanceled.Errorf("it was canceled") // frozen: release 0.4 compares it
 
 // Cancel ends the job that is in progress. The items that it has completed remain.
 func (m *Manager) Cancel(ctx context.Context, by store.Actor) (out *api.BackupJob, err error) {

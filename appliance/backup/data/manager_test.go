@@ -384,7 +384,7 @@ func TestIsDue(t *testing.T) {
 	}{
 		"today":             {api.BackupJob{Started: ago(10)}, false},
 		"missed":            {api.BackupJob{Started: ago(11)}, true},
-		"canceled":          {api.BackupJob{Started: ago(1), Ended: ago(1), Error: errCanceled.Error()}, false},
+		"canceled":          {api.BackupJob{Started: ago(1), Ended: ago(1), ErrorCode: api.CodeCanceled}, false},
 		"a clock went back": {api.BackupJob{Started: ago(-9000)}, true},
 		"just failed":       {api.BackupJob{Started: ago(1), Ended: now, Error: "down"}, false},
 		"failed":            {api.BackupJob{Started: ago(1), Ended: ago(1), Error: "down"}, true},

@@ -11,8 +11,6 @@ import (
 	"roost/appliance/store"
 )
 
-const unsavedOf = " of " // separates the part and the item in [api.DataBackupStatus.Unsaved]
-
 // reportOmitted reports the data of a lost site that a restore of all items has not even tried, given the items that
 // the site lists. Buckets, images and pools leave no trace when they are lost.
 func (r *run) reportOmitted(ctx context.Context, last listing, items []*item) error {
@@ -46,16 +44,17 @@ func (r *run) reportOmitted(ctx context.Context, last listing, items []*item) er
 		for _, m := range omitted {
 			addMissing(job, m.Item, m.Reason)
 		}
-		for _, text := range status.Unsaved {
-			switch part, name, ok := strings.Cut(text, unsavedOf); {
-			case !ok:
-				addMissing(job, "further data", "the last run has counted more data without backups than it lists")
-			case present[name]:
-			case strings.HasPrefix(name, spec.DataState+"/"):
-				addMissing(job, name, part+" was in no backup, and is lost unless its host has kept its disk")
+		for _, p := range status.UnsavedParts {
+			switch {
+			case present[p.Item]:
+			case strings.HasPrefix(p.Item, spec.DataState+"/"):
+				addMissing(job, p.Item, p.Part+" was in no backup, and is lost unless its host has kept its disk")
 			default:
-				addMissing(job, name, part+" is lost, and was in no backup")
+				addMissing(job, p.Item, p.Part+" is lost, and was in no backup")
 			}
+		}
+		if len(status.Unsaved) > len(status.UnsavedParts) {
+			addMissing(job, "further data", "the last run has counted more data without backups than it lists")
 		}
 	})
 }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/api/poll"
 	"roost/appliance/component/openstack"
+	"roost/appliance/linux/sparse"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
@@ -31,8 +33,20 @@ type order struct {
 type result struct {
 	ID      string             `json:"id,omitempty"`
 	Error   string             `json:"error,omitempty"`
+	Code    api.Code           `json:"code,omitempty"` // of the error
 	Capture *openstack.Capture `json:"capture,omitempty"`
 	Store   storeResult        `json:"store,omitzero"`
+}
+
+// transferCode returns the code under which a host reports an error, or the empty code.
+func transferCode(err error) api.Code {
+	switch {
+	case errors.Is(err, sparse.ErrStarted):
+		return api.CodeWorkloadStarted
+	case errors.Is(err, sparse.ErrInterrupted):
+		return api.CodeInterrupted
+	}
+	return ""
 }
 
 // errNoHost reports that a host takes no orders, because it is down or cannot reach this controller.
@@ -78,7 +92,8 @@ func (m *Manager) send(ctx context.Context, host, name string, o order) (*result
 	for timeout := time.After(o.timeout()); ; {
 		if status := m.Polls.Statuses()[host].Status; status.ID == o.ID {
 			if status.Error != "" {
-				return nil, fmt.Errorf("%s: %s", name, status.Error)
+				code := cmp.Or(status.Code, api.CodeOfSentence(status.Error))
+				return nil, code.Errorf("%s: %s", name, status.Error)
 			}
 			return &status, nil
 		}

@@ -2,7 +2,6 @@ package data
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -16,8 +15,9 @@ import (
 const lostForGood = "its data is lost, and it has no backup; delete it"
 
 // errHidden ends the first restore of a lost site from a target that may have more backups than it lists.
-var errHidden = errors.New("the workloads keep waiting, because the target may have further backups; delete nothing, " +
-	"put its missing files back, and repeat the restore; if those are lost, the repetition continues without them")
+var errHidden = api.CodeHiddenBackups.Errorf("the workloads keep waiting, because the target may have further " +
+	"backups; delete nothing, put its missing files back, and repeat the restore; if those are lost, the repetition " +
+	"continues without them")
 
 // restoreAll restores the data that the site has lost, releases the workloads that wait for it, and waits for them.
 // They keep waiting if an item has failed, because a repetition may restore it.
@@ -57,7 +57,7 @@ func (r *run) restoreAll(ctx context.Context) error {
 // hasWarnedOfHidden reports whether a restore has ended with [errHidden] since the last one that released the site.
 func hasWarnedOfHidden(tx *store.Tx) (warned bool) {
 	for _, job := range restores().Scan(tx) {
-		warned = !job.Released && (warned || job.Error == errHidden.Error())
+		warned = !job.Released && (warned || job.ErrorCode == api.CodeHiddenBackups)
 	}
 	return warned
 }

@@ -60,6 +60,7 @@ func TestDataWithoutTraceIsReported(t *testing.T) {
 	s.update(func(tx *store.Tx) {
 		status := store.DataBackups().Get(tx, kind)
 		status.Unsaved = append(status.Unsaved, "the pool of ceph/own")
+		status.UnsavedParts = append(status.UnsavedParts, api.UnsavedPart{Part: "the pool", Item: "ceph/own"})
 		store.DataBackups().PutAs(tx, kind, status)
 	})
 	s.loseData()

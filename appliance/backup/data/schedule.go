@@ -147,7 +147,7 @@ func needsRepetition(status *api.DataBackupStatus, now time.Time) bool {
 	if last.Completes.IsZero() {
 		pause = firstPause
 	}
-	return last.State == api.Failed && last.Error != errCanceled.Error() && now.Sub(last.Ended) >= pause
+	return last.State == api.Failed && last.ErrorCode != api.CodeCanceled && now.Sub(last.Ended) >= pause
 }
 
 // savedSince returns the time since which each item has a backup, once a run is complete.

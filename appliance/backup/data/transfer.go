@@ -9,7 +9,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -69,7 +68,7 @@ func (r *run) saveFromHost(ctx context.Context, h host, o storeOrder, item *work
 		return worker.Request{Save: item}
 	}
 	err := r.transfer(ctx, h, o, request)
-	if err != nil && strings.Contains(err.Error(), sparse.ErrStarted.Error()) { // it can now be read while it runs
+	if api.CodeWorkloadStarted.In(err) { // it can now be read while it runs
 		err = r.transfer(ctx, h, o, request)
 	}
 	return err
@@ -133,7 +132,7 @@ func conclude(h host, workerErr error, ended <-chan error) error {
 	}
 	select {
 	case err := <-ended:
-		if err != nil && !strings.Contains(err.Error(), sparse.ErrInterrupted.Error()) {
+		if err != nil && !api.CodeInterrupted.In(err) {
 			return err
 		}
 		return cmp.Or(workerErr, err)

@@ -139,37 +139,40 @@ func (r *run) reportUnsaved(ctx context.Context, listed inventory) (err error) {
 			return err
 		}
 	}
-	var entries []string
+	var parts []api.UnsavedPart
 	for _, i := range slices.Concat(listed.items, found) {
 		if i.unsaved != "" && !r.excludes(i) {
-			entries = append(entries, api.Sanitize(i.unsaved+unsavedOf+i.String(), maxError))
+			parts = append(parts, api.UnsavedPart{Part: i.unsaved, Item: api.Sanitize(i.String(), maxError)})
 		}
 	}
 	return r.update(ctx, func(_ *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) {
 		if complete {
-			status.Unsaved = shortened(entries)
+			setUnsaved(status, parts)
 		} else {
-			status.Unsaved = shortened(r.withEarlier(entries, status.Unsaved))
+			setUnsaved(status, r.withEarlier(parts, status.UnsavedParts))
 		}
 	})
 }
 
-// withEarlier adds the entries of an earlier run that have not been excluded since.
-func (r *run) withEarlier(entries, earlier []string) []string {
-	entries = slices.Clone(entries)
-	for _, entry := range earlier {
-		_, name, ok := strings.Cut(entry, unsavedOf)
-		if ok && !slices.Contains(entries, entry) && !r.site.DataBackup().Excludes(name) {
-			entries = append(entries, entry)
+// withEarlier adds the parts of an earlier run that have not been excluded since.
+func (r *run) withEarlier(parts, earlier []api.UnsavedPart) []api.UnsavedPart {
+	parts = slices.Clone(parts)
+	for _, p := range earlier {
+		if !slices.Contains(parts, p) && !r.site.DataBackup().Excludes(p.Item) {
+			parts = append(parts, p)
 		}
 	}
-	return entries
+	return parts
 }
 
-// shortened replaces the end of a long list with its length.
-func shortened(entries []string) []string {
-	if len(entries) <= maxListed {
-		return entries
+// setUnsaved lists the first parts in the status, and counts the others.
+func setUnsaved(status *api.DataBackupStatus, parts []api.UnsavedPart) {
+	status.UnsavedParts = parts[:min(len(parts), maxListed)]
+	status.Unsaved = nil
+	for _, p := range status.UnsavedParts {
+		status.Unsaved = append(status.Unsaved, api.Sanitize(p.Part+" of "+p.Item, maxError))
 	}
-	return append(entries[:maxListed:maxListed], fmt.Sprintf("and %d more", len(entries)-maxListed))
+	if more := len(parts) - maxListed; more > 0 {
+		status.Unsaved = append(status.Unsaved, fmt.Sprintf("and %d more", more))
+	}
 }

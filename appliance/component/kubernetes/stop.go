@@ -151,7 +151,9 @@ func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duratio
 		out.Stops = append(out.Stops, "pods that cannot move"+gracefully)
 	}
 	if len(pinned) > 0 {
-		out.Stops = append(out.Stops, api.LocalVolumePods+", which keep their data: "+names(pinned))
+		// frozen: release 0.4 matches the words before the comma
+		out.Pinned = []string{"pods with local volumes, which keep their data: " + names(pinned)}
+		out.Stops = append(out.Stops, out.Pinned...)
 	}
 	out.Stays = append(out.Stays, "persistent volumes of pods")
 	if len(cutShort) > 0 {

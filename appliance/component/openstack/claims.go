@@ -114,6 +114,9 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 	}
 	next := &holding{Host: h.ID, BootID: c.BootID, Serial: c.Serial, Held: l.admitted(old, c.Held, others)}
 	result = &api.ClaimResult{Refusal: l.refusal(h, c, others)}
+	if l.awaitsData {
+		result.RefusalCode = api.CodeAwaitsRestore
+	}
 	granted := c.Start != "" && result.Refusal == ""
 	if granted {
 		next.Held, changed = append(next.Held, c.Start), l.withdraw(c.Start, others)
@@ -148,6 +151,7 @@ func (l ledger) holds(r *holding, vm string) bool { return slices.Contains(r.Hel
 // refusal returns why a host must not start the VM of its claim or resume any, or "".
 func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
 	if l.awaitsData {
+		// frozen: release 0.4 matches the command
 		return "the site has lost the disks of VMs; run roost backup restore --all"
 	}
 	if c.Start == "" {

@@ -17,7 +17,7 @@ import (
 
 // Reasons for which Roost disables a compute service. It never enables one that was disabled for another reason.
 const (
-	cordonPrefix  = "roost: "
+	cordonPrefix  = "roost: " // frozen: nova stores it
 	cordonRestart = cordonPrefix + "the host is restarting"
 	cordonLock    = cordonPrefix + "the host is locked"
 	cordonDisks   = cordonPrefix + "the host has VMs with local disks"
@@ -119,7 +119,9 @@ func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpa
 		out.Stops = []string{
 			"virtual machines, which shut down and start again with the host: " + listed(stops),
 		}
-		out.Stays, out.Workloads = []string{"disks of virtual machines"}, []string{"virtual machines " + listed(stops)}
+		out.Stays = []string{"disks of virtual machines"}
+		out.Workloads = []string{"virtual machines " + listed(stops)} // frozen: release 0.4 matches the prefix
+		out.ShutDown = out.Workloads
 	}
 	return out, nil
 }

@@ -270,7 +270,7 @@ func (h *Compute) sendClaim(ctx context.Context, c api.Claim) (own []string, err
 	case err != nil:
 		return nil, fmt.Errorf("the site has not confirmed the VMs of %s; see roost site status: %w", h.Node, err)
 	case result.Refusal != "":
-		return nil, errors.New(result.Refusal)
+		return nil, result.RefusalCode.Wrap(errors.New(result.Refusal))
 	default:
 		return result.Own, nil
 	}

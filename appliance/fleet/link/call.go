@@ -8,9 +8,6 @@ import (
 	"sync"
 )
 
-// TooManyCalls is a site's reason for declining a call that it could take later. It must never change.
-const TooManyCalls = "the site has too many open calls"
-
 // Call sends a full-duplex request and returns it as a connection. ctx limits only the setup.
 func (c *Client) Call(ctx context.Context, path string) (net.Conn, error) {
 	lifetime, cancel := context.WithCancel(context.WithoutCancel(ctx))

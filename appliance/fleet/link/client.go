@@ -133,6 +133,34 @@ func (c *Client) URL() string {
 	return c.url
 }
 
+// dialError is the failure of one of the hub's URLs.
+type dialError struct {
+	url string
+	err error
+}
+
+func (e *dialError) Error() string { return e.url + ": " + e.err.Error() }
+func (e *dialError) Unwrap() error { return e.err }
+
+// UnknownKeyURL returns the first URL that failed with [ErrUnknownKey] in err, or "".
+func UnknownKeyURL(err error) string {
+	switch e := err.(type) {
+	case *dialError:
+		if errors.Is(e.err, ErrUnknownKey) {
+			return e.url
+		}
+	case interface{ Unwrap() error }:
+		return UnknownKeyURL(e.Unwrap())
+	case interface{ Unwrap() []error }:
+		for _, inner := range e.Unwrap() {
+			if url := UnknownKeyURL(inner); url != "" {
+				return url
+			}
+		}
+	}
+	return ""
+}
+
 // dial returns the first connection that works. It tries the next URL when one has failed or is slow, so that a hub
 // that hangs does not hide its standby.
 func (c *Client) dial(ctx context.Context, _, _ string) (winner net.Conn, _ error) {
@@ -151,7 +179,7 @@ func (c *Client) dial(ctx context.Context, _, _ string) (winner net.Conn, _ erro
 		case i := <-ended:
 			switch running--; {
 			case errs[i] != nil:
-				errs[i] = fmt.Errorf("%s: %w", urls[i], errs[i])
+				errs[i] = &dialError{url: urls[i], err: errs[i]}
 			case winner != nil:
 				conns[i].Close()
 			default:
@@ -271,5 +299,6 @@ func (c *Client) Stream(ctx context.Context, method, path string, body io.Reader
 	if json.NewDecoder(io.LimitReader(response.Body, 64<<10)).Decode(problem) != nil || problem.Detail == "" {
 		problem = &api.Problem{Status: response.StatusCode, Detail: "cannot use the hub's response: " + response.Status}
 	}
+	api.AddCodes(problem)
 	return nil, problem
 }

@@ -116,7 +116,9 @@ func Restore(ctx context.Context, at database.Location, r io.Reader, fleetKey *e
 		change = database.Change{Table: row.Table, ID: row.ID, Group: row.Group, Value: row.Body}
 		var c api.Campaign
 		if row.Table == database.Campaigns && json.Unmarshal(row.Body, &c) == nil && campaign.Proceeds(&c) {
-			c.State, c.Reason, c.Changed = api.Paused, "the hub was restored from a backup", time.Now()
+			c.State = api.Paused
+			c.SetReason("", "the hub was restored from a backup")
+			c.Changed = time.Now()
 			change.Value = c
 		}
 		return change, true, nil

@@ -79,15 +79,14 @@ func fillOptions(c *api.Campaign) error {
 	return nil
 }
 
-// PausedBy begins the reason of a pause that a person has asked for.
-const PausedBy = "paused by "
-
 // Pause prevents further sites from staging and beginning.
 func Pause(c api.Campaign, by string, now time.Time) (api.Campaign, error) {
 	if !Proceeds(&c) {
 		return c, refuse("pause", c)
 	}
-	c.State, c.Reason, c.Changed = api.Paused, PausedBy+by, now
+	c.State = api.Paused
+	c.SetReason(api.CodePauseRequested, "paused by "+by) // frozen: release 0.4 matches the prefix
+	c.Changed = now
 	return c, nil
 }
 
@@ -100,7 +99,9 @@ func Resume(c api.Campaign, sites []api.CampaignSite, now time.Time) (api.Campai
 	for i := range sites {
 		sites[i].Accepted = sites[i].Accepted || c.State != api.Paused && isFailure(&sites[i])
 	}
-	if c.Reason, c.Changed = "", now; c.State != api.Done {
+	c.SetReason("", "")
+	c.Changed = now
+	if c.State != api.Done {
 		c.State = api.Running
 	}
 	return c, sites, nil
@@ -111,7 +112,9 @@ func Abort(c api.Campaign, by string, now time.Time) (api.Campaign, error) {
 	if c.Closed || c.State == api.Aborted {
 		return c, refuse("abort", c)
 	}
-	c.State, c.Reason, c.Changed = api.Aborted, "aborted by "+by, now
+	c.State = api.Aborted
+	c.SetReason("", "aborted by "+by)
+	c.Changed = now
 	return c, nil
 }
 

@@ -6,7 +6,7 @@ import (
 	"roost/appliance/api"
 )
 
-const stalledReason = "its update makes no progress"
+const stalledReason = "its update makes no progress" // frozen: release 0.4 compares it
 
 // track records when a site last made progress. None is expected of a site that waits for its window or
 // its turn.
@@ -28,9 +28,10 @@ func isStalled(c *api.Campaign, s *api.CampaignSite, w World) bool {
 // makes progress, also after a restart of the hub.
 func watchUpdate(c *api.Campaign, s api.CampaignSite, task api.TaskStatus, w World) api.CampaignSite {
 	next := track(s, task, true, w.Now)
-	if isStalled(c, &next, w) || s.Reason == stalledReason && next.Progressed.Equal(s.Progressed) {
+	if isStalled(c, &next, w) || s.ReasonCode == api.CodeStalled && next.Progressed.Equal(s.Progressed) {
 		next = enter(next, api.TaskLost, stalledReason, w.Now)
 		next.Reason = stalledReason // it may have been lost for its silence
+		next.ReasonCode = api.CodeStalled
 		return next
 	}
 	return enter(next, api.TaskUpdating, "", w.Now)

@@ -33,13 +33,14 @@ const (
 
 // Site is what the hub observes of a site.
 type Site struct {
-	Connected bool
-	LastSeen  time.Time
-	Task      api.TaskStatus   // the last one of the campaign's kind that it has reported
-	Alarms    []api.FleetAlarm // its active alarms
-	Current   bool             // it has the campaign's version or order, or a newer one
-	Excluded  string           // why it cannot take part; empty if it can
-	Elsewhere bool             // another campaign has precedence
+	Connected    bool
+	LastSeen     time.Time
+	Task         api.TaskStatus   // the last one of the campaign's kind that it has reported
+	Alarms       []api.FleetAlarm // its active alarms
+	Current      bool             // it has the campaign's version or order, or a newer one
+	Excluded     string           // why it cannot take part; empty if it can
+	ExcludedCode api.Code         // code of that reason; may be empty
+	Elsewhere    bool             // another campaign has precedence
 }
 
 // World is the input of [Step].
@@ -100,6 +101,16 @@ func isMajor(a api.FleetAlarm) bool { return a.Severity.Rank() >= api.Major.Rank
 func enter(s api.CampaignSite, state api.TaskState, reason string, now time.Time) api.CampaignSite {
 	if s.State != state {
 		s.State, s.Reason, s.Since = state, reason, now
+		s.ReasonCode = ""
+	}
+	return s
+}
+
+// exclude skips a site that cannot take part.
+func exclude(s api.CampaignSite, site Site, now time.Time) api.CampaignSite {
+	if s.State != api.TaskSkipped {
+		s = enter(s, api.TaskSkipped, site.Excluded, now)
+		s.ReasonCode = site.ExcludedCode
 	}
 	return s
 }
@@ -144,7 +155,7 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 		task = api.TaskStatus{}
 	}
 	if s.State == api.TaskSoaking && c.State == api.Aborted && site.Excluded != "" { // a correction would wait for it
-		return enter(s, api.TaskSkipped, site.Excluded, w.Now)
+		return exclude(s, site, w.Now)
 	}
 	if !s.State.Pending() {
 		if s = follow(c, s, site, task, w); s.State.Pending() { // it tries again
@@ -160,7 +171,7 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 	case c.State == api.Aborted:
 		return enter(s, api.TaskSkipped, "the campaign was aborted", w.Now)
 	case site.Excluded != "":
-		return enter(s, api.TaskSkipped, site.Excluded, w.Now)
+		return exclude(s, site, w.Now)
 	case site.Current:
 		return enter(s, api.TaskSkipped, "it is already up to date", w.Now)
 	case task.State == api.TaskFailed:

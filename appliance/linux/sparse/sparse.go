@@ -27,10 +27,10 @@ const (
 )
 
 // ErrInterrupted reports that the other end of a stream, or the connection to it, has failed.
-var ErrInterrupted = errors.New("the transfer was interrupted")
+var ErrInterrupted = errors.New("the transfer was interrupted") // frozen: release 0.4 matches it
 
 // ErrStarted reports that a sender has read disks that were not in use, and that they have changed meanwhile.
-var ErrStarted = errors.New("its VM or pod has started during the backup")
+var ErrStarted = errors.New("its VM or pod has started during the backup") // frozen: release 0.4 matches it
 
 // Trailer ends a stream.
 type Trailer struct {

@@ -97,6 +97,9 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 		r.ConfigError = a.lastErr.Error()
 		r.AddReason(r.ConfigError)
 	}
+	if rollback, ok := errors.AsType[*rollbackError](a.lastErr); ok {
+		r.RolledBack = rollback.revision
+	}
 	return nil
 }
 

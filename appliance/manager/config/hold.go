@@ -43,7 +43,7 @@ func (a *Agent) hold(ctx context.Context, next, good *spec.Config, refused int64
 	if refused == 0 {
 		return err
 	}
-	return rollbackError(c.Hostname, refused, a.cause, err)
+	return &rollbackError{host: c.Hostname, revision: refused, cause: a.cause, rest: err}
 }
 
 // withNetworkOf returns next with the revision and the network of good, and without the changes that may depend on its

@@ -95,8 +95,7 @@ func TestFailedNetworkIsHeld(t *testing.T) {
 		if err := h.Report(t.Context(), &report); err != nil {
 			t.Fatal(err)
 		}
-		host := &api.Host{}
-		host.Config, host.ConfigError = report.Config, report.ConfigError
+		host := &api.Host{ConfigStatus: report.ConfigStatus}
 		warnings := strings.Join(networkWarnings(host, h.wanted, h.wanted), " ")
 		if report.Config != 1 || !hasRolledBack(host, h.wanted) || !strings.Contains(warnings, "keeps the previous") {
 			t.Errorf("it reports revision %d and %q; the plan warns %q", report.Config, report.ConfigError, warnings)

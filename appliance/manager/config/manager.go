@@ -260,9 +260,7 @@ func (m *Manager) Progress(tx *store.Tx, h *api.Host) (applied, holding bool) {
 		return false, false
 	}
 	return h.Config == c.Revision, h.Config != c.Revision && slices.ContainsFunc(store.Hosts().Scan(tx),
-		func(other *api.Host) bool {
-			return strings.Contains(cmp.Or(other.ConfigError, other.Reason), rolledBack)
-		})
+		func(other *api.Host) bool { return other.RolledBack != 0 })
 }
 
 // BackupTarget returns the off-site destination of backups, or nil.

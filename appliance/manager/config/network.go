@@ -151,9 +151,7 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 	hasAddress := func(i spec.Interface) bool { return i.DHCP || len(i.Addresses) > 0 }
 	warn(changed && len(next.AllLinks()) > 0 && !slices.ContainsFunc(after.Interfaces, hasAddress),
 		"No interface has an address or uses DHCP: the host will not reach the site. Add addresses, or enable DHCP.")
-	why := cmp.Or(h.ConfigError, h.Reason)
-	failed := !changed && h.Config != have.Revision && strings.Contains(why, rolledBack) &&
-		have.Firewall.Equal(next.Firewall)
+	failed := !changed && h.Config != have.Revision && h.RolledBack != 0 && have.Firewall.Equal(next.Firewall)
 	holds := !changesNetworkSysctls(have, next)
 	warn(failed && holds, "The host rolled back its network. It keeps the previous one, and applies other settings.")
 	warn(failed && !holds,

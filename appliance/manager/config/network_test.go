@@ -149,8 +149,8 @@ func TestPlanHasAllWarnings(t *testing.T) {
 func TestRetryAfterRollback(t *testing.T) {
 	o := newRack(t, "w")
 	o.wantOfSite(withSubnets(77), "")
-	failure := rollbackError("w", o.has("w").Revision, "", nil)
-	o.observe("w", func(h *api.Host) { h.ConfigError = failure.Error() })
+	failure := &rollbackError{host: "w", revision: o.has("w").Revision}
+	o.observe("w", func(h *api.Host) { h.ConfigError = failure.Error() }) // as release 0.4 stores it
 	for _, want := range []bool{true, false} {
 		have := o.has("w")
 		if next, err := o.Change(t.Context(), ann, "w", have); err != nil || next.Revision > have.Revision != want {

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -137,26 +136,31 @@ func (t *trial) current() *spec.Config {
 	return &c
 }
 
-// rolledBack is part of a host's reason after a failed trial. Plans search for it.
-const rolledBack = "was rolled back"
-
 // hasRolledBack reports whether a host has rolled back this revision of its configuration.
 func hasRolledBack(h *api.Host, c *spec.Config) bool {
-	why := cmp.Or(h.ConfigError, h.Reason)
-	return strings.Contains(why, rolledBack) && strings.Contains(why, fmt.Sprintf("configuration %d ", c.Revision))
+	return h.RolledBack != 0 && h.RolledBack == c.Revision
 }
 
-// rollbackError returns the reason to report after a failed trial. rest is any error with the other settings.
-func rollbackError(host string, revision int64, cause string, rest error) error {
-	text := fmt.Sprintf("configuration %d made the controller unreachable and %s", revision, rolledBack)
-	if cause != "" {
-		text = fmt.Sprintf("configuration %d %s: %s", revision, rolledBack, cause)
+// rollbackError is the error to report after a failed trial.
+type rollbackError struct {
+	host     string
+	revision int64
+	cause    string // empty if the controller was unreachable
+	rest     error  // any error with the other settings
+}
+
+func (e *rollbackError) Error() string {
+	// frozen: release 0.4 matches the revision and the words about the rollback
+	text := fmt.Sprintf("configuration %d made the controller unreachable and was rolled back", e.revision)
+	if e.cause != "" {
+		text = fmt.Sprintf("configuration %d was rolled back: %s", e.revision, e.cause) // frozen: likewise
 	}
-	if rest != nil {
-		text += "; " + rest.Error()
+	if e.rest != nil {
+		text += "; " + e.rest.Error()
 	}
-	return fmt.Errorf("%s; the host keeps its previous network until you correct the new one, or try it again with "+
-		"roost host config %s --retry", text, host)
+	// frozen: release 0.4 matches the words about the previous network
+	return fmt.Sprintf("%s; the host keeps its previous network until you correct the new one, or try it again with "+
+		"roost host config %s --retry", text, e.host)
 }
 
 // resume continues a trial that a restart of the daemon or the machine interrupted. The machine boots with the new
@@ -171,7 +175,7 @@ func (a *Agent) resume() {
 		return // this release cannot use it
 	}
 	if a.refused, a.held, a.cause = stored.Refused, stored.Held, stored.Cause; a.refused != 0 {
-		a.setError(rollbackError(stored.Hostname, a.refused, a.cause, nil))
+		a.setError(&rollbackError{host: stored.Hostname, revision: a.refused, cause: a.cause})
 	}
 	previous, err := load(a.State.Read, previousFile)
 	if stored.Revision == 0 && stored.Network != nil && previous == nil && a.Joins {

@@ -62,11 +62,10 @@ func (f *collector) power(c *api.Condition, h *api.Host) {
 }
 
 // offlineSince returns when a host went offline. LastSeen is stored only every 30 s, so a failover loses the last
-// heartbeats. The time of the failover, which is in the host's reason, is then more accurate, except after a long
+// heartbeats. The time of the failover, at which its silence began, is then more accurate, except after a long
 // outage.
 func offlineSince(h *api.Host) time.Time {
-	since, err := time.Parse(time.RFC3339, strings.TrimPrefix(h.Reason, api.NoReportSince))
-	if err == nil && since.After(h.LastSeen) && since.Sub(h.LastSeen) <= time.Minute {
+	if since := h.SilentSince; since.After(h.LastSeen) && since.Sub(h.LastSeen) <= time.Minute {
 		return since
 	}
 	return h.LastSeen

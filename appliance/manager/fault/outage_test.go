@@ -146,9 +146,7 @@ func TestOfflineAgeAfterFailover(t *testing.T) {
 	for gap, want := range map[time.Duration]time.Duration{32 * time.Second: 32 * time.Second, time.Hour: 0} {
 		var c api.Condition
 		outage(&c, &api.Host{
-			HostStatus: api.HostStatus{
-				LastSeen: start, Reason: "no report since " + start.Add(gap).Format(time.RFC3339),
-			},
+			HostStatus: api.HostStatus{LastSeen: start, SilentSince: start.Add(gap)},
 		}, (&Facts{}).services())
 		if got := c.Since.Sub(start); got != want {
 			t.Errorf("failover %s after the last stored report: the alarm begins after %s, want %s", gap, got, want)

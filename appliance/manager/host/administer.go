@@ -48,7 +48,7 @@ func setLock(tx *store.Tx, h *api.Host, by store.Actor, force, forget bool) {
 	}
 	lock.Temporary = false
 	h.Lock = &lock
-	h.Reason = lockReason(h, "")
+	h.SetReason(api.CodeLocked, lockReason(h))
 }
 
 // Unlock allows workloads on a host again. It also cancels a drain.
@@ -60,8 +60,8 @@ func (m *Manager) Unlock(
 		precheck: checkInService,
 		done:     func(h *api.Host) bool { return h.Lock == nil && h.Administrative == api.Unlocked },
 		apply: func(_ *store.Tx, h *api.Host) {
-			if h.Lock != nil && h.Reason == lockReason(h, "") {
-				h.Reason = ""
+			if h.Lock != nil && h.ReasonCode == api.CodeLocked {
+				h.SetReason("", "")
 			}
 			h.Lock, h.Administrative = nil, api.Unlocked
 		},

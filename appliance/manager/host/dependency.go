@@ -8,8 +8,6 @@ import (
 	"roost/appliance/store"
 )
 
-const waitingFor = "waiting for the control planes on "
-
 // degradeIfWaiting marks a report as degraded rather than failed if its gates fail only because the components'
 // control planes are down on other hosts. Any other report is returned unchanged.
 func degradeIfWaiting(tx *store.Tx, h *api.Host, r *api.Report) *api.Report {
@@ -23,6 +21,7 @@ func degradeIfWaiting(tx *store.Tx, h *api.Host, r *api.Report) *api.Report {
 	}
 	degraded := *r
 	degraded.Serving = true
-	degraded.Reason = waitingFor + redundancy.List(others) + ": " + r.Reason
+	degraded.Reason = "waiting for the control planes on " + redundancy.List(others) + ": " + r.Reason
+	degraded.ReasonCode = api.CodeAwaitsControlPlanes
 	return &degraded
 }

@@ -52,17 +52,19 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 func TestChangeDoesNotDegradeHost(t *testing.T) {
 	const reason = "ceph is busy at step pools"
 	for _, test := range []struct {
-		state  api.State
-		prefix string
-		want   api.State
+		state api.State
+		code  api.Code
+		want  api.State
 	}{
 		{api.Starting, "", api.Starting},
 		{api.Failed, "", api.Degraded},
-		{api.Starting, waitingFor + "a: ", api.Degraded},
+		{api.Starting, api.CodeAwaitsControlPlanes, api.Degraded},
 	} {
 		r := &api.Report{Phase: api.InService}
 		r.Components = []api.Component{{Name: "ceph", State: test.state, Serving: true}}
-		r.Serving, r.Reason = true, test.prefix+"health gate ceph failed: "+reason
+		r.Serving = true
+		r.Reason = "health gate ceph failed: " + reason
+		r.ReasonCode = test.code
 		r.Findings = []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
 		h := applyReport(joined(), r, noon)
 		if h.Availability != test.want || h.Operational != api.Enabled ||

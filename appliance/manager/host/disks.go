@@ -31,7 +31,7 @@ func (m *Manager) MoveDisks(
 			temporary := h.Lock == nil
 			setLock(tx, h, by, false, false)
 			h.Lock.MoveDisks, h.Lock.Temporary = true, temporary
-			h.Reason = lockReason(h, "")
+			h.SetReason(api.CodeLocked, lockReason(h))
 		},
 	})
 	if err == nil {

@@ -31,14 +31,18 @@ func updateLock(h *api.Host, r *api.Report) {
 			h.Administrative = api.Locked
 		}
 	}
-	h.Reason = lockReason(h, h.Reason)
+	if h.Reason == "" {
+		h.SetReason(api.CodeLocked, lockReason(h))
+	} else {
+		h.Reason += "; " + lockReason(h)
+	}
 }
 
 // operatorName returns the display name of an actor.
 func operatorName(actor string) string { return strings.TrimPrefix(actor, "operator/") }
 
-// lockReason appends the state of a lock to the reason for the other states.
-func lockReason(h *api.Host, reason string) string {
+// lockReason describes the state of a host's lock.
+func lockReason(h *api.Host) string {
 	text := "locked by " + operatorName(h.Lock.By)
 	left := strings.Join(h.Lock.Left, "; ")
 	switch {
@@ -58,9 +62,6 @@ func lockReason(h *api.Host, reason string) string {
 	}
 	if h.Lock.Forget {
 		text = "leaving the site, " + text
-	}
-	if reason != "" {
-		text = reason + "; " + text
 	}
 	return text
 }

@@ -129,7 +129,7 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		next := review(h, now.Sub(m.last(id)), m.config.Offline, tx.Now())
 		if newOutage != nil && newOutage.hosts[id] && (next != nil || h.Availability == api.Offline) {
 			next = cmp.Or(next, h)
-			next.Reason = newOutage.reason(tx.Now(), now.Sub(newOutage.since))
+			next.SetReason("", newOutage.reason(tx.Now(), now.Sub(newOutage.since)))
 		}
 		if next != nil {
 			store.Observe(tx, next, nil)

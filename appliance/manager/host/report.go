@@ -17,6 +17,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	if report.Schema != 1 {
 		return nil, api.Invalid.Errorf("cannot accept report: unknown schema %d", report.Schema)
 	}
+	api.AddCodes(report)
 	var h *api.Host
 	var config *spec.Config
 	var peers []api.Peer

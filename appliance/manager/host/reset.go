@@ -35,7 +35,7 @@ func (m *Manager) Reset(
 		apply: func(tx *store.Tx, h *api.Host) {
 			setLock(tx, h, by, want.Force, false)
 			h.Lock.Reset, h.Lock.Forget = true, !alone(tx, h)
-			h.Reason = lockReason(h, "")
+			h.SetReason(api.CodeLocked, lockReason(h))
 		},
 	})
 }

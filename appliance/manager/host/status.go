@@ -68,33 +68,40 @@ func canAdvance(from, to api.Phase) bool {
 func setStates(h *api.Host, r *api.Report, joins bool) {
 	switch {
 	case h.Phase == api.Installing && r.InstallFailed:
-		h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
+		h.Operational = api.Disabled
+		h.Availability = api.Failed
+		h.SetReason(r.ReasonCode, r.Reason)
 		return
 	case h.InstallationFailed(): // a retry; the error remains until one succeeds
 		return
 	case h.Phase != api.InService:
-		h.Operational, h.Availability, h.Reason = api.Disabled, api.Online, r.Reason
+		h.Operational = api.Disabled
+		h.Availability = api.Online
+		h.SetReason(r.ReasonCode, r.Reason)
 		return
 	case joins:
 		h.Administrative, h.Lock = api.Unlocked, nil
 	}
 	if r.Healthy {
-		h.Operational, h.Availability, h.Reason = api.Enabled, api.Available, r.Reason
+		h.Operational = api.Enabled
+		h.Availability = api.Available
+		h.SetReason(r.ReasonCode, r.Reason)
 		if r.Software.Trial {
-			h.Reason = "running a release on trial"
+			h.SetReason("", "running a release on trial")
 		}
 		return
 	}
-	h.Operational, h.Availability, h.Reason = api.Disabled, api.Failed, r.Reason
+	h.Operational = api.Disabled
+	h.Availability = api.Failed
+	h.SetReason(r.ReasonCode, r.Reason)
 	if r.Serving {
 		h.Operational, h.Availability = api.Enabled, api.Degraded
 	}
-	if isStarting(h) && (!r.Serving || !hasFailedComponent(h.Components) && !strings.HasPrefix(r.Reason, waitingFor)) {
+	degraded := r.Serving && (hasFailedComponent(h.Components) || r.ReasonCode == api.CodeAwaitsControlPlanes)
+	if isStarting(h) && !degraded {
 		h.Availability = api.Starting
-		if _, wait, found := strings.Cut(r.Reason, api.ControlPlaneRuns); found {
-			h.Reason = api.ControlPlaneRuns + wait
-		} else if _, problem, found := strings.Cut(r.Reason, " failed: "); found { // nothing has failed yet
-			h.Reason = problem
+		for _, f := range h.Findings {
+			h.Reason = strings.TrimPrefix(h.Reason, api.GateFailure(f.Name)) // nothing has failed yet
 		}
 	}
 }
@@ -110,7 +117,7 @@ func isStarting(h *api.Host) (starts bool) {
 		if f.Kind != api.GateFinding {
 			continue
 		}
-		waits := f.WaitsOnTrial() || f.Problem == f.Name+" "+api.NotStarted
+		waits := f.WaitsOnTrial() || f.Code == api.CodeNotStarted
 		if c := h.Component(f.Name); !waits && (c == nil || c.State == api.Failed && !c.Serving) {
 			return false
 		}
@@ -129,19 +136,22 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 	}
 	next := *h
 	next.Operational, next.Availability = api.Disabled, api.Offline
-	next.Reason = api.NoReportSince + now.Add(-quiet).UTC().Format(time.RFC3339)
 	switch {
 	case isOff(h):
-		next.Reason = "shut down by " + operatorName(h.Restart.By)
+		next.SetReason("", "shut down by "+operatorName(h.Restart.By))
 	case h.Phase == api.Installed:
 		// the installer's reason names the next step if that fails
-		next.Reason = cmp.Or(h.Reason, "rebooting from disk")
+		next.SetReason("", cmp.Or(h.Reason, "rebooting from disk"))
 	case h.Software.UpdatesLoader():
-		next.Reason = "rebooting with another boot loader"
+		next.SetReason("", "rebooting with another boot loader")
 	case h.Software.Switching():
-		next.Reason = "rebooting into another release"
+		next.SetReason("", "rebooting into another release")
 	case h.Restart != nil:
-		next.Reason = "rebooting on request"
+		next.SetReason("", "rebooting on request")
+	default:
+		since := now.Add(-quiet).UTC().Truncate(time.Second)
+		next.SetReason(api.CodeNoReport, "no report since "+since.Format(time.RFC3339)) // frozen: release 0.4 parses it
+		next.SilentSince = since
 	}
 	return &next
 }

@@ -201,7 +201,7 @@ func TestComponentWithoutStatusIsStarting(t *testing.T) {
 		Phase: api.InService,
 		HostReport: api.HostReport{
 			Reason:   "health gate ceph failed: " + problem,
-			Findings: []api.Finding{{Kind: api.GateFinding, Name: "ceph", Problem: problem}},
+			Findings: []api.Finding{{Kind: api.GateFinding, Name: "ceph", Problem: problem, Code: api.CodeNotStarted}},
 		},
 	}, noon)
 	if h.Availability != api.Starting || h.Reason != problem {
@@ -212,11 +212,15 @@ func TestComponentWithoutStatusIsStarting(t *testing.T) {
 func TestControllerOnTrialIsStarting(t *testing.T) {
 	const waits = "the control plane runs for 25s; on trial it has to for 30s"
 	for problem, want := range map[string]api.State{waits: api.Starting, "connection refused": api.Failed} {
+		finding := api.Finding{Kind: api.GateFinding, Name: "controller", Problem: problem}
+		if problem == waits {
+			finding.Code = api.CodeControlPlaneOnTrial
+		}
 		h := applyReport(joined(), &api.Report{
 			Phase: api.InService,
 			HostReport: api.HostReport{
 				Reason:   "health gate controller failed: " + problem,
-				Findings: []api.Finding{{Kind: api.GateFinding, Name: "controller", Problem: problem}},
+				Findings: []api.Finding{finding},
 			},
 		}, noon)
 		if h.Availability != want || h.Operational != api.Disabled || (h.Reason == waits) != (want == api.Starting) {

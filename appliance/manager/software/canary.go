@@ -41,8 +41,9 @@ func soaking(u *api.Update, now time.Time) *delay {
 	case !now.Before(u.SoakUntil):
 		return nil
 	}
-	return &delay{api.WaitsForSoak, u.SoakUntil, "the canaries soak until " + u.SoakUntil.UTC().Format(clockFormat) +
-		"; roost update resume --skip-soak ends that"}
+	reason := "the canaries soak until " + u.SoakUntil.UTC().Format(clockFormat) +
+		"; roost update resume --skip-soak ends that"
+	return &delay{api.WaitsForSoak, u.SoakUntil, blocker{reason: reason}}
 }
 
 // timeSoak starts the soak once all canaries have committed, and reports whether its time is over.

@@ -113,7 +113,8 @@ func forecast(u *api.Update, site siteState) {
 	first := slices.IndexFunc(sim.Hosts, func(hu api.HostUpdate) bool { return hu.State == waiting })
 	if first >= 0 && u.Reason == "" && !u.DryRun && count(u, running) == 0 { // the next step will store this reason
 		if d := scheduled(&sim, &sim.Hosts[first], site); d != nil {
-			u.WaitsFor, u.Reason = d.waitsFor, d.reason
+			u.WaitsFor = d.waitsFor
+			d.record(u)
 		}
 	}
 	for range 3*len(sim.Hosts) + 3 { // each host waits for a window, starts and ends

@@ -42,14 +42,23 @@ type Gates struct {
 // Check runs the gates in order and returns a result for each. A gate that cannot be run has failed.
 func (g *Gates) Check(ctx context.Context, gates []images.Gate) []updater.Result {
 	results := make([]updater.Result, 0, len(gates))
-	for _, gate := range gates {
-		result := updater.Result{Name: gate.Name, Passed: true}
-		if err := g.check(ctx, gate); err != nil {
-			result.Passed, result.Output = false, err.Error()
+	for i, err := range g.checkAll(ctx, gates) {
+		result := updater.Result{Name: gates[i].Name, Passed: err == nil}
+		if err != nil {
+			result.Output = err.Error()
 		}
 		results = append(results, result)
 	}
 	return results
+}
+
+// checkAll runs the gates in order and returns the error of each, which is nil if it has passed.
+func (g *Gates) checkAll(ctx context.Context, gates []images.Gate) []error {
+	errs := make([]error, len(gates))
+	for i, gate := range gates {
+		errs[i] = g.check(ctx, gate)
+	}
+	return errs
 }
 
 func (g *Gates) check(ctx context.Context, gate images.Gate) error {
@@ -91,27 +100,37 @@ func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time)
 		return g.passed, g.serves, g.reason
 	}
 	frozen := func() bool { return g.names != "" && g.Stopping != nil && g.Stopping() }
-	var results []updater.Result
+	var errs []error
 	skipped := frozen()
 	if !skipped {
-		results = g.Check(ctx, gates)
+		errs = g.checkAll(ctx, gates)
 	}
 	if skipped || frozen() { // it may have begun during the checks
 		return g.passed, g.serves && !g.passed, g.reason
 	}
 	g.names, g.passed, g.serves, g.reason, g.failed, g.at = names, true, true, "", nil, now
-	for i, result := range results {
-		if result.Passed {
+	for i, err := range errs {
+		if err == nil {
 			continue
 		}
-		g.failed = append(g.failed, api.Finding{Kind: api.GateFinding, Name: result.Name, Problem: result.Output})
+		g.failed = append(g.failed, api.Finding{
+			Kind: api.GateFinding, Name: gates[i].Name, Problem: err.Error(), Code: gateCode(err),
+		})
 		serves := gates[i].Kind == "component" && g.Serves != nil && g.Serves(gates[i].Name)
 		if g.passed || g.serves && !serves {
-			g.reason = "health gate " + result.Name + " failed: " + result.Output
+			g.reason = api.GateFailure(gates[i].Name) + err.Error()
 		}
 		g.passed, g.serves = false, g.serves && serves
 	}
 	return g.passed, g.serves && !g.passed, g.reason
+}
+
+// gateCode returns the code of a gate's finding. That of the controller's response is no cause of the gate itself.
+func gateCode(err error) api.Code {
+	if code := api.CodeOf(err); code == api.CodeControlPlaneOnTrial || code == api.CodeNotStarted {
+		return code
+	}
+	return ""
 }
 
 // Failed returns the gates that failed when [Gates.Healthy] last ran them.

@@ -15,7 +15,9 @@ func (m *Manager) Pause(ctx context.Context, by store.Actor, id string) (*api.Up
 		if u.State != api.Running {
 			return api.Conflict.Errorf("cannot pause update %s: it is %s", u.ID, u.State)
 		}
-		u.State, u.PausedBy, u.Reason = api.Paused, by.Name, "requested by "+by.Name
+		u.State = api.Paused
+		u.PausedBy = by.Name
+		u.SetReason("", "requested by "+by.Name)
 		u.WaitsFor = ""
 		return nil
 	})
@@ -41,7 +43,9 @@ func (m *Manager) Resume(ctx context.Context, by store.Actor, id string) (*api.U
 		if u.PausedBy == "" {
 			restartSoak(u, readSite(tx, u))
 		}
-		u.State, u.PausedBy, u.Reason = api.Running, "", ""
+		u.State = api.Running
+		u.PausedBy = ""
+		u.SetReason("", "")
 		return nil
 	})
 }
@@ -86,7 +90,8 @@ func (m *Manager) Skip(ctx context.Context, by store.Actor, id string, want *api
 		case want.Soak && u.Canary == 0:
 			return api.Conflict.Errorf("cannot skip the soak of update %s: it has no canaries", u.ID)
 		case slices.Contains(waits, u.WaitsFor):
-			u.WaitsFor, u.Reason = "", ""
+			u.WaitsFor = ""
+			u.SetReason("", "")
 		}
 		u.Now, u.Soaked = u.Now || want.Window, u.Soaked || want.Soak
 		return nil
@@ -118,7 +123,9 @@ func abort(tx *store.Tx, by store.Actor, u *api.Update) {
 		}
 	}
 	u.PausedBy, u.WaitsFor = "", ""
-	u.State, u.Finished, u.Reason = api.Done, tx.Now(), "aborted by "+by.Name+": "+summary(u)
+	u.State = api.Done
+	u.Finished = tx.Now()
+	u.SetReason(api.CodeAborted, "aborted by "+by.Name+": "+summary(u)) // frozen: release 0.4 matches the prefix
 }
 
 func (m *Manager) change(

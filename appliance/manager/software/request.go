@@ -132,7 +132,7 @@ func precheck(u *api.Update, h *api.Host, site siteState) string {
 		(u.Release.Signers == nil || u.Release.Signers.Policy == ""):
 		return "fails, because the release cannot open an encrypted state partition"
 	case held.Stops() || isUnreachable(h):
-		return waitReason(h, held)
+		return hostBlocker(h, held).reason
 	case isBlocked(h) && !disrupts(u) && !site.stopsCeph:
 		return "waits, because " + h.Stop.Blockers[0]
 	case held != nil:

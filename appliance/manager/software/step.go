@@ -65,7 +65,9 @@ func step(u *api.Update, site siteState, overdue overdueFunc) (_ *api.Update, _ 
 	requested := next.State == api.Paused && next.PausedBy != ""
 	switch {
 	case fault != "" && (next.State == api.Running || requested):
-		next.State, next.PausedBy, next.Reason = api.Paused, "", fault
+		next.State = api.Paused
+		next.PausedBy = ""
+		next.SetReason("", fault)
 	case requested && finished(&next): // no host is left to hold back
 		next.State, next.PausedBy = api.Running, ""
 	}
@@ -81,12 +83,14 @@ func step(u *api.Update, site siteState, overdue overdueFunc) (_ *api.Update, _ 
 	switch {
 	case finished(&next) && awaitDatabases(&next, site):
 	case finished(&next):
-		next.State, next.Finished, next.Reason = api.Done, site.now, ""
+		next.State = api.Done
+		next.Finished = site.now
+		next.SetReason("", "")
 		if !allDone(&next) {
-			next.Reason = summary(&next)
+			next.SetReason("", summary(&next))
 		}
 	default:
-		next.Reason = blocked // the update continues automatically once the blocker is gone
+		blocked.record(&next) // the update continues automatically once the blocker is gone
 	}
 	return &next, targets, successor
 }
@@ -204,12 +208,12 @@ func stillRuns(h *api.Host) string {
 // start starts waiting hosts, healthy ones first. A host that is unhealthy or has an alarm starts alone, when no other
 // can: the release may fix it, and the update engine requires only the gates that passed before. blocked is the reason
 // for waiting, if any.
-func start(u *api.Update, site siteState) (targets []target, successor, blocked string) {
+func start(u *api.Update, site siteState) (targets []target, successor string, blocked blocker) {
 	targets, successor, blocked, last := startHealthy(u, site)
 	if last == nil || count(u, running) > 0 {
 		return targets, successor, blocked
 	}
-	return []target{begin(u, last, isUnhealthy(site.hosts[last.Host]), site)}, "", ""
+	return []target{begin(u, last, isUnhealthy(site.hosts[last.Host]), site)}, "", blocker{}
 }
 
 func begin(u *api.Update, hu *api.HostUpdate, unhealthy bool, site siteState) target {
@@ -227,7 +231,7 @@ func begin(u *api.Update, hu *api.HostUpdate, unhealthy bool, site siteState) ta
 // unhealthy or having an alarm.
 func startHealthy(
 	u *api.Update, site siteState,
-) (targets []target, successor, blocked string, last *api.HostUpdate) {
+) (targets []target, successor string, blocked blocker, last *api.HostUpdate) {
 	hosts := site.hosts
 	for i := range u.Hosts {
 		hu := &u.Hosts[i]
@@ -251,18 +255,18 @@ func startHealthy(
 		}
 		if d := scheduled(u, hu, site); d != nil { // before any handover, and before an offline host is skipped
 			u.WaitsFor = d.waitsFor
-			return targets, "", d.reason, nil
+			return targets, "", d.blocker, nil
 		}
 		if leavesBehind(u.Despite, h) {
 			hu.State, hu.Finished, hu.Note = skipped, site.now, leftBehind
 			continue
 		}
 		held := site.holds.On(h)
-		why := skew(h, &u.Release, maps.Values(hosts))
+		why := blocker{reason: skew(h, &u.Release, maps.Values(hosts))}
 		if !site.stopsCeph {
 			why = cmp.Or(dataBlocker(u, h, hosts), why)
 		}
-		if why != "" && !held.Stops() {
+		if why.reason != "" && !held.Stops() {
 			if blocked = cmp.Or(blocked, why); h.Personality.RunsControlPlane() {
 				return targets, "", blocked, last
 			}
@@ -270,26 +274,26 @@ func startHealthy(
 		}
 		if h.Personality.RunsControlPlane() && !held.Stops() {
 			if other := site.controllers.restartBlocker(h, hosts); other != "" {
-				return targets, "", other, nil
+				return targets, "", blocker{reason: other}, nil
 			}
 			ready, successor, why := site.controllers.turn(u, h, hosts)
 			if why != "" {
-				return targets, successor, why, nil
+				return targets, successor, blocker{reason: why}, nil
 			}
 			if !ready {
 				continue
 			}
 		}
-		blocker := site.controllers.quorumBlocker(h, hosts)
-		if blocker == "" && !h.Personality.RunsControlPlane() && site.controllers.votes(h.ID) {
-			blocker = site.controllers.restartBlocker(h, hosts)
+		reason := site.controllers.quorumBlocker(h, hosts)
+		if reason == "" && !h.Personality.RunsControlPlane() && site.controllers.votes(h.ID) {
+			reason = site.controllers.restartBlocker(h, hosts)
 		}
-		if blocker != "" {
-			blocked = cmp.Or(blocked, blocker)
+		if reason != "" {
+			blocked = cmp.Or(blocked, blocker{reason: reason})
 			continue
 		}
 		if h.Availability != api.Available || h.Software.Trial || held.Stops() {
-			blocked = cmp.Or(blocked, waitReason(h, held))
+			blocked = cmp.Or(blocked, hostBlocker(h, held))
 			if last == nil && isUnhealthy(h) && !h.Software.Trial && !held.Stops() {
 				last = hu
 			}
@@ -307,19 +311,19 @@ func startHealthy(
 	return targets, "", blocked, last
 }
 
-// waitReason explains why a host does not start, and how to proceed.
-func waitReason(h *api.Host, held *hold.Hold) string {
-	without := ""
-	if h.Availability == api.Offline {
-		without = "; or continue without the host with roost update resume --despite " + offlineKind
+// hostBlocker explains why a host does not start, and how to proceed.
+func hostBlocker(h *api.Host, held *hold.Hold) blocker {
+	reason := fmt.Sprintf("waiting for host %s, which is %s", h.Name, orUnknown(string(h.Availability)))
+	if held.Stops() {
+		reason = fmt.Sprintf("held back by %s", held)
 	}
 	switch {
-	case !held.Stops():
-		return fmt.Sprintf("waiting for host %s, which is %s%s", h.Name, orUnknown(string(h.Availability)), without)
-	case isUnreachable(h):
-		return fmt.Sprintf("held back by %s%s", held, without)
+	case h.Availability == api.Offline:
+		return blockedByAlarm(reason+"; or continue without the host", offlineKind)
+	case held.Stops() && !isUnreachable(h):
+		return blockedByAlarm(reason+", or continue", held.Alarm.Kind)
 	}
-	return fmt.Sprintf("held back by %s, or continue with roost update resume --despite %s", held, held.Alarm.Kind)
+	return blocker{reason: reason}
 }
 
 const (

@@ -22,15 +22,15 @@ func isBlocked(h *api.Host) bool {
 	return h.Availability != api.Offline && h.Stop != nil && len(h.Stop.Blockers) > 0
 }
 
-// dataBlocker returns why a host with data or VMs must not start its update yet, or "". Such hosts go one at a time,
+// dataBlocker returns what keeps a host with data or VMs from starting its update. Such hosts go one at a time,
 // regardless of the update's parallelism, and each only after Ceph has recovered from the previous one.
-func dataBlocker(u *api.Update, h *api.Host, hosts map[string]*api.Host) string {
+func dataBlocker(u *api.Update, h *api.Host, hosts map[string]*api.Host) blocker {
 	if !h.TakesTurns() {
-		return ""
+		return blocker{}
 	}
 	for _, hu := range u.Hosts { // includes those that this step has just started
 		if other := hosts[hu.Host]; hu.State == running && other != nil && other.TakesTurns() {
-			return h.Peers() + " are updated one at a time"
+			return blocker{reason: h.Peers() + " are updated one at a time"}
 		}
 	}
 	var others []*api.Host
@@ -40,11 +40,11 @@ func dataBlocker(u *api.Update, h *api.Host, hosts map[string]*api.Host) string 
 		}
 	}
 	if why := h.TurnBlocker(others); why != "" {
-		return why
+		return blocker{reason: why}
 	}
 	if isBlocked(h) && !disrupts(u) {
-		return fmt.Sprintf("waiting to update host %s: %s; or accept an outage with roost update resume --despite %s",
-			h.Name, h.Stop.Blockers[0], copiesKind)
+		reason := fmt.Sprintf("waiting to update host %s: %s; or accept an outage", h.Name, h.Stop.Blockers[0])
+		return blockedByAlarm(reason, copiesKind)
 	}
-	return ""
+	return blocker{}
 }

@@ -56,10 +56,11 @@ func awaitDatabases(u *api.Update, site siteState) bool {
 	case !waits && (u.Undone.Series == "" || !db.Restore.Pending()):
 		return false
 	case db.Restore.Error != "" && db.Restore.ID != u.Undone.FailedRestore:
-		u.State, u.Reason = api.Paused, "cannot restore OpenStack's databases: "+db.Restore.Error
+		u.State = api.Paused
+		u.SetReason("", "cannot restore OpenStack's databases: "+db.Restore.Error)
 		u.Undone.FailedRestore = db.Restore.ID
 	default:
-		u.Reason = "waiting for OpenStack's databases to return to their snapshot"
+		u.SetReason("", "waiting for OpenStack's databases to return to their snapshot")
 	}
 	return true
 }

@@ -13,7 +13,7 @@ import (
 type delay struct {
 	waitsFor string    // see [api.Update]; empty if the wait does not end by itself
 	until    time.Time // zero if it is unknown
-	reason   string
+	blocker
 }
 
 const clockFormat = "Mon 2 Jan 15:04 MST"
@@ -23,12 +23,12 @@ func scheduled(u *api.Update, hu *api.HostUpdate, site siteState) *delay {
 	if d := soaking(u, site.now); d != nil {
 		return d
 	}
-	const override = "roost update resume --now ignores the window"
+	const override = "roost update resume --now ignores the window" // frozen: release 0.4 matches the flag
 	switch {
 	case ignoresWindow(u, site):
 		return nil
 	case site.windowError != nil:
-		return &delay{reason: site.windowError.Error() + "; " + override}
+		return &delay{blocker: outsideWindow(site.windowError.Error() + "; " + override)}
 	case site.window == nil:
 		return nil
 	}
@@ -40,11 +40,12 @@ func scheduled(u *api.Update, hu *api.HostUpdate, site siteState) *delay {
 	}
 	switch at, ok := site.window.Next(site.now, need); {
 	case !ok:
-		return &delay{reason: fmt.Sprintf("the update window is too short for %s, with about %d minutes; "+
-			"extend updates.window, or %s", who, need/time.Minute, override)}
+		reason := fmt.Sprintf("the update window is too short for %s, with about %d minutes; "+
+			"extend updates.window, or %s", who, need/time.Minute, override)
+		return &delay{blocker: outsideWindow(reason)}
 	case at.After(site.now):
 		return &delay{api.WaitsForWindow, at,
-			"waiting for the update window that opens " + at.Format(clockFormat) + "; " + override}
+			outsideWindow("waiting for the update window that opens " + at.Format(clockFormat) + "; " + override)}
 	}
 	return nil
 }

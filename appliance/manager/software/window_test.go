@@ -151,7 +151,7 @@ func TestUndoIgnoresWindow(t *testing.T) {
 	s.setWindow("22:00", "23:00", "")
 	s.u.Undoes, s.u.Undone.Release = "earlier", s.hosts["w0"].Software.Running.Digest
 	if targets, _, blocked := start(s.u, s.siteState); len(targets) != 1 {
-		t.Errorf("the undo waits: %s", blocked)
+		t.Errorf("the undo waits: %s", blocked.reason)
 	}
 }
 

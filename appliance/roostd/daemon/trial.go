@@ -3,7 +3,6 @@ package daemon
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,7 +58,9 @@ func (d *daemon) checkControlUptime(ctx context.Context) error {
 		return err
 	}
 	if ran := time.Since(since); ran >= 0 && ran < required {
-		return fmt.Errorf(api.ControlPlaneRuns+"%s; on trial it has to for %s", ran.Round(time.Second), required)
+		// frozen: release 0.4 matches the words before the first duration
+		return api.CodeControlPlaneOnTrial.Errorf("the control plane runs for %s; on trial it has to for %s",
+			ran.Round(time.Second), required)
 	}
 	return nil
 }

@@ -94,7 +94,7 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 				return fmt.Errorf("line %d: %w", key.Line, err)
 			}
 			if c.exact && f.Name != key.Value {
-				return fmt.Errorf("line %d: unknown field %q; did you mean %s?", key.Line, key.Value, f.Name)
+				return fmt.Errorf("line %d: %w", key.Line, &MisspelledError{Field: key.Value, Suggestion: f.Name})
 			}
 			if first := lines[strings.ToLower(key.Value)]; first > 0 {
 				c.warnings = append(c.warnings, fmt.Sprintf("line %d: %s repeats the field on line %d, and may "+
@@ -231,9 +231,15 @@ func unsupported(name string, t reflect.Type) error {
 }
 
 func unknownField(name string, known map[string]field) error {
-	hint := "valid fields are " + strings.Join(names(known), ", ")
 	if near := spelling.Nearest(name, names(known)); near != "" {
-		hint = "did you mean " + near + "?"
+		return &MisspelledError{Field: name, Suggestion: near}
 	}
-	return fmt.Errorf("unknown field %q; %s", name, hint)
+	return fmt.Errorf("unknown field %q; valid fields are %s", name, strings.Join(names(known), ", "))
+}
+
+// MisspelledError is the error for an unknown field that resembles a known one.
+type MisspelledError struct{ Field, Suggestion string }
+
+func (e *MisspelledError) Error() string {
+	return fmt.Sprintf("unknown field %q; did you mean %s?", e.Field, e.Suggestion)
 }

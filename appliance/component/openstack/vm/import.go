@@ -176,7 +176,7 @@ func (n *importation) check(ctx context.Context) error {
 
 // freeRoom replaces the advice to choose a smaller disk, which an import cannot follow.
 func freeRoom(err error) error {
-	if p, ok := err.(*api.Problem); ok && p.Hint == smallerDisk {
+	if p, ok := err.(*api.Problem); ok && p.Code == api.CodeNoDiskSpace {
 		p.Hint = "delete other VMs or images, add storage, or leave a disk out with --skip"
 	}
 	return err

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+
+	"roost/appliance/api"
 )
 
 const smallerDisk = "choose a smaller disk" // the hint if there is no room for one
@@ -50,19 +52,23 @@ func (c *cloud) checkRoom(ctx context.Context, s size, eligible func(host string
 	}
 	for _, resource := range []struct {
 		unit, hint string
+		code       api.Code
 		need       int
 		free       func(hypervisor) int
 	}{
-		{"CPUs", "choose fewer", s.CPUs, func(h hypervisor) int { return h.CPUs }},
-		{"MiB of free memory", "choose less, or delete or shrink another VM", s.Memory,
+		{"CPUs", "choose fewer", "", s.CPUs, func(h hypervisor) int { return h.CPUs }},
+		{"MiB of free memory", "choose less, or delete or shrink another VM", "", s.Memory,
 			func(h hypervisor) int { return max(0, h.Memory-h.MemoryUsed) }},
-		{"GiB of free disk space", smallerDisk, s.Disk,
+		{"GiB of free disk space", smallerDisk, api.CodeNoDiskSpace, s.Disk,
 			func(h hypervisor) int { return max(0, h.Disk-h.DiskUsed) }},
 	} {
 		best := slices.MaxFunc(hosts, func(a, b hypervisor) int { return resource.free(a) - resource.free(b) })
 		if resource.free(best) < resource.need {
-			return conflict(resource.hint, "it needs a hypervisor with %d %s, and %s has the most with %d",
-				resource.need, resource.unit, best.Service.Host, resource.free(best))
+			return &api.Problem{
+				Kind: api.Conflict, Code: resource.code, Hint: resource.hint,
+				Detail: fmt.Sprintf("it needs a hypervisor with %d %s, and %s has the most with %d",
+					resource.need, resource.unit, best.Service.Host, resource.free(best)),
+			}
 		}
 		hosts = slices.DeleteFunc(hosts, func(h hypervisor) bool { return resource.free(h) < resource.need })
 	}
@@ -93,7 +99,10 @@ func (c *cloud) checkPool(ctx context.Context, disk int) error {
 	case most < 0:
 		return conflict("run roost site status", "cinder has no storage yet")
 	case most < float64(disk):
-		return conflict(smallerDisk, "it needs %d GiB, and Ceph has %d GiB free", disk, int(most))
+		return &api.Problem{
+			Kind: api.Conflict, Code: api.CodeNoDiskSpace, Hint: smallerDisk,
+			Detail: fmt.Sprintf("it needs %d GiB, and Ceph has %d GiB free", disk, int(most)),
+		}
 	}
 	return nil
 }

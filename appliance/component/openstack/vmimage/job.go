@@ -114,14 +114,20 @@ func (m *Manager) start(j *job) error {
 
 // abort cancels a job, waits for it, and deletes its file. The caller holds m.changing.
 func (m *Manager) abort(j *job) {
-	if m.status(j).Error == canceled {
+	if m.status(j).ErrorCode == api.CodeCanceled {
 		return
 	}
 	close(j.aborted)
 	j.working.Lock()
 	defer j.working.Unlock()
 	m.config.Importer.discard(j.source)
-	m.update(j, func(i *api.VMImage) { i.State, i.Done, i.Total, i.Error = api.VMImageFailed, 0, 0, canceled })
+	m.update(j, func(i *api.VMImage) {
+		i.State = api.VMImageFailed
+		i.Done = 0
+		i.Total = 0
+		i.Error = "its import was canceled" // only a client that waits for it sees this
+		i.ErrorCode = api.CodeCanceled
+	})
 }
 
 // Write appends a part to the file of an import. The offset must be the number of bytes that the import has. The last
@@ -141,7 +147,7 @@ func (m *Manager) Write(id string, offset int64, part io.Reader) (*api.VMImage, 
 		defer j.working.Unlock()
 	}
 	switch i := m.status(j); {
-	case i.Error == canceled: // after an error, the client would start it again
+	case i.ErrorCode == api.CodeCanceled: // after an error, the client would start it again
 		return i, nil
 	case i.State != api.VMImageReceiving:
 		return nil, api.Conflict.Errorf("cannot write to image %s: it does not wait for data", i.Name)
@@ -169,6 +175,7 @@ func (m *Manager) fail(j *job, err error) {
 	kept := m.config.Importer.staged(j.source)
 	m.update(j, func(i *api.VMImage) {
 		i.State, i.Done, i.Total, i.Error = api.VMImageFailed, kept, 0, api.Sanitize(err.Error(), 1000)
+		i.ErrorCode = ""
 	})
 }
 
@@ -210,7 +217,7 @@ func (m *Manager) expire(old func(i api.VMImage, idle time.Duration) bool) {
 func (m *Manager) run(ctx context.Context, j *job) {
 	j.working.Lock()
 	defer j.working.Unlock()
-	if m.status(j).Error == canceled {
+	if m.status(j).ErrorCode == api.CodeCanceled {
 		return
 	}
 	within, cancel := context.WithCancel(ctx)

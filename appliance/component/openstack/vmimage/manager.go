@@ -56,7 +56,7 @@ func (m *Manager) imports() (list []api.VMImage) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, j := range m.jobs {
-		if j.status.State != api.VMImageReady && j.status.Error != canceled {
+		if j.status.State != api.VMImageReady && j.status.ErrorCode != api.CodeCanceled {
 			list = append(list, j.status)
 		}
 	}
@@ -81,20 +81,16 @@ func (m *Manager) List(ctx context.Context) (*api.List[api.VMImage], error) {
 		case i.Source == "" || i.Declared:
 		case slices.ContainsFunc(imports, func(j api.VMImage) bool { return j.Name == i.Name && isRunning(j) }):
 			continue
-		case i.State == api.VMImageStoring:
-			i.State, i.Error = api.VMImageFailed, interrupted
+		case i.State == api.VMImageStoring: // its controller left a record in glance
+			i.State = api.VMImageFailed
+			i.Error = "its import was interrupted; add it again, or remove it"
+			i.ErrorCode = api.CodeInterrupted
 		}
 		list = append(list, i)
 	}
 	slices.SortStableFunc(list, func(a, b api.VMImage) int { return strings.Compare(a.Name, b.Name) })
 	return &api.List[api.VMImage]{Items: list}, nil
 }
-
-// Errors of imports.
-const (
-	interrupted = "its import was interrupted; add it again, or remove it" // its controller left a record in glance
-	canceled    = "its import was canceled"                                // only a client that waits for it sees this
-)
 
 func isRunning(i api.VMImage) bool {
 	return i.State == api.VMImageDownloading || i.State == api.VMImageStoring
@@ -154,7 +150,7 @@ func (m *Manager) claim(ctx context.Context, j *job) (*api.VMImage, error) {
 		switch isImport := m.job(i.ID) != nil; {
 		case i.ID == j.id && i.State != api.VMImageFailed, i.State == api.VMImageReady && j.matches(i):
 			return &i, nil
-		case isRunning(i) || !isImport && i.Error != interrupted:
+		case isRunning(i) || !isImport && i.ErrorCode != api.CodeInterrupted:
 			return nil, api.Conflict.Errorf("another image has that name; choose a different one, or run "+
 				"roost vm image remove %s", i.Name)
 		}

@@ -112,7 +112,7 @@ func TestRemoveCancelsDownload(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.expectClean(0)
-	if i, err = m.Get(ctx, i.ID); err != nil || i.Error != canceled {
+	if i, err = m.Get(ctx, i.ID); err != nil || i.ErrorCode != api.CodeCanceled {
 		t.Errorf("a client that waits gets %+v, %v", i, err)
 	}
 	_, err = m.Get(ctx, "os")
@@ -124,7 +124,7 @@ func TestInterruptedImportIsReplaced(t *testing.T) {
 	err := images.Create(ctx, f.cloud.Glance, images.CreateOpts{Name: "os",
 		Visibility: new(images.ImageVisibilityPublic), Properties: map[string]string{sourceProperty: "os.raw"}}).Err
 	m, results := f.manage()
-	if i, failure := m.Get(ctx, "os"); err != nil || failure != nil || i.Error != interrupted {
+	if i, failure := m.Get(ctx, "os"); err != nil || failure != nil || i.ErrorCode != api.CodeInterrupted {
 		t.Fatalf("got %+v, %v, %v", i, err, failure)
 	}
 	_, err = m.Add(ctx, store.Actor{}, &api.VMImageRequest{Name: "os", Source: f.serve(rawDisk(), nil).Location})

@@ -31,7 +31,7 @@ func TestWebhookInManual(t *testing.T) {
 		} {
 			store.Hosts().Put(tx, h)
 			offline := fault.NewCondition("host-offline", "host/"+h.ID, nil,
-				h.Name+": "+api.NoReportSince+"2026-12-20T08:59:50Z")
+				h.Name+": no report since 2026-12-20T08:59:50Z")
 			tx.Reconcile("test", offline.Entity, []api.Condition{offline})
 		}
 		return nil

@@ -20,10 +20,8 @@ func Findings(conditions []api.Condition) (out []api.Finding) {
 				name = ""
 			}
 			out = append(out, api.Finding{Kind: api.DiskFinding, Name: "/" + name, Problem: problem})
-		case "disk-errors": // the entity has the serial number, the text the kernel's name
-			device, _, _ := strings.Cut(strings.TrimPrefix(problem, "disk "), " ")
-			device = "/dev/" + strings.TrimSuffix(device, ":")
-			out = append(out, api.Finding{Kind: api.DiskFinding, Name: device, Problem: problem})
+		case "disk-errors": // the entity has the serial number
+			out = append(out, api.Finding{Kind: api.DiskFinding, Name: "/dev/" + c.Device, Problem: problem})
 		}
 	}
 	return out

@@ -131,15 +131,19 @@ func (l *kernelProbe) check(_ context.Context, f *result) {
 // diskErrors reports disks with too many I/O errors, and those in reported. failures counts errors by kernel name.
 func (f *result) diskErrors(list []disk, failures map[string]uint64, reported []DiskError) {
 	why := map[part]string{}
+	devices := map[part]string{}
 	for _, t := range reported {
 		id, name := part("disk/"+sanitize(t.Device)), t.Device
+		device := t.Device
 		if i := slices.IndexFunc(list, func(d disk) bool { return d.contains(t.Device) }); i >= 0 {
 			if list[i].removable {
 				continue
 			}
 			id, name = list[i].id, list[i].String()
+			device = list[i].name
 		}
 		why[id] = "disk " + name + ": " + t.Problem
+		devices[id] = device
 	}
 	for _, d := range list {
 		if d.removable || d.Remote() {
@@ -148,10 +152,12 @@ func (f *result) diskErrors(list []disk, failures map[string]uint64, reported []
 		if n, _ := f.count("disk "+string(d.id), failures[d.name], errorWindow); n >= errorThreshold {
 			why[d.id] = fmt.Sprintf(
 				"disk %s failed to read or write at least %d times within 10 minutes", &d, errorThreshold)
+			devices[d.id] = d.name
 		}
 	}
 	for _, id := range slices.Sorted(maps.Keys(why)) {
-		f.add("disk-errors", id, why[id])
+		condition := f.add("disk-errors", id, why[id])
+		condition.Device = devices[id]
 	}
 }
 

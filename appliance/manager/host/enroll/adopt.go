@@ -178,7 +178,7 @@ func describeFormer(h *api.Host, a *api.Adoption, source string) {
 	h.Software.Target = api.Target{}
 	h.Addresses = []string{source}
 	h.Administrative, h.Operational, h.Availability = api.Locked, api.Disabled, api.Online
-	h.Reason = "was host " + a.Name + " of this site; it is not in the backup"
+	h.SetReason("", "was host "+a.Name+" of this site; it is not in the backup")
 }
 
 func (m *Manager) isFormer(ctx context.Context, ref string) (former bool, err error) {
@@ -232,7 +232,8 @@ func (m *Manager) readmit(
 		if running := a.Report.Software.Running; running != nil {
 			host.Approval.Release = running.Digest
 		}
-		host.Phase, host.Reason = api.Approved, api.Rejoining
+		host.Phase = api.Approved
+		host.SetReason(api.CodeRejoining, "rejoining the site") // frozen: release 0.4 compares it
 		if err := m.configureFormer(tx, found, &a.Config); err != nil {
 			return err
 		}

@@ -67,7 +67,7 @@ func (m *Manager) retryApproval(ctx context.Context, id string) error {
 func (m *Manager) setReason(ctx context.Context, host *api.Host, reason string) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		if h := store.Hosts().Get(tx, host.ID); h != nil && h.Phase == api.Discovered {
-			h.Reason = reason
+			h.SetReason("", reason)
 			store.Hosts().Put(tx, h)
 			*host = *h
 		}
@@ -280,7 +280,9 @@ func (m *Manager) assign(
 	stored.By, stored.Time, stored.Fingerprint = by.Name, tx.Now(), h.Fingerprint
 	stored.Release, stored.Disk = release.Digest, disk
 	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
-	h.Phase, h.Availability, h.Reason = api.Approved, api.Online, "enrolling"
+	h.Phase = api.Approved
+	h.Availability = api.Online
+	h.SetReason("", "enrolling")
 	wasVoter := c.config != nil && (a.Personality.RunsControlPlane() || a.Personality.IsWitness(config))
 	config.Vote = a.Vote || wasVoter && config.Vote
 	if a.Network != nil {

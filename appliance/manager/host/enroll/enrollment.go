@@ -149,10 +149,11 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 	h := store.Hosts().Get(tx, decision.host)
 	if decision.reset {
 		tx.Audit(actor, "rediscover host", "host/"+h.ID, "key is now "+trust.Show(c.key))
-		h.Reason, h.Fingerprint = "waiting for approval", c.key
+		h.SetReason("", "waiting for approval")
+		h.Fingerprint = c.key
 	}
 	if h.Phase == api.Discovered && h.Availability == api.Offline {
-		h.Reason = "waiting for approval"
+		h.SetReason("", "waiting for approval")
 	}
 	if !h.InstallationFailed() { // it enrolls before each retry
 		h.Availability = api.Online

@@ -118,11 +118,11 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 
 // Remove removes a host whose departure is recorded.
 func Remove(tx *store.Tx, by store.Actor, h *api.Host) {
+	tx.Audit(by, "forget host", "host/"+h.ID, "name "+h.Name) // while the store has the host's name
 	forget(tx, h)
 	if h.Lock != nil && h.Lock.ResetArmed {
 		removals().PutAs(tx, h.ID, &removal{Schema: 1, Name: h.Name, Key: h.Fingerprint, Reset: h.Lock.ID})
 	}
-	tx.Audit(by, "forget host", "host/"+h.ID, "name "+h.Name)
 }
 
 // ResetOf returns the ID of the lock with which a removed host was drained for a reset. It returns "" for a host that

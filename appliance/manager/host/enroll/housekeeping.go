@@ -72,7 +72,8 @@ func (m *Manager) review(h *api.Host, known map[string]bool, wall time.Time) (ex
 			return true, nil
 		}
 		if h.Availability != api.Offline {
-			updated.Availability, updated.Reason = api.Offline, "the machine stopped responding"
+			updated.Availability = api.Offline
+			updated.SetReason("", "the machine stopped responding")
 			changed = true
 		}
 	}

@@ -50,7 +50,7 @@ func conditions(h *host, g *api.Guard, f *api.Fence) (list []api.Condition) {
 	if !g.Frozen.IsZero() {
 		add("host-frozen", "", show, " lost the site, and froze its guarded workloads meanwhile")
 	}
-	if g.Guarded && g.Lease == nil && !h.bmc && g.Unarmed != leaseOff {
+	if g.Guarded && g.Lease == nil && !h.bmc && g.UnarmedCode != api.CodeLeaseOff {
 		add("fencing-unavailable", "", show, " has no automatic fence: no BMC may power it off, and %s", g.Unarmed)
 	}
 	return list

@@ -10,7 +10,6 @@ import (
 
 const (
 	frozenNotice = 10 * time.Minute // for which a freeze is an alarm
-	leaseOff     = "fencing by lease is turned off"
 )
 
 // nextGuard returns a host's guard record, or nil if it has none. It never returns the stored one.
@@ -55,7 +54,9 @@ func (s *site) nextGuard(h *host) *api.Guard {
 // arm arms or disarms a host that is not silent.
 func (s *site) arm(h *host, g *api.Guard) {
 	status := &h.last.Status
-	guarded, expected, blocker := h.services || status.Pods && h.podsMove, h.isExpected(), s.leaseBlocker(h)
+	guarded := h.services || status.Pods && h.podsMove
+	expected := h.isExpected()
+	code, blocker := s.leaseBlocker(h)
 	disarms := g.Lease != nil && (!guarded || blocker != "" || !slices.Equal(g.Lease.Voters, s.voters))
 	// The reason may be the host's own failure, so it first has to send another request.
 	if disarms || expected && !g.Expected {
@@ -67,6 +68,7 @@ func (s *site) arm(h *host, g *api.Guard) {
 		}
 	}
 	h.changing, g.Guarded, g.Expected, g.Unarmed = time.Time{}, guarded, expected, blocker
+	g.UnarmedCode = code
 	switch {
 	case disarms:
 		g.Lease = nil
@@ -84,24 +86,24 @@ func (h *host) isExpected() bool {
 
 // leaseBlocker returns why a host cannot be armed, or "". With a voter down, the next failure would freeze all armed
 // hosts, and no site would remain to move their workloads.
-func (s *site) leaseBlocker(h *host) string {
+func (s *site) leaseBlocker(h *host) (code api.Code, reason string) {
 	switch {
 	case !s.config.ByLease():
-		return leaseOff
+		return api.CodeLeaseOff, "fencing by lease is turned off" // frozen: release 0.4 compares it
 	case len(s.voters) < 3:
-		return "the site has fewer than three voters"
+		return "", "the site has fewer than three voters"
 	case h.last.Status.Watchdog != "":
-		return h.last.Status.Watchdog
+		return api.CodeNoWatchdog, h.last.Status.Watchdog
 	case h.isExpected():
-		return "it is restarting or changing its network"
+		return "", "it is restarting or changing its network"
 	}
 	for _, id := range s.voters {
 		switch voter := s.hosts[id]; {
 		case voter.isExpected():
-			return fmt.Sprintf("voter %s is restarting or changing its network", voter.Name)
+			return "", fmt.Sprintf("voter %s is restarting or changing its network", voter.Name)
 		case !slices.Contains(h.last.Status.Answering, id):
-			return fmt.Sprintf("voter %s does not answer its heartbeats", voter.Name)
+			return "", fmt.Sprintf("voter %s does not answer its heartbeats", voter.Name)
 		}
 	}
-	return ""
+	return "", ""
 }

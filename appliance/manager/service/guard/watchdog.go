@@ -58,7 +58,7 @@ func (d *device) Feed() (time.Duration, error) {
 		err = feed(d.timer)
 	}
 	if err = cmp.Or(d.defect, err); err != nil {
-		return 0, fmt.Errorf("cannot use the watchdog: %w", err)
+		return 0, fmt.Errorf("cannot use the watchdog: %w", err) // frozen: release 0.4 matches the prefix
 	}
 	if !d.verified {
 		return 0, nil

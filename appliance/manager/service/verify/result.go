@@ -110,7 +110,7 @@ func judgeWatchdog(s *subject, out outcome) api.CheckResult {
 	switch {
 	case out.Error != "":
 		return failed(kindWatchdog, out.Error, watchdogRemedy)
-	case s.guard != nil && strings.HasPrefix(s.guard.Unarmed, "cannot use the watchdog"):
+	case s.guard != nil && s.guard.UnarmedCode == api.CodeNoWatchdog:
 		return failed(kindWatchdog, s.guard.Unarmed, watchdogRemedy)
 	}
 	return passed(kindWatchdog, strings.TrimSpace(out.Text+" present; only a drill shows that it resets"))
