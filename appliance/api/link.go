@@ -203,7 +203,7 @@ func (i *Inventory) ByMAC(c *spec.Config, required bool) (list []spec.Interface)
 func ProvisioningURL(c *spec.Config) string {
 	management, _ := c.RoleAddress(spec.RoleManagement)
 	if address, found := c.RoleAddress(spec.RoleProvisioning); found && address != management {
-		return "https://" + netip.AddrPortFrom(address, 7443).String()
+		return "https://" + netip.AddrPortFrom(address, Port).String()
 	}
 	return ""
 }

@@ -56,9 +56,10 @@ func siteForwardCommand() *cobra.Command {
 		Example: "  roost site forward kubernetes --site hub:berlin-1\n  roost site forward ssh --site hub:berlin-1",
 		Args:    cli.Exact(1), ValidArgs: api.CallTargets(),
 	}
-	port := c.Flags().Uint16("port", 0, "local port (default: 7443 for api, 6443 for kubernetes, 2222 for ssh)")
+	port := c.Flags().Uint16("port", 0,
+		fmt.Sprintf("local port (default: %d for api, 6443 for kubernetes, 2222 for ssh)", api.Port))
 	c.RunE = func(c *cobra.Command, args []string) error {
-		standard, known := map[string]uint16{"api": 7443, "kubernetes": 6443, "ssh": 2222}[args[0]]
+		standard, known := map[string]uint16{"api": api.Port, "kubernetes": 6443, "ssh": 2222}[args[0]]
 		if !known {
 			return cli.Usage(c, fmt.Errorf("cannot forward to %q: want %s", args[0], cli.Either(api.CallTargets())))
 		}

@@ -237,7 +237,7 @@ func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, erro
 		return prefix, fmt.Errorf("cannot use address %q: want one with prefix length, for example 10.77.0.2/24",
 			address)
 	}
-	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), 7443).String()
+	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), api.Port).String()
 	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
 	file.Config.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
 	file.Config.Hostname, file.Config.DiskEncryption = file.First.Name, spec.EncryptionAuto

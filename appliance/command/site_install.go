@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -108,7 +109,7 @@ func (m *machineFlags) await(c *cobra.Command, try func(context.Context) error) 
 func (m *machineFlags) dial(c *cobra.Command, address string, key *ecdsa.PrivateKey) (out *setup.Client, err error) {
 	address, _, _ = strings.Cut(strings.TrimPrefix(address, "https://"), "/") // the screen shows a prefix length
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		address = net.JoinHostPort(strings.Trim(address, "[]"), setup.Port)
+		address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(api.Port))
 	}
 	dialer := net.Dialer{Timeout: 5 * time.Second}
 	err = m.await(c, func(ctx context.Context) (err error) {

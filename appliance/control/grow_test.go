@@ -6,6 +6,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"strconv"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ func only(t *testing.T, log *slog.Logger) *Control {
 	if err != nil {
 		t.Fatal(err)
 	}
-	url := "https://localhost:" + Port
+	url := "https://localhost:" + strconv.Itoa(api.Port)
 	c, err := Open(t.Context(), Config{
 		Dir: t.TempDir(), Authority: root, Registry: url, Site: api.Site{Name: "lab", Controllers: []string{url}},
 		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, ownsDepot: true, hostKey: key,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net"
+	"strconv"
 	"testing"
 	"time"
 
@@ -27,7 +28,7 @@ func TestRestartKeepsCertificate(t *testing.T) {
 	dir := t.TempDir()
 	shown := func() images.Digest {
 		t.Helper()
-		const url = "https://localhost:" + Port
+		url := "https://localhost:" + strconv.Itoa(api.Port)
 		c, err := Open(t.Context(), Config{
 			Dir: dir, Authority: root, Registry: url, Site: api.Site{Name: "lab", Controllers: []string{url}},
 			Addresses: []net.IP{net.IPv4(127, 0, 0, 1)},

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -65,7 +66,7 @@ func (r *restoreRig) controller(id string, later bool) Config {
 	r.check(err)
 	authority, err := trust.OpenAuthority([]byte(chain+r.root.RootPEM()), key)
 	r.check(err)
-	url := "https://localhost:" + Port
+	url := "https://localhost:" + strconv.Itoa(api.Port)
 	return Config{
 		Dir: r.t.TempDir(), Authority: authority, Registry: url, ownsDepot: true, hostKey: r.key(),
 		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return r.now },

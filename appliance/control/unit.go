@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -64,7 +65,7 @@ func NewUnit(root string, log *slog.Logger) *Unit {
 		watchdog: linux.NewWatchdog(time.Now, log),
 		status:   &status{root: root},
 		reserve:  newDiskReserve(filepath.Join(root, linux.ControlDir), log),
-		port:     apiPort{address: ":" + Port},
+		port:     apiPort{address: ":" + strconv.Itoa(api.Port)},
 		log:      log,
 	}
 }
@@ -210,9 +211,6 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	}
 	return control, nil
 }
-
-// Port is the port on which every controller serves the API.
-const Port = member.APIPort
 
 // serve opens the store and serves the site until ctx ends.
 func (u *Unit) serve(ctx context.Context) error {

@@ -3,9 +3,11 @@ package server
 import (
 	"embed"
 	"encoding/json"
+	"fmt"
 	"io/fs"
 	"net/http"
 
+	"roost/appliance/api"
 	"roost/appliance/rest"
 )
 
@@ -46,7 +48,8 @@ func describe() (*rest.Description, error) {
 		"default":     "controller.roost.internal",
 		"description": "A site address, or the address of a controller. The default is in every certificate.",
 	}
-	server := map[string]any{"url": "https://{controller}:7443", "variables": map[string]any{"controller": controller}}
+	address := fmt.Sprintf("https://{controller}:%d", api.Port)
+	server := map[string]any{"url": address, "variables": map[string]any{"controller": controller}}
 	return rest.Describe(rest.API{
 		Title: "Roost site control", Server: server, Docs: operationsYAML, Endpoints: endpoints,
 		SchemaName: siteSchemaName, Sources: []fs.FS{sources},

@@ -33,7 +33,7 @@ func SiteFileOf(a *api.Admission, admins []api.Person, lease string) (*trust.Sit
 		return nil, errors.New("cannot use a gateway or the section network without an address")
 	}
 	file := &trust.SiteFile{
-		Name: a.Name, Root: a.Root, Controller: "https://" + netip.AddrPortFrom(address.Addr(), 7443).String(),
+		Name: a.Name, Root: a.Root, Controller: "https://" + netip.AddrPortFrom(address.Addr(), api.Port).String(),
 		First: trust.Selector{
 			Serial: plan.Serial, Name: "controller-0", Personality: string(plan.Personality), Disk: plan.Disk,
 			Wipe: plan.Wipe, Address: address.String(), Gateway: plan.Gateway,

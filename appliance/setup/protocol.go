@@ -23,9 +23,6 @@ import (
 	"roost/images"
 )
 
-// Port is the port of a waiting machine. It is that of the site's API, so one rule of a firewall serves both.
-const Port = "7443"
-
 const (
 	machinePath      = "/v1/setup/machine"
 	installationPath = "/v1/setup/installation"

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strconv"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
@@ -31,7 +32,7 @@ func (s *Server) sealedRoutes() map[string]func(*http.Request) (any, error) {
 // DialSealed connects to a sealed host. address is HOST or HOST:PORT. The caller must verify [Client.Key].
 func DialSealed(ctx context.Context, address string) (*Client, error) {
 	if _, _, err := net.SplitHostPort(address); err != nil {
-		address = net.JoinHostPort(address, Port)
+		address = net.JoinHostPort(address, strconv.Itoa(api.Port))
 	}
 	key, err := certificate.NewKey()
 	if err != nil {

@@ -196,7 +196,7 @@ func (f *SiteFile) validate() error {
 		return err
 	}
 	if u, err := url.Parse(f.Controller); err != nil || u.Scheme != "https" || u.Host == "" {
-		return fmt.Errorf("cannot use controller address %q: want https://ADDRESS:7443", f.Controller)
+		return fmt.Errorf("cannot use controller address %q: want https://ADDRESS:%d", f.Controller, api.Port)
 	}
 	certs, err := certificate.ParseChain([]byte(f.Root))
 	if err != nil || len(certs) != 1 {

@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"strconv"
 	"time"
 
 	"github.com/google/uuid"
@@ -63,7 +64,7 @@ func serveSite(ctx context.Context, u *control.Unit, log *slog.Logger) error {
 		addresses.Inherit([]netip.Addr{netip.MustParseAddr(floating)})
 		return addresses.Run(ctx)
 	})
-	listener, err := net.Listen("tcp", ":"+control.Port)
+	listener, err := net.Listen("tcp", ":"+strconv.Itoa(api.Port))
 	if err != nil {
 		c.Close()
 		return err
@@ -96,7 +97,7 @@ func (b *bench) foundSite(ctx context.Context, h *hub) (s *site, err error) {
 		}
 	}(s)
 	s.file = &trust.SiteFile{
-		Name: "bench", Controller: "https://" + net.JoinHostPort(sideAddress("one"), control.Port),
+		Name: "bench", Controller: "https://" + net.JoinHostPort(sideAddress("one"), strconv.Itoa(api.Port)),
 		First: trust.Selector{MAC: "52:54:00:01:00:00"},
 	}
 	secrets, err := trust.NewSite(s.file, "ann", time.Now())

@@ -90,7 +90,7 @@ func (s *storedSite) serve(t *testing.T, dirs ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		address := fmt.Sprintf("%s%d:%s", s.network, i+1, control.Port)
+		address := fmt.Sprintf("%s%d:%d", s.network, i+1, api.Port)
 		listener, err := net.Listen("tcp", address)
 		if err != nil {
 			t.Fatal(err)

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
@@ -34,7 +35,7 @@ func (a *Agent) hasStaticPolicies() bool {
 
 // platformPorts returns the ports of every image, which declares only those of its components to the host.
 func platformPorts() (list []images.Port) {
-	for _, n := range []int{22, 7443, 7444, 7446, 8069} {
+	for _, n := range []int{22, api.Port, 7444, 7446, 8069} {
 		list = append(list, images.Port{Number: n, Protocol: "tcp"})
 	}
 	for _, n := range []int{67, 68, 69, 319, 320, 546, 547, 4011, 7445, 7446} {

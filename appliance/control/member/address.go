@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"roost/appliance/api"
@@ -96,7 +97,7 @@ func (n *Node) SoleURL() string {
 	if !found {
 		return a.Controllers[0]
 	}
-	return "https://" + net.JoinHostPort(address.String(), cmp.Or(u.Port(), APIPort))
+	return "https://" + net.JoinHostPort(address.String(), cmp.Or(u.Port(), strconv.Itoa(api.Port)))
 }
 
 // addressLost reports whether the host no longer has the address in its peer URL.

@@ -8,15 +8,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 
 	"roost/appliance/api"
 	"roost/appliance/linux"
 	"roost/appliance/store"
 	"roost/images/durable"
 )
-
-// APIPort is the port on which every controller serves the API.
-const APIPort = "7443"
 
 // The membership is stored below the control plane's directory.
 const (
@@ -117,7 +115,7 @@ func APIURL(peerURL string) string {
 	if err != nil {
 		return ""
 	}
-	return "https://" + net.JoinHostPort(u.Hostname(), APIPort)
+	return "https://" + net.JoinHostPort(u.Hostname(), strconv.Itoa(api.Port))
 }
 
 // AdvertisedURL returns this controller's API URL. first is the URL at which hosts look for the site. If it has a DNS

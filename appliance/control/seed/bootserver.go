@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/appliance/api"
 	"roost/appliance/client"
 	"roost/appliance/control"
 	"roost/appliance/trust"
@@ -47,7 +48,7 @@ func (b *BootServer) Run(ctx context.Context) error {
 	}
 	seed := *b.Seed
 	seed.Depot, seed.Release, seed.Log = b.Depot, b.Release, b.Log
-	seed.Address = net.JoinHostPort(address.String(), control.Port)
+	seed.Address = net.JoinHostPort(address.String(), strconv.Itoa(api.Port))
 	if seed.Site.Controller == "https://"+seed.Address {
 		return fmt.Errorf("cannot seed site %s: this computer has %s, the address of its first controller",
 			seed.Site.Name, address)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,7 +58,7 @@ func (d *daemon) awaitKey(ctx context.Context) error {
 	if s.restarts && s.pause == 0 && s.restart(ctx) {
 		return nil
 	}
-	listener, err := net.Listen("tcp", ":"+setup.Port)
+	listener, err := net.Listen("tcp", ":"+strconv.Itoa(api.Port))
 	if err != nil {
 		return fmt.Errorf("cannot wait for the recovery key: %w", err)
 	}

@@ -18,6 +18,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,7 +115,7 @@ func (s *system) open(ctx context.Context) error {
 
 // wait serves operators until the machine's next step is decided, and returns that step.
 func (s *system) wait(ctx context.Context) (next func(context.Context) error, err error) {
-	listener, err := net.Listen("tcp", ":"+setup.Port)
+	listener, err := net.Listen("tcp", ":"+strconv.Itoa(api.Port))
 	if err != nil {
 		return nil, fmt.Errorf("cannot wait for an installation: %w", err)
 	}

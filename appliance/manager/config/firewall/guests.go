@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -149,7 +150,7 @@ func (p policy) guestPortLines() (lines []string) {
 	for _, r := range configured(p.section(), allow) {
 		accept(r.port, r.from)
 	}
-	accept(tcp(apiPort, verifyPort), []string{fromNAT}) // the router of hosts behind NAT may be a VM
+	accept(tcp(api.Port, verifyPort), []string{fromNAT}) // the router of hosts behind NAT may be a VM
 	accept(udp(heartbeatPort, verifyPort), []string{fromNAT})
 	// Replies may go to any port. A fragment without the flags does not count as one.
 	lines = append(lines, "tcp flags & (syn | ack) != syn accept")

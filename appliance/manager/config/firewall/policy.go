@@ -8,11 +8,12 @@ import (
 	"slices"
 	"strings"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/images"
 )
 
-const apiPort, storePort, heartbeatPort, verifyPort = 7443, 7444, 7445, 7446
+const storePort, heartbeatPort, verifyPort = 7444, 7445, 7446
 
 // Actions of rules.
 const (
@@ -61,10 +62,10 @@ func (p policy) rules() (list []rule) {
 	add(allow, images.Port{Protocol: control}, "network control", images.FromAny)
 	add(allow, udp(68, 68), "DHCP client", images.FromAny)
 	add(allow, udp(546, 546), "DHCPv6 client", images.FromAny)
-	add(allow, tcp(apiPort, apiPort), "hosts with a new address", images.FromSubnets)
+	add(allow, tcp(api.Port, api.Port), "hosts with a new address", images.FromSubnets)
 	add(allow, udp(heartbeatPort, heartbeatPort), "hosts with a new address", images.FromSubnets)
 	if len(p.members.NAT) > 0 {
-		add(allow, tcp(apiPort, verifyPort), "hosts behind NAT", fromNAT)
+		add(allow, tcp(api.Port, verifyPort), "hosts behind NAT", fromNAT)
 		add(allow, udp(heartbeatPort, verifyPort), "hosts behind NAT", fromNAT)
 	}
 	if len(p.resolve(fromFormer)) > 0 {
@@ -212,7 +213,7 @@ func (p policy) admits(source netip.Addr, protocol string, number int) bool {
 // AdmitsClient reports whether a source can reach the API of a controller with a valid configuration.
 func AdmitsClient(c *spec.Config, members Members, source netip.Addr) bool {
 	ports := []images.Port{
-		{Protocol: "tcp", Number: apiPort, From: images.FromManagement}, {Unit: "kubelet.service", Local: true},
+		{Protocol: "tcp", Number: api.Port, From: images.FromManagement}, {Unit: "kubelet.service", Local: true},
 	}
-	return policy{config: c, ports: ports, members: members}.admits(source.WithZone(""), "tcp", apiPort)
+	return policy{config: c, ports: ports, members: members}.admits(source.WithZone(""), "tcp", api.Port)
 }

@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/spec/document"
 	"roost/images"
@@ -149,7 +150,7 @@ func TestRandomRules(t *testing.T) {
 		p.config.Firewall, p.disconnected = f, random.IntN(2) == 0
 		must(t, p.config.Validate())
 		must(t, p.load(t.Context(), host))
-		probes := []probe{{neighbor, "tcp", apiPort, true}}
+		probes := []probe{{neighbor, "tcp", api.Port, true}}
 		for _, from := range []string{peer, neighbor, office, stranger6} {
 			for _, port := range ports {
 				protocol := pick("tcp", "tcp", "udp")

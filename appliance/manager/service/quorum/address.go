@@ -3,6 +3,7 @@ package quorum
 import (
 	"net"
 	"slices"
+	"strconv"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -11,7 +12,8 @@ import (
 
 // urlsAt returns the API URL and the peer URL of a controller.
 func urlsAt(address string) (apiURL, peerURL string) {
-	return "https://" + net.JoinHostPort(address, apiPort), "https://" + net.JoinHostPort(address, peerPort)
+	return "https://" + net.JoinHostPort(address, strconv.Itoa(api.Port)),
+		"https://" + net.JoinHostPort(address, peerPort)
 }
 
 // managementAddress returns a host's address in the management subnet, or "" if it has none.

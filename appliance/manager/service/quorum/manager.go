@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -21,11 +22,8 @@ import (
 	"roost/images/sleep"
 )
 
-// Ports of every controller.
-const (
-	apiPort  = "7443"
-	peerPort = "7444"
-)
+// peerPort is the port of every member of the store.
+const peerPort = "7444"
 
 // Config configures a manager. Store, Host and Secrets are required.
 type Config struct {
@@ -173,7 +171,7 @@ func (m *Manager) recordRequest(
 		for _, other := range store.Votes().List(tx) {
 			if other.Host != desired.Host && other.Peer == desired.Peer && store.Hosts().Get(tx, other.Host) != nil {
 				return api.Conflict.Errorf("cannot join the site's store from %s: host %s joined from there; give each controller an "+
-					"address of its own", strings.TrimSuffix(desired.URL, ":"+apiPort), other.Name)
+					"address of its own", strings.TrimSuffix(desired.URL, ":"+strconv.Itoa(api.Port)), other.Name)
 			}
 		}
 		next := *desired
@@ -376,7 +374,10 @@ func (m *Manager) seatSelf(tx *store.Tx, members []store.Member) {
 	}
 	peer := members[at].URL
 	put(tx,
-		api.Member{Schema: 1, Host: h.ID, Name: h.Name, URL: strings.TrimSuffix(peer, peerPort) + apiPort, Peer: peer})
+		api.Member{
+			Schema: 1, Host: h.ID, Name: h.Name, Peer: peer,
+			URL: strings.TrimSuffix(peer, peerPort) + strconv.Itoa(api.Port),
+		})
 }
 
 // observe updates a record with the state of its member.

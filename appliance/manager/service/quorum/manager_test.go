@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -40,7 +41,7 @@ func newControllers(t *testing.T, hosts ...string) (all []*controller) {
 	for i, host := range hosts {
 		address := fmt.Sprint(network, i+1)
 		all = append(all, &controller{host: host, address: address, config: store.Config{
-			Dir: t.TempDir(), Name: "controller", Host: host, URL: "https://" + address + ":" + apiPort,
+			Dir: t.TempDir(), Name: "controller", Host: host, URL: "https://" + address + ":" + strconv.Itoa(api.Port),
 			Unlock: func(keys map[string][]byte) ([]byte, error) { return keys["all"], nil },
 		}})
 	}

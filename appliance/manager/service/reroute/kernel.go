@@ -7,10 +7,12 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"roost/appliance/api"
 )
 
 const (
-	apiPort, storePort = 7443, 7444
+	storePort = 7444
 
 	table    = 7443 // number of the routing table, and priority of its rules
 	loopback = 1    // interface index
@@ -43,7 +45,7 @@ func install(main netip.Addr, routes map[netip.Addr]netip.Addr) error {
 
 // setRules selects the table for both directions of the ports' connections. The zero address removes the rules.
 func setRules(main netip.Addr) (err error) {
-	ports := netlink.NewRulePortRange(apiPort, storePort)
+	ports := netlink.NewRulePortRange(api.Port, storePort)
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 		requests, responses := netlink.NewRule(), netlink.NewRule()
 		requests.Dport, responses.Sport = ports, ports
