@@ -9,7 +9,7 @@ import (
 
 // TestAccountStep checks that the failure of a host, which changes the placement, causes no requests for accounts.
 func TestAccountStep(t *testing.T) {
-	b := &reconciler{Agent: &Agent{}}
+	b := &userKeeper{history: &history{}}
 	for _, c := range []struct {
 		event                string
 		revision, generation int64

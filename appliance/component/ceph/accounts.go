@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -70,55 +71,55 @@ func useReplacements(keys map[string]string) {
 
 // sharedKeysStep returns the step that gives the shared users the keys that the placement selects. It must precede
 // every other use of client.admin. A restore can take the site back to the former keys.
-func (b *reconciler) sharedKeysStep() component.Step {
+func (uk *userKeeper) sharedKeysStep() component.Step {
 	want := ""
-	if b.placement.Accounts.IsRetired() {
+	if uk.placement.Accounts.IsRetired() {
 		want = "yes\n"
 	}
 	check := func(context.Context) error {
-		if string(b.read(retiredFile)) != want {
+		if string(uk.issued.read(retiredFile)) != want {
 			return errors.New("the keys of the shared users are not replaced yet")
 		}
 		return nil
 	}
 	return component.Step{Name: "shared keys", Check: check, Serves: component.Always,
 		Apply: func(ctx context.Context) error {
-			keys, err := b.keys()
+			keys, err := uk.issued.keys()
 			if err != nil {
 				return err
 			}
-			users := b.clients(keys) + keyring(userReader, keys[userReader], capsOf(userReader, nil)) +
+			users := uk.clients(keys) + keyring(userReader, keys[userReader], capsOf(userReader, nil)) +
 				keyring(userAdmin, keys[userAdmin], capsOf(userAdmin, nil))
-			if err := b.importAsEither(ctx, keys[userAdmin+retiredSuffix], users); err != nil {
+			if err := uk.importAsEither(ctx, keys[userAdmin+retiredSuffix], users); err != nil {
 				return err
 			}
-			return b.Keys.Write(retiredFile, []byte(want))
+			return uk.issued.Files.Write(retiredFile, []byte(want))
 		}}
 }
 
 // importAsEither imports users with the former key of client.admin, or else with its current one.
-func (b *reconciler) importAsEither(ctx context.Context, former, users string) error {
-	if err := b.Keys.Write(otherFile, []byte(keyring(userAdmin, former, nil))); err != nil {
+func (uk *userKeeper) importAsEither(ctx context.Context, former, users string) error {
+	if err := uk.issued.Files.Write(otherFile, []byte(keyring(userAdmin, former, nil))); err != nil {
 		return err
 	}
-	_, err := b.ceph(ctx, []byte(users), "--keyring", b.path(keyDir+"/"+otherFile), "auth", "import", "--in-file", "-")
+	err := uk.client.As(identity{Keyring: filepath.Join("/", uk.Root, keyDir+"/"+otherFile)}).ImportUsers(ctx, users)
 	if err != nil { // another host was first
-		_, err = b.ceph(ctx, []byte(users), "auth", "import", "--in-file", "-")
+		err = uk.client.ImportUsers(ctx, users)
 	}
 	return err
 }
 
 // accountStep returns a step that runs apply when the accounts or the coordinator change, and after a rebuild of the
 // monitors. Other changes of the placement follow failures, during which its requests would time out.
-func (b *reconciler) accountStep(name string, apply func(context.Context) error) []component.Step {
-	if !b.coordinates || b.placement.Accounts == nil {
-		b.seen.accounts.Delete(name)
+func (uk *userKeeper) accountStep(name string, apply func(context.Context) error) []component.Step {
+	if !uk.coordinates || uk.placement.Accounts == nil {
+		uk.history.accounts.Delete(name)
 		return nil
 	}
-	state := fmt.Sprint(*b.placement.Accounts, b.placement.Generation, b.spec.Pools, b.spec.Objects,
-		component.CephGeneration(b.placement.Secrets))
+	state := fmt.Sprint(*uk.placement.Accounts, uk.placement.Generation, uk.spec.Pools, uk.spec.Objects,
+		component.CephGeneration(uk.placement.Secrets))
 	check := func(context.Context) error {
-		if applied, _ := b.seen.accounts.Load(name); applied != state {
+		if applied, _ := uk.history.accounts.Load(name); applied != state {
 			return errors.New("the operators' keys have not been checked yet")
 		}
 		return nil
@@ -129,37 +130,35 @@ func (b *reconciler) accountStep(name string, apply func(context.Context) error)
 			defer cancel()
 			err := apply(ctx)
 			if err == nil {
-				b.seen.accounts.Store(name, state)
+				uk.history.accounts.Store(name, state)
 			}
 			return err
 		}}}
 }
 
 // syncAccounts removes the users of former accounts, and creates or updates those of the current ones.
-func (b *reconciler) syncAccounts(ctx context.Context) error {
-	keys, err := b.keys()
+func (uk *userKeeper) syncAccounts(ctx context.Context) error {
+	keys, err := uk.issued.keys()
 	if err != nil {
 		return err
 	}
-	var have struct {
-		Users []entity `json:"auth_dump"`
-	}
-	if err := b.query(ctx, &have, "auth", "ls"); err != nil {
+	have, err := uk.client.Users(ctx)
+	if err != nil {
 		return err
 	}
 	missing := map[string]string{} // entries of a keyring, by user
-	for _, a := range b.placement.Accounts.Users {
+	for _, a := range uk.placement.Accounts.Users {
 		key, _, _ := accountSecrets(keys[accountKeys], a)
-		caps := accountCaps(a.Role, b.spec.Pools)
-		slices.SortFunc(caps, func(a, b [2]string) int { return strings.Compare(a[0], b[0]) })
+		caps := accountCaps(a.Role, uk.spec.Pools)
+		slices.SortFunc(caps, func(a, uk [2]string) int { return strings.Compare(a[0], uk[0]) })
 		missing[accountPrefix+a.User] = keyring(accountPrefix+a.User, key, caps)
 	}
-	for _, u := range have.Users {
+	for _, u := range have {
 		switch entry, wanted := missing[u.Entity]; {
-		case entry == u.withKey(u.Key):
+		case entry == withKey(u, u.Key):
 			delete(missing, u.Entity)
 		case !wanted && isAccount(u.Entity):
-			if _, err := b.ceph(ctx, nil, "auth", "rm", u.Entity); err != nil {
+			if err := uk.client.Do(ctx, RemoveUser(u.Entity)); err != nil {
 				return err
 			}
 		}
@@ -169,7 +168,7 @@ func (b *reconciler) syncAccounts(ctx context.Context) error {
 		text += missing[user]
 	}
 	if text != "" {
-		_, err = b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-")
+		err = uk.client.ImportUsers(ctx, text)
 	}
 	return err
 }
@@ -189,22 +188,22 @@ type objectKey struct {
 }
 
 // gatewayKeys returns the keys that Roost gives the gateway's first user, sorted as the gateway lists them.
-func (b *reconciler) gatewayKeys(keys map[string]string, foreign ...objectKey) []objectKey {
+func (gw *gatewayDaemon) gatewayKeys(keys map[string]string, foreign ...objectKey) []objectKey {
 	list := append(foreign, objectKey{gatewayUser, keys[secretAccess], keys[secretSecret]})
-	if b.placement.Accounts != nil {
-		for _, a := range b.placement.Accounts.Users {
+	if gw.placement.Accounts != nil {
+		for _, a := range gw.placement.Accounts.Users {
 			if _, access, secret := accountSecrets(keys[accountKeys], a); usesObjects(a.Role) {
 				list = append(list, objectKey{gatewayUser, access, secret})
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b objectKey) int { return strings.Compare(a.Access, b.Access) })
+	slices.SortFunc(list, func(a, gw objectKey) int { return strings.Compare(a.Access, gw.Access) })
 	return list
 }
 
 // syncGatewayKeys updates Roost's keys of the gateway's first user. It keeps other keys, and the user's settings.
-func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
-	keys, err := b.keys()
+func (gw *gatewayDaemon) syncGatewayKeys(ctx context.Context) error {
+	keys, err := gw.issued.keys()
 	if err != nil {
 		return err
 	}
@@ -212,7 +211,7 @@ func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
 		Data map[string]json.RawMessage `json:"data"`
 	}
 	var have []objectKey
-	text, err := b.Machine.Run(ctx, nil, "radosgw-admin", "metadata", "get", "user:"+gatewayUser)
+	text, err := gw.Machine.Run(ctx, nil, "radosgw-admin", "metadata", "get", "user:"+gatewayUser)
 	if err == nil {
 		err = json.Unmarshal(text, &user)
 	}
@@ -222,17 +221,17 @@ func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", errGatewayUser, err)
 	}
-	want := b.gatewayKeys(keys, slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
+	want := gw.gatewayKeys(keys, slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
 		return strings.HasPrefix(k.Access, accountAccessPrefix) && len(k.Access) == len(keys[secretAccess]) ||
 			isSharedAccessKey(keys, k.Access)
 	})...)
 	// The gateway writes the user, and then an index entry for each key that is new to it. After an interruption
 	// between the two, a key works only once it has been removed and added again.
-	index, err := b.Machine.Run(ctx, nil, "rados", "--pool", poolGatewayUsers, "--namespace", "users.keys", "ls")
+	index, err := gw.Machine.Run(ctx, nil, "rados", "--pool", poolGatewayUsers, "--namespace", "users.keys", "ls")
 	if err != nil {
 		return fmt.Errorf("cannot list the keys of the object gateway: %w", err)
 	}
-	own, indexed := b.gatewayKeys(keys), strings.Fields(string(index))
+	own, indexed := gw.gatewayKeys(keys), strings.Fields(string(index))
 	working := slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
 		return slices.Contains(own, k) && !slices.Contains(indexed, k.Access)
 	})
@@ -243,7 +242,7 @@ func (b *reconciler) syncGatewayKeys(ctx context.Context) error {
 		if user.Data["keys"], err = json.Marshal(next); err != nil {
 			return err
 		}
-		if err := b.putGatewayUser(ctx, user.Data); err != nil {
+		if err := gw.putGatewayUser(ctx, user.Data); err != nil {
 			return err
 		}
 		have = next

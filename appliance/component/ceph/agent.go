@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -13,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -32,17 +32,8 @@ type Machine interface {
 	Memory() (int64, error) // total, in bytes
 }
 
-// Device is an open disk.
-type Device interface {
-	io.ReaderAt
-	io.WriterAt
-	io.Closer
-	Sync() error
-	Size() int64
-}
-
-// Agent runs Ceph on this host.
-type Agent struct {
+// Config configures an [Agent].
+type Config struct {
 	// EncryptsAll reports whether all new OSDs are encrypted. It may be nil.
 	EncryptsAll func() bool
 
@@ -67,23 +58,64 @@ type Agent struct {
 	FreeSpace  func() (percent int, err error) // of the state partition
 	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-
-	mu          sync.Mutex // guards the fields below, and the OSD records
-	last        status
-	diskKey     []byte            // disk encryption key of this host; held in memory only
-	diskKeys    [][]byte          // likewise those of all generations, after a rotation
-	refusedOSDs []string          // UUIDs of purged OSDs whose disks were seen without wipe
-	verified    map[string]string // options that were confirmed in the cluster
-	osdsAwaited time.Time         // when a step first waited for an OSD
-
-	seen       observations
-	sanRenewal component.SANRenewal
-	bound      struct{ storage, management component.Binding }
-	loop
-	upkeep
-	stops  stopCache
-	stalls sync.Map // by the path of a disk, a channel that is closed when its stalled read ends
 }
+
+// Agent runs Ceph on this host. It has the state that outlasts a plan, and connects the parts.
+type Agent struct {
+	Config
+
+	client    *cephClient
+	cache     *statusCache
+	sockets   sockets
+	records   *recordStore
+	inspector *inspector
+	watcher   *watcher
+	loop      *dataLoop
+
+	coordinator coordinator
+	diskKeys    diskKeyring
+	refusals    refusals
+	stops       stopCache
+	history     history
+	repaired    atomic.Pointer[api.CephRepairResult] // result of the last repair
+	sanRenewal  component.SANRenewal
+	bound       struct{ storage, management component.Binding }
+}
+
+// New returns an agent.
+func New(config Config) *Agent {
+	a := &Agent{Config: config}
+	a.client = &cephClient{
+		Machine: a.Machine,
+		Bootstrap: identity{
+			User: userBootstrap, Keyring: filepath.Join("/", a.Root, confDir, "ceph."+userBootstrap+".keyring"),
+		},
+	}
+	manages := func() bool { return a.Placement().Managers.Has(a.ID) }
+	a.cache = &statusCache{Client: a.client, IsAdmin: manages, Now: a.Now}
+	a.sockets = sockets{Root: a.Root, Dial: a.dial}
+	a.records = &recordStore{Files: a.Keys}
+	a.inspector = &inspector{Open: a.OpenDisk, Signatures: a.Signatures}
+	a.watcher = &watcher{Root: a.Root, node: a.Node, sockets: a.sockets, records: a.records, Now: a.Now}
+	a.loop = &dataLoop{coordinator: &a.coordinator, cache: a.cache, installed: a.installed, Now: a.Now, Log: a.Log}
+	return a
+}
+
+// Run runs the loops until ctx is canceled.
+func (a *Agent) Run(ctx context.Context) error {
+	local := &upkeep{config: a.loop.currentConfig, installed: a.installed, Log: a.Log}
+	var loops sync.WaitGroup
+	loops.Go(func() { local.run(ctx) })
+	loops.Go(func() { a.loop.run(ctx) })
+	loops.Wait()
+	return nil
+}
+
+// WatchMonitor keeps the observations of [Agent.Report] current until ctx is canceled.
+func (a *Agent) WatchMonitor(ctx context.Context) error { return a.watcher.Run(ctx) }
+
+// Observe updates the observations of [Agent.Report].
+func (a *Agent) Observe(ctx context.Context) { a.watcher.Observe(ctx) }
 
 // Name returns the name of the component.
 func (a *Agent) Name() string { return name }
@@ -92,12 +124,12 @@ func (a *Agent) Name() string { return name }
 func (a *Agent) Wanted(c *spec.Config) bool {
 	p := a.Placement()
 	return c.Ceph != nil &&
-		(p.Monitors.Has(a.ID) || p.Managers.Has(a.ID) || len(c.Ceph.On(a.Node)) > 0 || a.lastMonitor().exists)
+		(p.Monitors.Has(a.ID) || p.Managers.Has(a.ID) || len(c.Ceph.On(a.Node)) > 0 || a.watcher.lastMonitor().exists)
 }
 
 // Steps returns the steps that install Ceph on this host, or remove it.
 func (a *Agent) Steps(c *spec.Config) []component.Step {
-	a.configure(c)
+	a.loop.configure(c, a.Placement())
 	if !a.Wanted(c) {
 		return []component.Step{{Name: "uninstall", Check: a.isUninstalled, Apply: a.uninstall, Limit: 5 * time.Minute}}
 	}
@@ -105,52 +137,57 @@ func (a *Agent) Steps(c *spec.Config) []component.Step {
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	b := &reconciler{Agent: a, plan: p, sanSteps: a.sanRenewal.Steps(c, certGateway, a.Keys, a.Now, a.Join)}
+	r := a.reconciler(p)
+	r.gateway.sanSteps = a.sanRenewal.Steps(c, certGateway, a.Keys, a.Now, a.Join)
 	steps := []component.Step{
-		component.PerGeneration(component.Step{Name: "keys", Check: b.hasKeys, Apply: b.fetchKeys}, a.Keys,
+		component.PerGeneration(component.Step{Name: "keys", Check: r.hasKeys, Apply: r.issued.fetchKeys}, a.Keys,
 			p.lastGeneration()),
-		component.Settings(a.Root, b.planned),
-		{Name: "remove unused services", Check: b.hasNoUnusedServices, Apply: b.removeUnusedServices},
+		component.Settings(a.Root, r.planned),
+		{Name: "remove unused services", Check: r.services.hasNoUnusedServices, Apply: r.services.removeUnusedServices},
 	}
-	if a.holds(p.placement) {
-		return append(steps, component.Step{Name: "programs", Check: b.programsStart})
+	version := a.version()
+	if version.holds(p.placement) {
+		return append(steps, component.Step{Name: "programs", Check: r.programsStart})
 	}
-	if a.Series != "" && a.inherited(p.placement) == "" { // with the record, the site would resume an upgrade
-		steps = append(steps, a.recordSeries())
+	if a.Series != "" && version.inherited(p.placement) == "" { // with the record, the site would resume an upgrade
+		steps = append(steps, version.recordSeries())
 	}
 	switch {
 	case p.placement.Rebuild != nil:
-		return append(steps, b.rebuildSteps()...)
-	case a.upgrades(p.placement):
-		return append(steps, b.upgradeSteps()...)
+		return append(steps, r.rebuilder.rebuildSteps()...)
+	case version.upgrades(p.placement):
+		return append(steps, r.upgradeSteps()...)
 	}
-	steps = slices.Concat(steps, b.monitorKeySteps(), b.monitorSteps(), b.rotationSteps())
+	steps = slices.Concat(steps, r.daemon.monitorKeySteps(), r.daemon.monitorSteps(), r.users.rotationSteps())
 	if p.manages {
-		steps = append(steps, b.sharedKeysStep())
+		steps = append(steps, r.users.sharedKeysStep())
 	}
-	steps = append(steps, b.moveSteps()...)
+	steps = append(steps, r.daemon.moveSteps()...)
 	if p.manages {
-		steps = slices.Concat(steps, b.optionSteps(), b.aroundOSDs(b.osdSteps(b.tolerate)), b.poolSteps(),
-			b.accountStep("operators", b.syncAccounts))
-		if lanes := b.services(); len(lanes) > 0 {
+		steps = slices.Concat(steps, a.coordinator.OptionSteps(r.term), r.services.aroundOSDs(r.osdSteps(r.tolerate)),
+			r.poolSteps(), r.users.accountStep("operators", r.users.syncAccounts))
+		if lanes := r.serviceLanes(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
 		if p.spec.Objects {
-			steps = append(steps, b.accountStep("S3 keys", b.syncGatewayKeys)...)
+			steps = append(steps, r.users.accountStep("S3 keys", r.gateway.syncGatewayKeys)...)
 		}
-		steps = append(steps, b.metricsStep())
+		steps = append(steps, r.services.metricsStep())
 		steps = append(steps, a.bound.management.Steps(c, p.own.String())...)
 	} else {
-		steps = append(steps, b.osdSteps(b.tolerate)...)
+		steps = append(steps, r.osdSteps(r.tolerate)...)
 	}
 	steps = append(steps, a.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
-	return slices.Concat(steps, b.lastSteps(), b.monitorGates(), []component.Step{component.Stable(a.Machine, a.units)})
+	stable := component.Stable(a.Machine, a.runner().units)
+	return slices.Concat(steps, r.lastSteps(), r.daemon.monitorGates(), []component.Step{stable})
 }
 
 // Report adds the last observed state of this host's monitor and of the data.
 func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
-	a.reportMonitor(c, status)
-	a.reportData(c, status)
+	if a.InImage && c != nil && c.Ceph != nil {
+		a.watcher.Report(a.Controller || c.Ceph.Monitor, a.Placement().Rebuild, status)
+	}
+	a.reportData(status)
 	a.reportUpgrade(status)
 	if c != nil && a.Wanted(c) {
 		a.bound.storage.Report(c, spec.RoleStorage, status)
@@ -162,12 +199,12 @@ func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
 
 // plan derives the plan of this host from its configuration.
 func (a *Agent) plan(c *spec.Config) (p plan, err error) {
-	p = plan{spec: c.Ceph.Defaults(), node: a.Node, series: a.Series}
+	p = plan{spec: c.Ceph.Defaults(), hostID: a.ID, node: a.Node, series: a.Series}
 	p.spec.Pools = poolsOf(c, a.Placement().Cloud)
 	if err := p.place(a.Placement(), a.ID); err != nil {
 		return p, err
 	}
-	p.hasMonitor = p.keepsMonitor || a.hasDatabase()
+	p.hasMonitor = p.keepsMonitor || a.watcher.hasDatabase()
 	p.locate(c, a.ID)
 	have := component.Addresses(c, a.Machine)
 	if err := p.bind(have); err != nil {
@@ -229,19 +266,12 @@ func addressIn(have []netip.Addr, network string) (netip.Addr, error) {
 	return netip.Addr{}, fmt.Errorf("this host has no address in %s", network)
 }
 
-// reconciler implements the steps for one plan.
-type reconciler struct {
-	*Agent
-	plan
-	sanSteps []component.Step // keep the site's virtual IPs in the gateway's certificate
-}
-
-func (b *reconciler) path(name string) string { return filepath.Join("/", b.Root, name) }
+func (r runner) path(name string) string { return filepath.Join("/", r.Root, name) }
 
 // await returns a step that waits for a state of the cluster.
-func (b *reconciler) await(name string, check func(*cluster) error) component.Step {
+func (r *reconciler) await(name string, check func(*cluster) error) component.Step {
 	return component.Step{Name: name, Limit: 2 * time.Minute, Check: func(ctx context.Context) error {
-		c, err := b.clusterStatus(ctx)
+		c, err := r.cache.clusterStatus(ctx)
 		if err != nil {
 			return err
 		}
@@ -250,18 +280,18 @@ func (b *reconciler) await(name string, check func(*cluster) error) component.St
 }
 
 // manualStep returns a step that only an operator can fix.
-func (b *reconciler) manualStep(name string, check func(context.Context) error) component.Step {
+func manualStep(name string, check func(context.Context) error) component.Step {
 	return component.Step{Name: name, Check: check, Apply: check, Permanent: true}
 }
 
 // start returns the step that starts a unit.
-func (b *reconciler) start(u component.Unit, name string, limit time.Duration) component.Step {
-	step := component.Start(b.Machine, b.Root, u, "active", "reloading")
+func (r runner) start(u component.Unit, name string, limit time.Duration) component.Step {
+	step := component.Start(r.Machine, r.Root, u, "active", "reloading")
 	apply := step.Apply
 	step.Name, step.Limit = name, limit
 	step.Apply = func(ctx context.Context) error {
-		b.invalidate()
-		if b.runs(ctx, u) == nil {
+		r.BeforeStart()
+		if r.runs(ctx, u) == nil {
 			return nil // an interrupted run had started it
 		}
 		return apply(ctx)
@@ -269,27 +299,27 @@ func (b *reconciler) start(u component.Unit, name string, limit time.Duration) c
 	return step
 }
 
-func (b *reconciler) runs(ctx context.Context, u component.Unit) error {
-	return component.Runs(ctx, b.Machine, b.Root, u, "active", "reloading")
+func (r runner) runs(ctx context.Context, u component.Unit) error {
+	return component.Runs(ctx, r.Machine, r.Root, u, "active", "reloading")
 }
 
 // planned returns the files of the plan, with the keys that the site issued.
-func (b *reconciler) planned() ([]component.File, error) {
-	keys, err := b.keys()
+func (r *reconciler) planned() ([]component.File, error) {
+	keys, err := r.issued.keys()
 	if err != nil {
 		return nil, err
 	}
-	return b.files(keys), nil
+	return plannedFiles(r.plan, keys), nil
 }
 
-func (b *reconciler) checkOSDs(ctx context.Context, c *cluster) error {
-	list, err := b.disks()
+func (ds *osdDaemons) checkOSDs(ctx context.Context, c *cluster) error {
+	list, err := ds.inventory.disks()
 	if err != nil {
 		return err
 	}
 	for _, d := range list {
 		if d.action == serve && !d.Leave {
-			if err := cmp.Or(b.checkService(ctx, d.record), c.checkOSD(d.record)); err != nil {
+			if err := cmp.Or(ds.checkService(ctx, d.record), checkOSD(c, d.record)); err != nil {
 				return err
 			}
 		}
@@ -298,10 +328,10 @@ func (b *reconciler) checkOSDs(ctx context.Context, c *cluster) error {
 }
 
 // units lists the installed units in the order in which they are stopped.
-func (a *Agent) units() (list []string) {
+func (r runner) units() (list []string) {
 	for _, pattern := range []string{"ceph-radosgw@*", "ceph-mds@*", "ceph-osd@*", "ceph-osd-make@*", "ceph-mgr@*",
 		"ceph-mon@*"} {
-		found, err := filepath.Glob(filepath.Join("/", a.Root, unitDir, pattern+".service"))
+		found, err := filepath.Glob(filepath.Join("/", r.Root, unitDir, pattern+".service"))
 		if err != nil {
 			panic(err) // the patterns are well-formed
 		}
@@ -314,7 +344,7 @@ func (a *Agent) units() (list []string) {
 
 // isUninstalled returns nil if Ceph is not installed on the running machine.
 func (a *Agent) isUninstalled(context.Context) error {
-	if list := a.units(); len(list) > 0 {
+	if list := a.runner().units(); len(list) > 0 {
 		return fmt.Errorf("not removed yet: %s", strings.Join(list, ", "))
 	}
 	if _, err := os.Stat(filepath.Join("/", a.Root, runDir)); err == nil {
@@ -323,19 +353,19 @@ func (a *Agent) isUninstalled(context.Context) error {
 	return nil
 }
 
-func (a *Agent) removeUnit(ctx context.Context, unit string) error {
-	if err := a.Machine.StopUnit(ctx, unit); err != nil {
+func (r runner) removeUnit(ctx context.Context, unit string) error {
+	if err := r.Machine.StopUnit(ctx, unit); err != nil {
 		return err
 	}
-	return os.RemoveAll(filepath.Join("/", a.Root, unitDir, unit))
+	return os.RemoveAll(filepath.Join("/", r.Root, unitDir, unit))
 }
 
 // uninstall stops Ceph and removes its configuration. It keeps disks, keys and state, in case the host runs Ceph
 // again.
 func (a *Agent) uninstall(ctx context.Context) error {
-	a.invalidate()
-	for _, unit := range a.units() {
-		if err := a.removeUnit(ctx, unit); err != nil {
+	a.cache.invalidate()
+	for _, unit := range a.runner().units() {
+		if err := a.runner().removeUnit(ctx, unit); err != nil {
 			return err
 		}
 	}

@@ -67,15 +67,15 @@ func TestFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := p
 			change(&p)
-			files := p.files(someKeys())
+			files := plannedFiles(p, someKeys())
 			if name == "worker" {
 				for _, o := range []osd{plain, secret} {
 					files = append(files, o.mkfsUnit(fsid).File(), o.unit().File())
 				}
 			}
 			if name == "controller" {
-				for _, u := range []component.Unit{p.foundUnit(fsid), p.joinUnit(), p.isolateUnit(fsid, "mark"),
-					p.setAsideUnit("removed"), p.rebuildUnit(fsid, "mark", &secret)} {
+				for _, u := range []component.Unit{foundUnit(p, fsid), joinUnit(p), isolateUnit(p, fsid, "mark"),
+					setAsideUnit(p, "removed"), rebuildUnit(p, fsid, "mark", &secret)} {
 					files = append(files, u.File())
 				}
 			}
@@ -102,6 +102,7 @@ type world struct {
 	filesEpoch int            // of the file system map
 	monitorOps string         // JSON of the operations in the monitor
 	total      int64          // memory; 8 GiB if zero
+	stalled    string         // path of a disk that does not respond
 	damaged    string         // UUID of an OSD that does not start
 	configured string         // changes of options through admin sockets
 	restarts   map[string]int // of running units
@@ -450,6 +451,9 @@ func (m memory) Sync() error { return nil }
 func (m memory) Size() int64 { return int64(len(m.w.disks[m.path])) }
 
 func (w *world) open(path string, _ bool) (Device, error) {
+	if path == w.stalled {
+		<-w.t.Context().Done()
+	}
 	if w.disks[path] == nil {
 		return nil, errors.New("there is no such device")
 	}
@@ -479,20 +483,11 @@ func (w *world) restart() {
 
 // host is the daemon of the world, newly started.
 func (w *world) host() *Agent {
-	keys, err := durable.Open(filepath.Join(w.root, keyDir), 0o600)
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	return &Agent{
-		Root: w.root, Machine: w, Keys: keys, OpenDisk: w.open, Node: "one", ID: "id-one",
+	return New(Config{
+		Root: w.root, Machine: w, Keys: w.keyFiles(), OpenDisk: w.open, Node: "one", ID: "id-one",
 		Placement: placedOn("id-one"), EpochOf: func(*api.Placement) int64 { return 1 }, Now: time.Now,
 		Dial: w.dial, Controller: true, InImage: true, FreeSpace: func() (int, error) { return 50, nil },
-		Signatures: func(path string) ([]string, error) {
-			if !bytes.HasPrefix(w.disks[path], []byte("XFSB")) {
-				return nil, nil
-			}
-			return []string{"XFS"}, nil
-		},
+		Signatures: w.signatures,
 		Join: func(_ context.Context, join api.CredentialRequest) (*api.Credentials, error) {
 			if err := w.act("join"); err != nil {
 				return nil, err
@@ -512,7 +507,7 @@ func (w *world) host() *Agent {
 			}
 			return m, nil
 		},
-	}
+	})
 }
 
 // placedOn returns the placement of a site whose roles are all on one host.
@@ -756,5 +751,38 @@ func TestDeadDisk(t *testing.T) {
 				}
 			})
 		})
+	}
+}
+
+// keyFiles returns the directory with the host's keys and records.
+func (w *world) keyFiles() component.Files {
+	dir, err := durable.Open(filepath.Join(w.root, keyDir), 0o600)
+	if err != nil {
+		w.t.Fatal(err)
+	}
+	return dir
+}
+
+// records returns the store of the host's OSD records.
+func (w *world) records() *recordStore { return &recordStore{Files: w.keyFiles()} }
+
+func (w *world) signatures(path string) ([]string, error) {
+	if !bytes.HasPrefix(w.disks[path], []byte("XFSB")) {
+		return nil, nil
+	}
+	return []string{"XFS"}, nil
+}
+
+// inspectDisk returns the contents of a disk.
+func (w *world) inspectDisk(path string) (*contents, error) {
+	return (&inspector{Open: w.open, Signatures: w.signatures}).inspectDisk(path)
+}
+
+// runCheck runs the health check of an agent that has a source.
+func (w *world) runCheck(h *Agent, source string, c *spec.Config, f *component.Faults) {
+	checks := h.Checks()
+	i := slices.IndexFunc(checks, func(check component.Check) bool { return check.Source == source })
+	if err := checks[i].Find(w.t.Context(), c, f); err != nil {
+		w.t.Fatal(err)
 	}
 }

@@ -251,7 +251,7 @@ func endpointOf(by component.Requester) string {
 // usersOfHost returns the users that the personality and the placement of a host call for.
 func usersOfHost(by component.Requester) []string {
 	roles, personality := rolesOf(by.Placement, by.Host.ID), by.Host.Personality
-	list := roles.users(by.Host.Name)
+	list := roles.userNames(by.Host.Name)
 	if runsDaemons(by) {
 		list = append(list, userBootstrap)
 	}

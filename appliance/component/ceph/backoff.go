@@ -12,7 +12,19 @@ import (
 
 // An OSD on a dying disk blocks I/O each time it joins, and is marked out only after it has been down for 30 minutes.
 // systemd therefore restarts it after growing delays. Any explicit start resets those, so the steps leave such a unit
-// alone, and [reconciler.reviewBackoffs] starts it only for a reason.
+// alone, and [supervisor.reviewBackoffs] starts it only for a reason.
+
+// supervisor ends the restart delays of this host's OSDs, and corrects their device classes.
+type supervisor struct {
+	plan
+	runner
+	cache     *statusCache
+	records   *recordStore
+	inspector *inspector
+	inventory *inventory
+	osds      *osdDaemons
+	Now       func() time.Time
+}
 
 const (
 	maxBackoff   = 4 * time.Hour
@@ -26,8 +38,8 @@ func backoffLines() []string {
 }
 
 // isSupervised returns nil if an OSD runs, or systemd is going to restart it.
-func (b *reconciler) isSupervised(ctx context.Context, o *osd) error {
-	err := component.Runs(ctx, b.Machine, b.Root, o.unit(), "active", "reloading", "activating", "deactivating")
+func (ds *osdDaemons) isSupervised(ctx context.Context, o *osd) error {
+	err := component.Runs(ctx, ds.Machine, ds.Root, o.unit(), "active", "reloading", "activating", "deactivating")
 	if errors.Is(err, component.ErrOutdated) {
 		return nil
 	}
@@ -68,70 +80,73 @@ func (w *backoff) ends(seen circumstances, now time.Time) bool {
 	return true
 }
 
+// backoffs has the delay of each OSD, by its UUID.
+type backoffs map[string]*backoff
+
 // reviewBackoffs ends the delays that do more harm than good.
-func (b *reconciler) reviewBackoffs(ctx context.Context) error {
-	records, err := b.records()
+func (sv *supervisor) reviewBackoffs(ctx context.Context, delays backoffs) error {
+	records, err := sv.records.all()
 	for uuid, o := range records {
-		if b.backoffs[uuid] == nil {
-			b.backoffs[uuid] = &backoff{}
+		if delays[uuid] == nil {
+			delays[uuid] = &backoff{}
 		}
 		if o.Created && !o.Retired && !o.Recreate {
-			err = errors.Join(err, b.reviewBackoff(ctx, &o, b.backoffs[uuid]))
+			err = errors.Join(err, sv.reviewBackoff(ctx, &o, delays[uuid]))
 		}
 	}
 	return err
 }
 
-func (b *reconciler) reviewBackoff(ctx context.Context, o *osd, w *backoff) error {
+func (sv *supervisor) reviewBackoff(ctx context.Context, o *osd, w *backoff) error {
 	u := o.unit()
-	restarts, err := b.Machine.Restarts(ctx, u.Name)
+	restarts, err := sv.Machine.Restarts(ctx, u.Name)
 	if err != nil || restarts == 0 {
 		w.since = time.Time{}
 		return err
 	}
-	waits, err := b.Machine.AwaitsRestart(ctx, u.Name)
+	waits, err := sv.Machine.AwaitsRestart(ctx, u.Name)
 	if err != nil {
 		return err
 	}
 	if !waits {
 		w.since = time.Time{}
-		return b.resetBackoff(ctx, u)
+		return sv.resetBackoff(ctx, u)
 	}
-	settings, err := os.ReadFile(b.path(settingsFile))
+	settings, err := os.ReadFile(sv.path(settingsFile))
 	if err != nil {
 		return err
 	}
-	found, _ := b.inspectDisk(o.Path) // the steps report an error
-	seen := circumstances{inputs: u.File().Text + string(settings), disk: found.is(o), restarts: restarts}
-	if c, err := b.clusterStatus(ctx); err == nil {
+	found, _ := sv.inspector.inspectDisk(o.Path) // the steps report an error
+	seen := circumstances{inputs: u.File().Text + string(settings), disk: o.isOn(found), restarts: restarts}
+	if c, err := sv.cache.clusterStatus(ctx); err == nil {
 		// If all OSDs have failed, none is left to report that.
 		seen.quorum = true
 		seen.outage = memberOf(c.OSDs, o).Up == 1 ||
 			c.any("down", "incomplete", "peered", "stale", "unknown", "recovery_unfound", "backfill_unfound")
 	}
-	if !w.ends(seen, b.Now()) {
+	if !w.ends(seen, sv.Now()) {
 		return nil
 	}
-	return b.startOSD(ctx, o)
+	return sv.osds.startOSD(ctx, o)
 }
 
 // resetBackoff discards the failures of a unit that has become stable, which systemd never does.
-func (b *reconciler) resetBackoff(ctx context.Context, u component.Unit) error {
-	started, err := b.Machine.UnitStarted(ctx, u.Name)
-	if err != nil || b.Now().Sub(started) < backoffReset || b.runs(ctx, u) != nil {
+func (sv *supervisor) resetBackoff(ctx context.Context, u component.Unit) error {
+	started, err := sv.Machine.UnitStarted(ctx, u.Name)
+	if err != nil || sv.Now().Sub(started) < backoffReset || sv.runs(ctx, u) != nil {
 		return err
 	}
-	return b.Machine.ResetRestarts(ctx, u.Name)
+	return sv.Machine.ResetRestarts(ctx, u.Name)
 }
 
 // checkService returns nil if the unit of an OSD is active.
-func (a *Agent) checkService(ctx context.Context, o *osd) error {
+func (ds *osdDaemons) checkService(ctx context.Context, o *osd) error {
 	unit := o.unit().Name
-	state, err := a.Machine.UnitState(ctx, unit)
+	state, err := ds.Machine.UnitState(ctx, unit)
 	if err != nil || state == "active" {
 		return err
 	}
-	if n, _ := a.Machine.Restarts(ctx, unit); n > 1 { // otherwise the state is all that is known
+	if n, _ := ds.Machine.Restarts(ctx, unit); n > 1 { // otherwise the state is all that is known
 		return fmt.Errorf("%s of disk %s keeps failing, and is restarted after delays of up to %.0f hours",
 			osdName(o.ID), o.Path, maxBackoff.Hours())
 	}

@@ -14,6 +14,12 @@ import (
 	"roost/appliance/api"
 )
 
+// blocklister keeps the clients of departed and fenced hosts out of the cluster.
+type blocklister struct {
+	*term
+	markedDown, failed map[string]bool // see [handled]
+}
+
 // blocklistSeconds is how long a client stays blocklisted: ten years.
 const blocklistSeconds = 10 * 365 * 24 * 60 * 60
 
@@ -61,33 +67,33 @@ func (c *cluster) blocklistedUntil(address netip.Addr) time.Time {
 }
 
 // desiredBlocklist returns the addresses that must be blocklisted.
-func (p plan) desiredBlocklist() (list []netip.Addr) {
+func desiredBlocklist(p plan) (list []netip.Addr) {
 	for _, d := range p.placement.Departures {
 		if d.State != api.Draining {
 			list = append(list, addressesOf(d)...)
 		}
 	}
-	list = append(list, p.isolatedAddresses(true)...)
+	list = append(list, isolatedAddresses(p, true)...)
 	slices.SortFunc(list, netip.Addr.Compare)
 	return slices.Compact(list)
 }
 
 // unlisted returns the desired addresses that are not blocklisted for at least another year; none if c is nil.
-func (p plan) unlisted(c *cluster) []netip.Addr {
-	return slices.DeleteFunc(p.desiredBlocklist(),
+func unlisted(p plan, c *cluster) []netip.Addr {
+	return slices.DeleteFunc(desiredBlocklist(p),
 		func(a netip.Addr) bool { return c == nil || c.blocklistedUntil(a).After(c.at.AddDate(1, 0, 0)) })
 }
 
 // blocklist makes the blocklist match the placement, and returns the departed hosts whose clients can reach no OSD.
 // Metadata servers evict the sessions of blocklisted addresses when they receive the OSD map.
-func (b *reconciler) blocklist(ctx context.Context, l *ledger) (hosts []string, err error) {
-	if err := b.setBlocklist(ctx, l); err != nil {
+func (bl *blocklister) blocklist(ctx context.Context, l *ledger) (hosts []string, err error) {
+	if err := bl.setBlocklist(ctx, l); err != nil {
 		return nil, err
 	}
-	err = b.isolate(ctx)
-	for _, d := range b.placement.Departures {
+	err = bl.isolate(ctx)
+	for _, d := range bl.placement.Departures {
 		if d.State == api.Blocklisting && len(d.Addresses) > 0 {
-			if err := b.checkEpochs(ctx, d.Name); err != nil {
+			if err := bl.checkEpochs(ctx, d.Name); err != nil {
 				return hosts, err
 			}
 		}
@@ -100,24 +106,24 @@ func (b *reconciler) blocklist(ctx context.Context, l *ledger) (hosts []string, 
 
 // setBlocklist adds the desired addresses, and removes the others that Roost has added. It leaves an entry of an
 // operator alone, unless that expires within a year.
-func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
-	desired := b.desiredBlocklist()
-	if len(desired)+len(l.Blocklist)+len(b.placement.Isolations) == 0 {
+func (bl *blocklister) setBlocklist(ctx context.Context, l *ledger) error {
+	desired := desiredBlocklist(bl.plan)
+	if len(desired)+len(l.Blocklist)+len(bl.placement.Isolations) == 0 {
 		return nil
 	}
-	c, err := b.recentStatus(ctx, 0)
+	c, err := bl.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
-	if l.add(slices.Concat(b.unlisted(c), b.unlifted(c))) {
-		if err := b.writeLedger(ctx, l); err != nil {
+	if l.add(slices.Concat(unlisted(bl.plan, c), unlifted(bl.plan, c))) {
+		if err := bl.writeLedger(ctx, l); err != nil {
 			return err
 		}
 	}
 	var group errgroup.Group
 	group.SetLimit(4)
-	for _, a := range b.unlisted(c) {
-		group.Go(func() error { return b.addRange(ctx, c, a) })
+	for _, a := range unlisted(bl.plan, c) {
+		group.Go(func() error { return bl.addRange(ctx, c, a) })
 	}
 	if err := group.Wait(); err != nil {
 		return err
@@ -127,29 +133,27 @@ func (b *reconciler) setBlocklist(ctx context.Context, l *ledger) error {
 		if err != nil || slices.Contains(desired, a) {
 			continue
 		}
-		if err := b.checkCoordinator(ctx); err != nil { // a successor may need the entry for a newer fence
+		if err := bl.checkCoordinator(ctx); err != nil { // a successor may need the entry for a newer fence
 			return err
 		}
-		if err := b.change(ctx, "osd", "blocklist", "range", "rm", rangeOf(a)); err != nil {
+		if err := bl.cache.change(ctx, UnblocklistRange(a)); err != nil {
 			return err
 		}
 		l.Blocklist = slices.DeleteFunc(l.Blocklist, func(other string) bool { return other == text })
-		if err := b.writeLedger(ctx, l); err != nil {
+		if err := bl.writeLedger(ctx, l); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func rangeOf(a netip.Addr) string { return netip.PrefixFrom(a, a.BitLen()).String() }
-
-func (b *reconciler) addRange(ctx context.Context, c *cluster, a netip.Addr) error {
-	commands := [][]string{{"range", "add", rangeOf(a), strconv.Itoa(blocklistSeconds)}}
+func (bl *blocklister) addRange(ctx context.Context, c *cluster, a netip.Addr) error {
+	commands := []Command{BlocklistRange(a, blocklistSeconds)}
 	if !c.blocklistedUntil(a).IsZero() { // Ceph does not extend a range; a plain entry covers the gap
-		commands = slices.Insert(commands, 0, []string{"add", a.String(), "120"}, []string{"range", "rm", rangeOf(a)})
+		commands = slices.Insert(commands, 0, BlocklistAddress(a, 120), UnblocklistRange(a))
 	}
-	for _, args := range commands {
-		if err := b.change(ctx, append([]string{"osd", "blocklist"}, args...)...); err != nil {
+	for _, command := range commands {
+		if err := bl.cache.change(ctx, command); err != nil {
 			return err
 		}
 	}
@@ -158,8 +162,8 @@ func (b *reconciler) addRange(ctx context.Context, c *cluster, a netip.Addr) err
 
 // checkEpochs returns nil if the OSDs that are up have the current OSD map with its blocklist, except those of the
 // named host. OSDs that are down fetch it before they serve again.
-func (b *reconciler) checkEpochs(ctx context.Context, except string) error {
-	c, err := b.clusterStatus(ctx)
+func (bl *blocklister) checkEpochs(ctx context.Context, except string) error {
+	c, err := bl.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -172,19 +176,16 @@ func (b *reconciler) checkEpochs(ctx context.Context, except string) error {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 			defer cancel()
-			var status struct {
-				Epoch int `json:"newest_map"`
-			}
-			err := b.query(ctx, &status, "tell", osdName(o.ID), "status") // frozen: Ceph's command
-			if err != nil || status.Epoch >= c.Epoch {
+			epoch, err := bl.client.NewestEpoch(ctx, o.ID)
+			if err != nil || epoch >= c.Epoch {
 				return err
 			}
 			// An idle OSD receives a new map only with a heartbeat of a peer that has it.
-			_, err = b.ceph(ctx, nil, "tell", osdName(o.ID), "get_latest_osdmap") // frozen: Ceph's command
+			err = bl.client.Do(ctx, FetchOSDMap(o.ID))
 			if err == nil {
-				err = b.query(ctx, &status, "tell", osdName(o.ID), "status") // frozen: Ceph's command
+				epoch, err = bl.client.NewestEpoch(ctx, o.ID)
 			}
-			if err != nil || status.Epoch >= c.Epoch {
+			if err != nil || epoch >= c.Epoch {
 				return err
 			}
 			return fmt.Errorf("OSD %d has not received the blocklist yet", o.ID)

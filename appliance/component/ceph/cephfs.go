@@ -11,6 +11,15 @@ import (
 	"roost/appliance/component"
 )
 
+// fileSystemDaemon runs the metadata server of this host, and on the coordinator sets up the file system.
+type fileSystemDaemon struct {
+	plan
+	client   *cephClient
+	cache    *statusCache
+	issued   *issuedKeys
+	services *services
+}
+
 // The file system and its pools. The names cannot collide with configured pools, whose names have no dot.
 const (
 	fileSystem   = "cephfs"
@@ -28,18 +37,18 @@ func filePools() []poolSpec {
 }
 
 // cephFSSteps returns the steps that set up the file system.
-func (b *reconciler) cephFSSteps() []component.Step {
-	u := b.mdsUnit()
-	steps := []component.Step{b.startAs(u, "metadata server", time.Minute, metadata(b.node))}
-	if !b.coordinates {
+func (mds *fileSystemDaemon) cephFSSteps() []component.Step {
+	u := mdsUnit(mds.plan)
+	steps := []component.Step{mds.services.startAs(u, "metadata server", time.Minute, metadata(mds.node))}
+	if !mds.coordinates {
 		return steps
 	}
 	steps = append(steps,
-		component.Step{Name: "recover file system", Check: b.isRecovered, Apply: b.completeRecovery},
-		component.Step{Name: "file system", Check: b.hasFileSystem, Apply: b.createFileSystem, Limit: time.Minute})
-	if slices.Contains(b.spec.Pools, poolKubernetes) {
+		component.Step{Name: "recover file system", Check: mds.isRecovered, Apply: mds.completeRecovery},
+		component.Step{Name: "file system", Check: mds.hasFileSystem, Apply: mds.createFileSystem, Limit: time.Minute})
+	if slices.Contains(mds.spec.Pools, poolKubernetes) {
 		steps = append(steps,
-			component.Step{Name: "shared volumes", Check: b.hasSubvolumeGroup, Apply: b.createSubvolumeGroup})
+			component.Step{Name: "shared volumes", Check: mds.hasSubvolumeGroup, Apply: mds.createSubvolumeGroup})
 	}
 	return steps
 }
@@ -60,8 +69,8 @@ func withSubvolumeCaps(list [][2]string) [][2]string {
 }
 
 // hasSubvolumeGroup checks the data pool's application metadata, which records that shared volumes are set up.
-func (b *reconciler) hasSubvolumeGroup(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
+func (mds *fileSystemDaemon) hasSubvolumeGroup(ctx context.Context) error {
+	c, err := mds.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -74,28 +83,27 @@ func (b *reconciler) hasSubvolumeGroup(ctx context.Context) error {
 }
 
 // createSubvolumeGroup creates the group and updates the capabilities of the Kubernetes user, which may predate them.
-func (b *reconciler) createSubvolumeGroup(ctx context.Context) error {
-	b.invalidate()
-	keys, err := b.keys()
+func (mds *fileSystemDaemon) createSubvolumeGroup(ctx context.Context) error {
+	mds.cache.invalidate()
+	keys, err := mds.issued.keys()
 	if err != nil {
 		return err
 	}
 	text := clientEntry(userKubernetes, keys, nil)
-	if _, err := b.ceph(ctx, []byte(text), "auth", "import", "--in-file", "-"); err != nil {
+	if err := mds.client.ImportUsers(ctx, text); err != nil {
 		return err
 	}
-	if _, err := b.ceph(ctx, nil, "fs", "subvolumegroup", "create", fileSystem, sharedGroup); err != nil {
+	if err := mds.client.Do(ctx, CreateSubvolumeGroup(fileSystem, sharedGroup)); err != nil {
 		return err
 	}
-	_, err = b.ceph(ctx, nil, "osd", "pool", "application", "set", poolFiles, fileSystem, sharedGroup, "volumes")
-	return err
+	return mds.client.Do(ctx, SetApplicationKey(poolFiles, fileSystem, sharedGroup, "volumes"))
 }
 
-func (p plan) mdsUnit() component.Unit {
+func mdsUnit(p plan) component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-mds@" + p.node + ".service", Description: "Ceph metadata server " + p.node,
-		Head:        p.afterMonitor(),
+		Head:        afterMonitor(p.node),
 		Credentials: [][2]string{{"keyring", runDir + "/metadata.keyring"}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"ExecStart=/usr/bin/ceph-mds --foreground --id "+p.node+" --keyring %d/keyring"),
@@ -103,7 +111,7 @@ func (p plan) mdsUnit() component.Unit {
 }
 
 // checkFileSystem returns nil if the file system exists.
-func (c *cluster) checkFileSystem() error {
+func checkFileSystem(c *cluster) error {
 	if hadFileSystem(c.Pools) && c.Files.ID > 0 {
 		return nil
 	}
@@ -112,12 +120,12 @@ func (c *cluster) checkFileSystem() error {
 
 // hasFileSystem returns nil if the file system exists. The only metadata server must also be active; among several,
 // that is not a matter of this host.
-func (b *reconciler) hasFileSystem(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
+func (mds *fileSystemDaemon) hasFileSystem(ctx context.Context) error {
+	c, err := mds.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.checkFileSystem(); err != nil || len(b.placement.Managers) > 1 {
+	if err := checkFileSystem(c); err != nil || len(mds.placement.Managers) > 1 {
 		return err
 	}
 	state := "none is running"
@@ -129,18 +137,17 @@ func (b *reconciler) hasFileSystem(ctx context.Context) error {
 	return fmt.Errorf("no metadata server is active for the file system: %s", state)
 }
 
-func (b *reconciler) createFileSystem(ctx context.Context) error {
-	b.invalidate()
-	c, err := b.clusterStatus(ctx)
+func (mds *fileSystemDaemon) createFileSystem(ctx context.Context) error {
+	mds.cache.invalidate()
+	c, err := mds.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if c.checkFileSystem() == nil {
+	if checkFileSystem(c) == nil {
 		return nil // the metadata server is starting
 	}
-	b.invalidate()
-	_, err = b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles)
-	return err
+	mds.cache.invalidate()
+	return mds.client.Do(ctx, NewFileSystem(fileSystem, poolMetadata, poolFiles))
 }
 
 // hadFileSystem reports whether a file system was created in the pools.

@@ -7,7 +7,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -26,16 +25,16 @@ const recoveryKey = "recovering" // frozen: stored in the cluster
 
 // beginRecovery adds the existing file system to a rebuilt monitor, closed to metadata servers. Without --recover they
 // would initialize it again (Ceph's documentation, "Recovering the file system after catastrophic Monitor store loss").
-func (b *reconciler) beginRecovery(ctx context.Context) error {
-	_, err := b.ceph(ctx, nil, "osd", "pool", "application", "set", poolMetadata, fileSystem, recoveryKey, "yes")
+func (rb *rebuilder) beginRecovery(ctx context.Context) error {
+	err := rb.client.Do(ctx, SetApplicationKey(poolMetadata, fileSystem, recoveryKey, "yes"))
 	if err == nil {
-		_, err = b.ceph(ctx, nil, "fs", "new", fileSystem, poolMetadata, poolFiles, "--force", "--recover")
+		err = rb.client.Do(ctx, RecoverFileSystem(fileSystem, poolMetadata, poolFiles))
 	}
 	return err
 }
 
-func (b *reconciler) isRecovered(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
+func (mds *fileSystemDaemon) isRecovered(ctx context.Context) error {
+	c, err := mds.cache.clusterStatus(ctx)
 	if err == nil && slices.ContainsFunc(c.Pools, func(p pool) bool {
 		return p.Name == poolMetadata && p.Applications[fileSystem][recoveryKey] != nil
 	}) {
@@ -45,43 +44,41 @@ func (b *reconciler) isRecovered(ctx context.Context) error {
 }
 
 // completeRecovery raises the epoch, and opens the file system to metadata servers.
-func (b *reconciler) completeRecovery(ctx context.Context) error {
-	defer b.invalidate()
-	c, err := b.recentStatus(ctx, 0)
+func (mds *fileSystemDaemon) completeRecovery(ctx context.Context) error {
+	defer mds.cache.invalidate()
+	c, err := mds.cache.recentStatus(ctx, 0)
 	for err == nil && (len(c.Placement.Groups) == 0 || c.reachable() != nil) && sleep.For(ctx, 5*time.Second) {
-		c, err = b.recentStatus(ctx, 0)
+		c, err = mds.cache.recentStatus(ctx, 0)
 	}
-	if err := errors.Join(err, ctx.Err()); err != nil || b.isRecovered(ctx) == nil {
+	if err := errors.Join(err, ctx.Err()); err != nil || mds.isRecovered(ctx) == nil {
 		return err
 	}
-	logged, err := b.loggedEpoch(ctx, c)
+	logged, err := mds.loggedEpoch(ctx, c)
 	if err != nil {
 		return err
 	}
 	for epoch := c.Files.Epoch; epoch < logged; epoch = c.Files.Epoch {
-		commands := strings.Repeat("fs set "+fileSystem+" joinable false\n", min(logged-epoch, 200)) // one epoch each
-		if _, err := b.ceph(ctx, []byte(commands)); err != nil {
+		if err := mds.client.RaiseFileSystemEpoch(ctx, fileSystem, min(logged-epoch, 200)); err != nil {
 			return err
 		}
-		if c, err = b.recentStatus(ctx, 0); err != nil {
+		if c, err = mds.cache.recentStatus(ctx, 0); err != nil {
 			return err
 		}
 		if c.Files.Epoch == epoch {
 			return fmt.Errorf("cannot raise the epoch of the file system from %d to %d", epoch, logged)
 		}
 	}
-	if _, err := b.ceph(ctx, nil, "fs", "set", fileSystem, "joinable", "true"); err != nil {
+	if err := mds.client.Do(ctx, OpenFileSystem(fileSystem)); err != nil {
 		return err
 	}
-	_, err = b.ceph(ctx, nil, "osd", "pool", "application", "rm", poolMetadata, fileSystem, recoveryKey)
-	return err
+	return mds.client.Do(ctx, RemoveApplicationKey(poolMetadata, fileSystem, recoveryKey))
 }
 
 // requestID matches the ID of a metadata server's request, mds.RANK.EPOCH:NUMBER, in the log of a placement group.
 var requestID = regexp.MustCompile(`"reqid":\s*"mds\.\d+\.(\d+):`)
 
 // loggedEpoch returns the highest epoch of a metadata server in the logs of the file system's placement groups.
-func (b *reconciler) loggedEpoch(ctx context.Context, c *cluster) (highest int, err error) {
+func (mds *fileSystemDaemon) loggedEpoch(ctx context.Context, c *cluster) (highest int, err error) {
 	var mu sync.Mutex // guards highest
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(4)
@@ -90,7 +87,7 @@ func (b *reconciler) loggedEpoch(ctx context.Context, c *cluster) (highest int, 
 			group.Go(func() error {
 				ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 				defer cancel()
-				log, err := b.ceph(ctx, nil, "tell", fmt.Sprintf("%d.%x", p.ID, n), "log") // frozen: Ceph's command
+				log, err := mds.client.GroupLog(ctx, p.ID, n)
 				mu.Lock()
 				defer mu.Unlock()
 				for _, match := range requestID.FindAllSubmatch(log, -1) {

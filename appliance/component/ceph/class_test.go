@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/spec"
 )
@@ -15,7 +16,7 @@ func (w *world) setClass(id int, class string) {
 	w.maps.classes[id] = class
 }
 
-func (s *coordinator) addHardDisks(hosts ...string) {
+func (s *site) addHardDisks(hosts ...string) {
 	for _, host := range hosts {
 		s.addOSDs(host, "10.77.0.3", 1)
 		s.setClass(len(s.osds)-1, "hdd")
@@ -23,7 +24,7 @@ func (s *coordinator) addHardDisks(hosts ...string) {
 	}
 }
 
-func (s *coordinator) wantRules(want ...string) {
+func (s *site) wantRules(want ...string) {
 	s.t.Helper()
 	s.settle()
 	for i, p := range s.pools {
@@ -35,7 +36,7 @@ func (s *coordinator) wantRules(want ...string) {
 
 func TestClasses(t *testing.T) {
 	const mixed, ssd, hdd = "roost-1-per-host", "roost-1-per-host-ssd", "roost-1-per-host-hdd"
-	withCoordinator(t, threePools(), func(s *coordinator) {
+	withCoordinator(t, threePools(), func(s *site) {
 		s.grow(2)
 		s.addHardDisks("b", "b", "c")
 		s.wantRules(mixed)
@@ -50,8 +51,14 @@ func TestClasses(t *testing.T) {
 		if got := s.options["osd_pool_default_crush_rule"]["value"]; got != fmt.Sprint(s.pools[1].Rule) {
 			t.Errorf("new pools get rule %s", got)
 		}
-		b, c := s.h.installed(s.config), s.h.lastStatus()
-		if err := b.checkRemaining(c, c.osdsOn("d")); !strings.Contains(fmt.Sprint(err), "in class hdd") {
+		cache := &statusCache{Client: &cephClient{Machine: s.world}, IsAdmin: func() bool { return true },
+			Now: time.Now}
+		c, err := cache.clusterStatus(s.t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := plan{spec: s.config.Ceph.Defaults(), node: "one", placement: s.placement}
+		if err := checkRemaining(p, c, c.osdsOn("d")); !strings.Contains(fmt.Sprint(err), "in class hdd") {
 			t.Errorf("without the third host with hard disks: %v", err)
 		}
 		s.config.Ceph.PoolClasses = nil
@@ -66,7 +73,7 @@ func TestClasses(t *testing.T) {
 
 // TestClassGrows spreads a pool only over the hosts that have its class.
 func TestClassGrows(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.config.Ceph.DeviceClass = "ssd"
 		s.addHardDisks("b", "c")
 		s.wantRules("roost-by-disk-ssd")
@@ -77,7 +84,7 @@ func TestClassGrows(t *testing.T) {
 }
 
 func TestDiskClass(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.config.Ceph.DeviceClass = "nvme"
 		for i := range s.config.Ceph.Disks {
 			s.config.Ceph.Disks[i].Class = "nvme"
@@ -96,7 +103,7 @@ func FuzzRuleName(f *testing.F) {
 		f.Add(name)
 	}
 	f.Fuzz(func(t *testing.T, name string) {
-		if l, managed := (rule{Name: name}).layout(); managed != (l.ruleName() == name) || l.perHost < 0 {
+		if l, managed := parseRuleName(name); managed != (l.ruleName() == name) || l.perHost < 0 {
 			t.Errorf("%q has the layout %+v, managed: %v", name, l, managed)
 		}
 	})

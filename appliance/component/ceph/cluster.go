@@ -47,8 +47,7 @@ type cluster struct {
 	Usage  struct {
 		Pools []poolUsage `json:"pools"`
 	} `json:"-"` // the output of ceph df; read only if there are several device classes
-	at    time.Time // when its query began
-	class string    // of a tier
+	at time.Time // when its query began
 }
 
 // osdMap is the output of ceph osd dump.
@@ -172,7 +171,7 @@ func (c *cluster) replicatedPools() []pool {
 }
 
 // checkPools returns nil if the pools exist with their applications.
-func (c *cluster) checkPools(specs []poolSpec) error {
+func checkPools(c *cluster, specs []poolSpec) error {
 	for _, w := range specs {
 		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
 		if i < 0 {
@@ -186,7 +185,7 @@ func (c *cluster) checkPools(specs []poolSpec) error {
 }
 
 // checkOSD returns nil if an OSD is up and in.
-func (c *cluster) checkOSD(o *osd) error {
+func checkOSD(c *cluster, o *osd) error {
 	i := slices.IndexFunc(c.OSDs, func(m member) bool { return m.ID == o.ID })
 	switch {
 	case i < 0 || c.OSDs[i].UUID != o.UUID:

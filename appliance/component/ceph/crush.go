@@ -64,46 +64,46 @@ func (l layout) ruleName() string {
 	return strings.TrimSuffix(fmt.Sprintf("roost-%d-per-host-%s", l.perHost, l.class), "-")
 }
 
-// layout parses the name of a rule. managed is false for the rule of an operator.
-func (r rule) layout() (l layout, managed bool) {
-	if m := ownRule.FindStringSubmatch(r.Name); m != nil {
+// parseRuleName parses the name of a rule. managed is false for the rule of an operator.
+func parseRuleName(name string) (l layout, managed bool) {
+	if m := ownRule.FindStringSubmatch(name); m != nil {
 		l.perHost, _ = strconv.Atoi(m[1]) // verified below
 		l.class = m[2]
 	}
-	if r.Name != l.ruleName() {
+	if name != l.ruleName() {
 		return layout{}, false
 	}
 	return l, true
 }
 
 // ruleID returns the ID of the rule for a layout, or -1 if it does not exist.
-func (m crushMap) ruleID(l layout) int {
+func ruleID(m crushMap, l layout) int {
 	if i := slices.IndexFunc(m.Rules, func(r rule) bool { return r.Name == l.ruleName() }); i >= 0 {
 		return m.Rules[i].ID
 	}
 	return -1
 }
 
-func (m crushMap) layoutOf(p pool) (l layout, managed bool) {
+func layoutOf(m crushMap, p pool) (l layout, managed bool) {
 	if i := slices.IndexFunc(m.Rules, func(r rule) bool { return r.ID == p.Rule }); i >= 0 {
-		return m.Rules[i].layout()
+		return parseRuleName(m.Rules[i].Name)
 	}
 	return l, false
 }
 
 // replicationOf returns the replication of a pool. managed is false if the pool has the rule of an operator.
-func (m crushMap) replicationOf(p pool) (r replication, managed bool) {
-	l, managed := m.layoutOf(p)
+func replicationOf(m crushMap, p pool) (r replication, managed bool) {
+	l, managed := layoutOf(m, p)
 	return replication{p.Size, l.perHost}, managed
 }
 
-func (m crushMap) classOf(p pool) string {
-	l, _ := m.layoutOf(p)
+func classOf(m crushMap, p pool) string {
+	l, _ := layoutOf(m, p)
 	return l.class
 }
 
 // layout returns the layout for a replication in a tier.
-func (c *cluster) layout(r replication) layout { return layout{r.perHost, c.class} }
+func (t tier) layout(r replication) layout { return layout{r.perHost, t.class} }
 
 // hosts returns the host buckets, without the copies that Ceph keeps for each device class.
 func (m crushMap) hosts() []bucket {
@@ -163,9 +163,9 @@ func (c *cluster) find(uuid string) *placedOSD {
 }
 
 // storageHosts returns the hosts with OSDs that accept the data of the tier, apart from the given OSDs.
-func (c *cluster) storageHosts(without ...placedOSD) (list []storageHost) {
-	for _, o := range c.placed() {
-		if o.In == 0 || o.weight == 0 || !c.uses(o) || hasOSD(without, o) {
+func (t tier) storageHosts(without ...placedOSD) (list []storageHost) {
+	for _, o := range t.placed() {
+		if o.In == 0 || o.weight == 0 || !t.uses(o) || hasOSD(without, o) {
 			continue
 		}
 		if len(list) == 0 || list[len(list)-1].name != o.host {
@@ -175,11 +175,6 @@ func (c *cluster) storageHosts(without ...placedOSD) (list []storageHost) {
 		h.osds, h.down, h.capacity = h.osds+1, h.down+1-o.Up, h.capacity+int64(o.weight)*weightUnit
 	}
 	return list
-}
-
-// reweightArgs returns the command that sets the CRUSH weight of an OSD.
-func reweightArgs(id, weight int) []string {
-	return []string{"osd", "crush", "reweight", osdName(id), strconv.FormatFloat(float64(weight)/(1<<16), 'f', -1, 64)}
 }
 
 func osdName(id int) string { return "osd." + strconv.Itoa(id) }
@@ -201,35 +196,35 @@ func ruleText(id int, l layout) string {
 }
 
 // hasRule reports whether the rule for a layout need not be created.
-func (m crushMap) hasRule(l layout) bool { return l == layout{} || m.ruleID(l) >= 0 }
+func hasRule(m crushMap, l layout) bool { return l == layout{} || ruleID(m, l) >= 0 }
 
 // ensureRule creates the rule for a layout unless it exists.
-func (b *reconciler) ensureRule(ctx context.Context, l layout) error {
-	c, err := b.clusterStatus(ctx)
-	if err != nil || c.Crush.hasRule(l) {
+func (rep *replicator) ensureRule(ctx context.Context, l layout) error {
+	c, err := rep.cache.clusterStatus(ctx)
+	if err != nil || hasRule(c.Crush, l) {
 		return err
 	}
-	if err := b.checkCoordinator(ctx); err != nil {
+	if err := rep.checkCoordinator(ctx); err != nil {
 		return err
 	}
-	if err := b.createRule(ctx, c, l); err != nil {
+	if err := rep.createRule(ctx, c, l); err != nil {
 		return fmt.Errorf("cannot create CRUSH rule %s: %w", l.ruleName(), err)
 	}
 	return nil
 }
 
 // createRule adds a rule to the CRUSH map. The monitor refuses the new map if it has changed since c was read.
-func (b *reconciler) createRule(ctx context.Context, c *cluster, l layout) error {
+func (rep *replicator) createRule(ctx context.Context, c *cluster, l layout) error {
 	dir, err := os.MkdirTemp("", "crush")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
 	compiled, source := filepath.Join(dir, "map"), filepath.Join(dir, "map.txt")
-	if _, err := b.ceph(ctx, nil, "osd", "getcrushmap", "--out-file", compiled); err != nil {
+	if err := rep.client.Do(ctx, SaveCrushMap(compiled)); err != nil {
 		return err
 	}
-	text, err := b.Machine.Run(ctx, nil, "crushtool", "--decompile", compiled)
+	text, err := rep.Programs.Run(ctx, nil, "crushtool", "--decompile", compiled)
 	if err != nil {
 		return err
 	}
@@ -245,8 +240,8 @@ func (b *reconciler) createRule(ctx context.Context, c *cluster, l layout) error
 	if err := os.WriteFile(source, []byte(head), 0o600); err != nil {
 		return err
 	}
-	if _, err := b.Machine.Run(ctx, nil, "crushtool", "--compile", source, "--outfn", compiled); err != nil {
+	if _, err := rep.Programs.Run(ctx, nil, "crushtool", "--compile", source, "--outfn", compiled); err != nil {
 		return err
 	}
-	return b.change(ctx, "osd", "setcrushmap", strconv.Itoa(c.CrushVersion), "--in-file", compiled)
+	return rep.cache.change(ctx, SetCrushMap(c.CrushVersion, compiled))
 }

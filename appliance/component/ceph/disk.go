@@ -1,83 +1,23 @@
 package ceph
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
+	"sync"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
-	"roost/images/durable"
 )
 
-// osd is the record of an OSD, written before the OSD is created.
-type osd struct {
-	Path      string `json:"path"` // last configured disk path; the label identifies the OSD, not the path
-	UUID      string `json:"uuid"`
-	ID        int    `json:"id"` // assigned by the cluster; -1 before that
-	Encrypted bool   `json:"encrypted,omitempty"`
-	Created   bool   `json:"made,omitempty"` // creation is complete; until then the disk has no user data
-	Size      int64  `json:"size,omitempty"` // of the disk, in bytes
-
-	Weight  int  `json:"weight,omitempty"`  // CRUSH weight before its retirement began; 0 if it is not retiring
-	Retired bool `json:"retired,omitempty"` // its data has moved to other disks
-
-	Recreate bool `json:"recreate,omitempty"` // a repair has stopped it, to purge it and erase its disk
-}
-
-// recordsFile stores the records of all OSDs of this host.
-const recordsFile = "osds.json"
-
-// records returns the OSD records by UUID.
-func (a *Agent) records() (map[string]osd, error) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.readRecords()
-}
-
-func (a *Agent) readRecords() (map[string]osd, error) {
-	list := map[string]osd{}
-	if _, err := durable.ReadJSON(a.Keys.Read, recordsFile, &list); err != nil {
-		return nil, fmt.Errorf("cannot read the list of OSDs: %w", err)
-	}
-	return list, nil
-}
-
-func (a *Agent) saveRecord(o *osd) error {
-	return a.updateRecords(o, func(list map[string]osd) { list[o.UUID] = *o })
-}
-
-// editRecord changes some fields of a record, unless it was deleted. The steps and the loop change different ones.
-func (a *Agent) editRecord(o *osd, edit func(*osd)) error {
-	edit(o)
-	return a.updateRecords(o, func(list map[string]osd) {
-		if stored, ok := list[o.UUID]; ok {
-			edit(&stored)
-			list[o.UUID] = stored
-		}
-	})
-}
-
-func (a *Agent) deleteRecord(o *osd) error {
-	return a.updateRecords(o, func(list map[string]osd) { delete(list, o.UUID) })
-}
-
-func (a *Agent) updateRecords(o *osd, change func(map[string]osd)) error {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	list, err := a.readRecords()
-	if err != nil {
-		return err
-	}
-	change(list)
-	b, err := json.MarshalIndent(list, "", "  ")
-	if err == nil {
-		err = a.Keys.Write(recordsFile, append(b, '\n'))
-	}
-	if err != nil {
-		return fmt.Errorf("cannot record the OSD of disk %s: %w", o.Path, err)
-	}
-	return nil
+// inventory matches this host's disks with the records of its OSDs, and decides the next action for each.
+type inventory struct {
+	plan
+	records     *recordStore
+	inspector   *inspector
+	cache       *statusCache
+	issued      *issuedKeys
+	refusals    *refusals
+	EncryptsAll func() bool // reports whether all new OSDs are encrypted; may be nil
 }
 
 // action is the next action for a disk.
@@ -109,7 +49,7 @@ func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsi
 		return recreate, nil
 	case disk.Gone && record == nil:
 		return skip, nil
-	case disk.Gone && record.Created && found.is(record):
+	case disk.Gone && record.Created && record.isOn(found):
 		return serve,
 			fmt.Errorf("disk %s is marked as gone, but is connected and has OSD %d; remove gone: true from its entry, or disconnect the disk", disk.Path, record.ID)
 	case disk.Gone, disk.Leave && record != nil && !record.Created:
@@ -122,12 +62,12 @@ func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsi
 		return refuse, fmt.Errorf("disk %s of OSD %d cannot be read: %w; %s", disk.Path, record.ID, readErr, remedy)
 	case found == nil:
 		return refuse, fmt.Errorf("cannot use disk %s: %w", disk.Path, readErr)
-	case found.is(record) && !record.Created:
+	case record.isOn(found) && !record.Created:
 		return create, nil
-	case found.is(record) && disk.Encrypt && !record.Encrypted && !disk.Leave:
+	case record.isOn(found) && disk.Encrypt && !record.Encrypted && !disk.Leave:
 		return serve,
 			fmt.Errorf("disk %s is not encrypted, and cannot be encrypted while it has OSD %d; set encrypt: false, or replace the disk", disk.Path, record.ID)
-	case found.is(record):
+	case record.isOn(found):
 		return serve, nil
 	case record != nil && record.Created:
 		return refuse, fmt.Errorf("disk %s is not the disk of OSD %d: it contains %s; %s", disk.Path,
@@ -144,13 +84,13 @@ func decide(disk spec.CephDisk, record *osd, found *contents, readErr error, fsi
 }
 
 // review corrects the action for a disk with the cluster's OSD map.
-func (b *reconciler) review(d *disk, c *cluster) {
+func (inv *inventory) review(d *disk, c *cluster) {
 	if d.record != nil && d.record.Created && d.action != purge && d.action != recreate {
-		if o := c.find(d.record.UUID); o == nil || o.host != "" && o.host != b.node && !d.found.is(d.record) {
+		if o := c.find(d.record.UUID); o == nil || o.host != "" && o.host != inv.node && !d.record.isOn(d.found) {
 			d.action, d.refused = drop, nil
 		}
 	}
-	if _, err := b.mislabeled(c, *d); err != nil {
+	if _, err := mislabeled(inv.plan, c, *d); err != nil {
 		d.refused = err
 	}
 	if d.action != adopt {
@@ -158,14 +98,14 @@ func (b *reconciler) review(d *disk, c *cluster) {
 	}
 	const purged = "disk %s contains %s, but that OSD is not in the cluster, and the disk is left untouched"
 	switch o := c.find(d.found.osd.uuid); {
-	case o != nil && d.found.osd.encrypted && o.host != "" && o.host != b.node:
+	case o != nil && d.found.osd.encrypted && o.host != "" && o.host != inv.node:
 		d.action, d.refused = refuse, fmt.Errorf("disk %s contains OSD %d, which only host %s can decrypt; "+
 			"return the disk, or set gone: true in its entry for that host and wipe: true in this one", d.Path, o.ID, o.host)
 	case o != nil:
 	case d.Leave:
-		b.mayReuse(d) // so that wipe can replace leave
+		inv.mayReuse(d) // so that wipe can replace leave
 		d.action = skip
-	case !b.mayReuse(d):
+	case !inv.mayReuse(d):
 		d.action, d.refused = refuse, fmt.Errorf(purged+" although its entry sets wipe. To erase it, "+
 			"remove wipe: true from the entry and then set it again", d.Path, d.found)
 	case c.any(unsafeStates...) || len(c.Placement.Groups) == 0 || !c.Manager.Available:
@@ -182,32 +122,21 @@ func (b *reconciler) review(d *disk, c *cluster) {
 // mayReuse reports whether the entry of a disk whose OSD is not in the cluster allows to erase it, or has no wipe yet.
 // The setting may be left over from the OSD's creation, and the monitors may have lost the OSD. It therefore counts
 // only if it is set after the refusal, or if a host of this name was removed with its OSDs.
-func (b *reconciler) mayReuse(d *disk) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if uuid := d.found.osd.uuid; !d.Wipe && !slices.Contains(b.refusedOSDs, uuid) {
-		b.refusedOSDs = append(b.refusedOSDs, uuid)
+func (inv *inventory) mayReuse(d *disk) bool {
+	inv.refusals.mu.Lock()
+	defer inv.refusals.mu.Unlock()
+	if uuid := d.found.osd.uuid; !d.Wipe && !slices.Contains(inv.refusals.uuids, uuid) {
+		inv.refusals.uuids = append(inv.refusals.uuids, uuid)
 	}
-	return slices.Contains(b.refusedOSDs, d.found.osd.uuid) || slices.ContainsFunc(b.plan.placement.Departures,
+	return slices.Contains(inv.refusals.uuids, d.found.osd.uuid) || slices.ContainsFunc(inv.placement.Departures,
 		func(gone api.Departure) bool {
-			return gone.Name == b.node && gone.State == api.Removed && !gone.KeepDisks
+			return gone.Name == inv.node && gone.State == api.Removed && !gone.KeepDisks
 		})
 }
 
 // belongsTo reports whether the disk has a complete OSD of a cluster.
 func (c *contents) belongsTo(fsid string) bool {
 	return c != nil && c.osd != nil && c.osd.finished() && c.osd.meta["ceph_fsid"] == fsid
-}
-
-// is reports whether the disk has the OSD, or was marked for it.
-func (c *contents) is(o *osd) bool {
-	switch {
-	case c == nil || o == nil:
-		return false
-	case c.osd != nil:
-		return c.osd.uuid == o.UUID
-	}
-	return !o.Created && c.mark == o.UUID
 }
 
 func (c *contents) blank() bool { return c.osd == nil && c.others == "" }
@@ -237,21 +166,21 @@ type disk struct {
 
 // disks inspects the disks that are configured for this host, and others that have an OSD. The actions rest on the last
 // known OSD map, so a caller must read the current one before it drops a record or wipes a disk.
-func (b *reconciler) disks() ([]disk, error) {
-	records, err := b.records()
+func (inv *inventory) disks() ([]disk, error) {
+	records, err := inv.records.all()
 	if err != nil {
 		return nil, err
 	}
 	var list []disk
-	for _, desired := range b.spec.On(b.node) {
-		found, readErr := b.inspectDisk(desired.Path)
+	for _, desired := range inv.spec.On(inv.node) {
+		found, readErr := inv.inspector.inspectDisk(desired.Path)
 		list = append(list, disk{CephDisk: desired, found: found, readErr: readErr})
 	}
 	match(list, records)
 	for i := range list {
 		d := &list[i]
-		d.action, d.refused = decide(d.CephDisk, d.record, d.found, d.readErr, b.fsid())
-		duplicate := slices.IndexFunc(list, func(other disk) bool { return d.found.is(other.record) })
+		d.action, d.refused = decide(d.CephDisk, d.record, d.found, d.readErr, inv.issued.fsid())
+		duplicate := slices.IndexFunc(list, func(other disk) bool { return other.record.isOn(d.found) })
 		if duplicate >= 0 && duplicate != i && !d.Gone {
 			d.action, d.refused = refuse,
 				fmt.Errorf("disk %s is the same as disk %s, or a copy of it; list only one of them",
@@ -264,14 +193,14 @@ func (b *reconciler) disks() ([]disk, error) {
 			continue // its creation was interrupted, so it has no data
 		}
 		path := o.Path
-		if i := slices.IndexFunc(list, func(d disk) bool { return d.found.is(&o) }); i >= 0 {
+		if i := slices.IndexFunc(list, func(d disk) bool { return o.isOn(d.found) }); i >= 0 {
 			path = list[i].Path // the recorded path was that of another disk, now gone
 		}
-		list = append(list, b.unconfigured(&o, path))
+		list = append(list, inv.unconfigured(&o, path))
 	}
-	if c := b.lastStatus(); c != nil {
+	if c := inv.cache.lastStatus(); c != nil {
 		for i := range list {
-			b.review(&list[i], c)
+			inv.review(&list[i], c)
 		}
 	}
 	return list, nil
@@ -281,14 +210,14 @@ func (b *reconciler) disks() ([]disk, error) {
 // the label. Unassigned OSDs remain in records.
 func match(list []disk, records map[string]osd) {
 	lost := func(o *osd) bool {
-		return !slices.ContainsFunc(list, func(d disk) bool { return d.found.is(o) })
+		return !slices.ContainsFunc(list, func(d disk) bool { return o.isOn(d.found) })
 	}
 	for _, fits := range []func(*disk, *osd) bool{
 		// an entry with gone may have the former path of another disk
-		func(d *disk, o *osd) bool { return d.found.is(o) && !d.Gone },
+		func(d *disk, o *osd) bool { return o.isOn(d.found) && !d.Gone },
 		// another disk may have its path by now
 		func(d *disk, o *osd) bool { return d.Gone && d.Path == o.Path && lost(o) },
-		func(d *disk, o *osd) bool { return d.found.is(o) },
+		func(d *disk, o *osd) bool { return o.isOn(d.found) },
 		func(d *disk, o *osd) bool { return d.Path == o.Path && o.Created && lost(o) },
 		// creation was interrupted before the disk was marked; see create
 		func(d *disk, o *osd) bool { return d.Path == o.Path && o.ID < 0 },
@@ -306,59 +235,15 @@ func match(list []disk, records map[string]osd) {
 
 // unconfigured returns a disk that has an OSD but is not configured. Its OSD keeps running: removing an entry must not
 // lose data.
-func (b *reconciler) unconfigured(o *osd, path string) disk {
+func (inv *inventory) unconfigured(o *osd, path string) disk {
 	d := disk{CephDisk: spec.CephDisk{Path: path}, record: o}
-	d.found, d.readErr = b.inspectDisk(path)
-	if d.action, d.refused = decide(d.CephDisk, o, d.found, d.readErr, b.fsid()); d.action == serve {
+	d.found, d.readErr = inv.inspector.inspectDisk(path)
+	if d.action, d.refused = decide(d.CephDisk, o, d.found, d.readErr, inv.issued.fsid()); d.action == serve {
 		d.refused = fmt.Errorf(
 			"disk %s has OSD %d but is not in the configuration; add it, with leave: true to retire it",
 			path, o.ID)
 	}
 	return d
-}
-
-func (a *Agent) readDisk(path string) (*contents, error) {
-	device, err := a.OpenDisk(path, false)
-	if err != nil {
-		return nil, err
-	}
-	defer device.Close()
-	found, err := inspect(device, device.Size(), func() ([]string, error) { return a.Signatures(path) })
-	if err != nil {
-		return nil, err
-	}
-	found.size = device.Size()
-	return &found, nil
-}
-
-// wipe erases both ends of a disk, which hold all known signatures, and then marks the disk.
-func (a *Agent) wipe(o *osd) error {
-	device, err := a.OpenDisk(o.Path, true)
-	if err != nil {
-		return err
-	}
-	defer device.Close()
-	head := make([]byte, min(edge, device.Size()))
-	tail := append(make([]byte, len(head)-markSize), newMark(o.UUID)...)
-	_, err = device.WriteAt(head, 0)
-	for _, at := range []int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30} { // since Ceph 19, copies of BlueStore's label
-		if err == nil && at+labelSize <= device.Size() {
-			_, err = device.WriteAt(make([]byte, labelSize), at)
-		}
-	}
-	if err == nil {
-		err = device.Sync() // the wipe must be durable before the mark
-	}
-	if err == nil {
-		_, err = device.WriteAt(tail, device.Size()-int64(len(tail)))
-	}
-	if err == nil {
-		err = device.Sync()
-	}
-	if err != nil {
-		return fmt.Errorf("cannot wipe disk %s: %w", o.Path, err)
-	}
-	return nil
 }
 
 func sorted[T any](m map[string]T) []string {
@@ -368,4 +253,10 @@ func sorted[T any](m map[string]T) []string {
 	}
 	slices.Sort(keys)
 	return keys
+}
+
+// refusals has the UUIDs of the purged OSDs whose disks were seen without wipe. Its zero value has none.
+type refusals struct {
+	mu    sync.Mutex // guards uuids
+	uuids []string
 }

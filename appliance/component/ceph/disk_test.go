@@ -349,7 +349,7 @@ func TestShiftedNames(t *testing.T) {
 			if err := w.ensure(w.host(), three()); err != nil {
 				t.Fatal(err)
 			}
-			dead, err := w.host().inspectDisk("/dev/b")
+			dead, err := w.inspectDisk("/dev/b")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -25,6 +25,12 @@ import (
 // to fetch the monitor map, and no session shows them. Nothing is restarted, so a daemon closes its own port of msgr1
 // at its next start.
 
+// encryptionEnforcer makes the daemons refuse unencrypted connections.
+type encryptionEnforcer struct {
+	*term
+	observed *observations
+}
+
 const (
 	// The sessions are read at this interval while the requirement is due, and otherwise only the options.
 	sessionInterval = 2 * time.Minute
@@ -108,33 +114,33 @@ func (c *cluster) legacyHosts() (names []string) {
 }
 
 // passEncryption requires encryption once that cuts off no client, and updates the report.
-func (b *reconciler) passEncryption(ctx context.Context) (err error) {
-	c := b.lastStatus()
-	if c == nil || c.isUnused() { // see [plan.options]
+func (e *encryptionEnforcer) passEncryption(ctx context.Context) (err error) {
+	c := e.cache.lastStatus()
+	if c == nil || c.isUnused() { // see [desiredOptions]
 		return nil
 	}
 	var state encryptionState
-	b.update(func() { state = b.encryption })
+	e.observed.update(func() { state = e.observed.encryption })
 	interval := sessionInterval
-	if !b.watchesSessions(c, state) {
+	if !watchesSessions(e.plan, c, state) {
 		interval = optionInterval
 		state.clients = nil
 		state.quietSince = time.Time{}
 	}
-	if state.checked.IsZero() || b.Now().Sub(state.checked).Abs() >= interval {
-		if state, err = b.reconcileEncryption(ctx, c, state); err != nil {
+	if state.checked.IsZero() || e.Now().Sub(state.checked).Abs() >= interval {
+		if state, err = e.reconcileEncryption(ctx, c, state); err != nil {
 			state.quietSince = time.Time{}
 		}
 	}
 	if !state.checked.IsZero() {
-		state.status = b.encryptionStatus(c, state)
+		state.status = encryptionStatus(e.plan, c, state)
 	}
-	b.update(func() { b.encryption = state })
+	e.observed.update(func() { e.observed.encryption = state })
 	return err
 }
 
 // watchesSessions reports whether a client that uses msgr1 holds the requirement back, or will be cut off by it.
-func (p plan) watchesSessions(c *cluster, state encryptionState) bool {
+func watchesSessions(p plan, c *cluster, state encryptionState) bool {
 	if state.configured {
 		return len(c.legacyHosts()) > 0
 	}
@@ -142,21 +148,21 @@ func (p plan) watchesSessions(c *cluster, state encryptionState) bool {
 }
 
 // reconcileEncryption reads the options and the sessions, and sets [requirementOptions] if they are due.
-func (b *reconciler) reconcileEncryption(
+func (e *encryptionEnforcer) reconcileEncryption(
 	ctx context.Context, c *cluster, state encryptionState,
 ) (encryptionState, error) {
-	var dump []storedOption
-	if err := b.query(ctx, &dump, "config", "dump"); err != nil {
+	dump, err := e.client.Options(ctx)
+	if err != nil {
 		return state, err
 	}
 	missing := withoutStored(requirementOptions(), dump)
-	state.checked = b.Now()
+	state.checked = e.Now()
 	state.configured = len(missing) == 0
 	state.overridden = findOverride(requirementOptions(), dump)
-	if !b.watchesSessions(c, state) {
+	if !watchesSessions(e.plan, c, state) {
 		return state, nil
 	}
-	clients, err := b.legacyClients(ctx, c)
+	clients, err := e.legacyClients(ctx, c)
 	if err != nil {
 		return state, err
 	}
@@ -165,9 +171,9 @@ func (b *reconciler) reconcileEncryption(
 	case len(clients) > 0:
 		state.quietSince = time.Time{}
 	case state.quietSince.IsZero():
-		state.quietSince = b.Now()
-	case !state.configured && b.Now().Sub(state.quietSince) >= quietTime:
-		err = b.storeOptions(ctx, missing)
+		state.quietSince = e.Now()
+	case !state.configured && e.Now().Sub(state.quietSince) >= quietTime:
+		err = e.storeOptions(ctx, missing)
 		state.configured = err == nil
 	}
 	return state, err
@@ -184,12 +190,12 @@ func findOverride(desired map[string]string, dump []storedOption) string {
 }
 
 // legacyClients returns the users and addresses of the sessions that use msgr1, sorted.
-func (b *reconciler) legacyClients(ctx context.Context, c *cluster) (clients []string, err error) {
+func (e *encryptionEnforcer) legacyClients(ctx context.Context, c *cluster) (clients []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
 	for _, monitor := range c.Quorum {
-		var sessions []session
-		if err := b.query(ctx, &sessions, "tell", "mon."+monitor, "sessions"); err != nil {
+		sessions, err := e.client.Sessions(ctx, monitor)
+		if err != nil {
 			return nil, err
 		}
 		for _, s := range sessions {
@@ -203,7 +209,7 @@ func (b *reconciler) legacyClients(ctx context.Context, c *cluster) (clients []s
 	return slices.Compact(clients), nil
 }
 
-func (p plan) encryptionStatus(c *cluster, state encryptionState) api.CephEncryption {
+func encryptionStatus(p plan, c *cluster, state encryptionState) api.CephEncryption {
 	var reason string
 	switch hosts := c.legacyHosts(); {
 	case state.overridden != "":
@@ -231,9 +237,9 @@ func describeClients(clients []string) string {
 }
 
 // encryptionFaults adds the clients whose traffic is not encrypted.
-func (a *Agent) encryptionFaults(f *component.Faults) {
+func (co *coordinator) encryptionFaults(f *component.Faults) {
 	var clients []string
-	a.update(func() { clients = a.encryption.clients })
+	co.observed.update(func() { clients = co.observed.encryption.clients })
 	if len(clients) > 0 {
 		f.Add("ceph-client-unencrypted", "ceph", nil, describeClients(clients))
 	}

@@ -10,23 +10,23 @@ import (
 )
 
 // encryptionAfter runs the coordinator for a while, and returns its report.
-func (s *coordinator) encryptionAfter(d time.Duration) (e api.CephEncryption) {
+func (s *site) encryptionAfter(d time.Duration) (e api.CephEncryption) {
 	for end := time.Now().Add(d); time.Now().Before(end); {
 		e = s.settle().Data.Encryption
 	}
 	return e
 }
 
-func (s *coordinator) refusesCRC() bool { return s.options["ms_service_mode"]["value"] == "secure" }
+func (s *site) refusesCRC() bool { return s.options["ms_service_mode"]["value"] == "secure" }
 
-func (s *coordinator) allowRequirement(allowed bool) {
+func (s *site) allowRequirement(allowed bool) {
 	s.depart()
 	s.placement.CephSecure = allowed
 }
 
 func TestNewClusterRequiresEncryption(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &coordinator{world: newWorld(t), config: three(), placement: placedOn("id-one")()}
+		s := &site{world: newWorld(t), config: three(), placement: placedOn("id-one")()}
 		s.placement.CephSecure = true
 		s.reboot()
 		if e := s.settle().Data.Encryption; !e.Required || !s.refusesCRC() {
@@ -36,7 +36,7 @@ func TestNewClusterRequiresEncryption(t *testing.T) {
 }
 
 func TestUpdatedClusterRequiresEncryption(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		want := func(reason string, refuses bool) {
 			t.Helper()
 			e := s.encryptionAfter(2 * quietTime)

@@ -7,6 +7,12 @@ import (
 	"strconv"
 )
 
+// fullRatioKeeper raises the full ratio at an operator's request, and restores it.
+type fullRatioKeeper struct {
+	*term
+	fullRatio *fullRatioState // the state that was last reconciled
+}
+
 const (
 	// fullRatioKey has the normal full ratio while that is raised, so that any coordinator can restore it.
 	fullRatioKey = "roost/full-ratio" // frozen: stored in the cluster
@@ -32,44 +38,43 @@ type fullRatioState struct {
 }
 
 // passFullRatio reconciles the full ratio if the request or the ratio has changed since it last did.
-func (b *reconciler) passFullRatio(ctx context.Context) error {
-	c := b.lastStatus()
+func (fk *fullRatioKeeper) passFullRatio(ctx context.Context) error {
+	c := fk.cache.lastStatus()
 	if c == nil {
 		return nil
 	}
-	state := fullRatioState{b.placement.FullRatio.InForce(b.Now()), ratioOf(c.FullRatio)}
-	if state == b.fullRatio {
+	state := fullRatioState{fk.placement.FullRatio.InForce(fk.Now()), ratioOf(c.FullRatio)}
+	if state == *fk.fullRatio {
 		return nil
 	}
-	b.fullRatio = fullRatioState{}
-	if err := b.reconcileFullRatio(ctx, state.raise); err != nil {
+	*fk.fullRatio = fullRatioState{}
+	if err := fk.reconcileFullRatio(ctx, state.raise); err != nil {
 		return err
 	}
-	b.fullRatio = state
+	*fk.fullRatio = state
 	return nil
 }
 
 // reconcileFullRatio raises or restores the full ratio. It keeps one that an administrator has set meanwhile.
-func (b *reconciler) reconcileFullRatio(ctx context.Context, raise bool) error {
-	var keys map[string]string
-	if err := b.query(ctx, &keys, "config-key", "dump", fullRatioKey); err != nil {
+func (fk *fullRatioKeeper) reconcileFullRatio(ctx context.Context, raise bool) error {
+	text, recorded, err := fk.client.ReadKey(ctx, fullRatioKey)
+	if err != nil {
 		return err
 	}
-	text, recorded := keys[fullRatioKey]
 	if !recorded && !raise {
 		return nil
 	}
-	if err := b.checkCoordinator(ctx); err != nil {
+	if err := fk.checkCoordinator(ctx); err != nil {
 		return err
 	}
-	c, err := b.recentStatus(ctx, 0)
+	c, err := fk.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
 	current := ratioOf(c.FullRatio)
 	if !recorded {
 		text = current.String()
-		if _, err := b.ceph(ctx, nil, "config-key", "set", fullRatioKey, text); err != nil {
+		if err := fk.client.Do(ctx, SetKey(fullRatioKey, text)); err != nil {
 			return err
 		}
 	}
@@ -82,10 +87,10 @@ func (b *reconciler) reconcileFullRatio(ctx context.Context, raise bool) error {
 		from, to = to, from
 	}
 	if current == from && from != to {
-		err = b.change(ctx, "osd", "set-full-ratio", to.String())
+		err = fk.cache.change(ctx, SetFullRatio(to.String()))
 	}
 	if err == nil && !raise {
-		_, err = b.ceph(ctx, nil, "config-key", "rm", fullRatioKey)
+		err = fk.client.Do(ctx, RemoveKey(fullRatioKey))
 	}
 	return err
 }

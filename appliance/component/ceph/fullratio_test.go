@@ -8,12 +8,12 @@ import (
 )
 
 // requestFullRatio publishes a placement with a new request to raise the full ratio.
-func (s *coordinator) requestFullRatio() {
+func (s *site) requestFullRatio() {
 	s.depart()
 	s.placement.FullRatio = &api.RaisedFullRatio{Until: time.Now().Add(api.FullRatioPeriod)}
 }
 
-func (s *coordinator) wantFullRatio(want float32, recorded string) {
+func (s *site) wantFullRatio(want float32, recorded string) {
 	s.t.Helper()
 	if s.settle(); s.maps.fullRatio != want || s.maps.normalRatio != recorded {
 		s.t.Fatalf("the full ratio is %v and the record %q, want %v and %q",
@@ -27,7 +27,7 @@ func TestFullRatio(t *testing.T) {
 		normal, raised float32
 		recorded       string
 	}{{0.95, 0.97, "0.95"}, {0.91, 0.93, "0.91"}, {0.96, 0.97, "0.96"}, {0.98, 0.98, "0.98"}} {
-		withCoordinator(t, three(), func(s *coordinator) {
+		withCoordinator(t, three(), func(s *site) {
 			s.maps.fullRatio = test.normal
 			s.wantFullRatio(test.normal, "")
 			for range 2 {
@@ -43,7 +43,7 @@ func TestFullRatio(t *testing.T) {
 }
 
 func TestFullRatioOfAdministratorIsKept(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.requestFullRatio()
 		s.wantFullRatio(0.97, "0.95")
 		s.maps.fullRatio = 0.96
@@ -57,7 +57,7 @@ func TestFullRatioOfAdministratorIsKept(t *testing.T) {
 // TestFullRatioCrash restarts the coordinator before each action of raising and of restoring.
 func TestFullRatioCrash(t *testing.T) {
 	for n, done := 0, false; !done; n++ {
-		withCoordinator(t, three(), func(s *coordinator) {
+		withCoordinator(t, three(), func(s *site) {
 			s.maps.fullRatio = 0.91
 			s.settle()
 			crash := func() (survived bool) {
@@ -77,7 +77,7 @@ func TestFullRatioCrash(t *testing.T) {
 }
 
 func TestReplacedCoordinatorKeepsFullRatio(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.depart()
 		s.placement.Clustered = true
 		old := s.placement

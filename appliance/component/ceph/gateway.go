@@ -21,6 +21,19 @@ import (
 	"roost/appliance/component"
 )
 
+// gatewayDaemon runs the object gateway of this host.
+type gatewayDaemon struct {
+	plan
+	Machine  Machine
+	client   *cephClient
+	cache    *statusCache
+	issued   *issuedKeys
+	services *services
+	dial     dialer
+	Now      func() time.Time
+	sanSteps []component.Step // steps that keep the site's virtual IPs in its certificate
+}
+
 // gatewayPort is the port of the object gateway (RGW).
 const gatewayPort = 7480
 
@@ -54,36 +67,39 @@ func objectPools() (list []poolSpec) {
 }
 
 // gatewaySteps returns the steps that start the gateway.
-func (b *reconciler) gatewaySteps() []component.Step {
-	steps := []component.Step{{Name: "certificate", Check: b.hasCertificate, Apply: b.requestCertificate}}
-	u := b.gatewayUnit()
-	steps = append(append(steps, b.sanSteps...),
-		component.Step{Name: "gateway zone", Check: b.mayStartGateway, Limit: 5 * time.Minute},
-		b.startAs(u, "gateway", time.Minute, gateway(b.node)),
-		b.once(u, component.Step{
+func (gw *gatewayDaemon) gatewaySteps() []component.Step {
+	steps := []component.Step{{Name: "certificate", Check: gw.hasCertificate, Apply: gw.requestCertificate}}
+	u := gatewayUnitOf(gw.plan)
+	steps = append(append(steps, gw.sanSteps...),
+		component.Step{Name: "gateway zone", Check: gw.mayStartGateway, Limit: 5 * time.Minute},
+		gw.services.startAs(u, "gateway", time.Minute, gateway(gw.node)),
+		gw.services.once(u, component.Step{
 			Name:  "gateway API",
-			Check: func(ctx context.Context) error { _, err := b.probeGateway(ctx, false); return err },
+			Check: func(ctx context.Context) error { _, err := gw.probeGateway(ctx, false); return err },
 			Limit: 2 * time.Minute,
 		}),
-		b.once(u, component.Step{Name: "gateway user", Check: b.hasGatewayUser, Apply: b.createGatewayUser}))
-	if b.coordinates {
-		steps = append(steps, b.once(u, component.Step{Name: "other gateways", Check: b.hasZone, Apply: b.recordZone}))
+		gw.services.once(u, component.Step{Name: "gateway user", Check: gw.hasGatewayUser,
+			Apply: gw.createGatewayUser}))
+	if gw.coordinates {
+		steps = append(steps, gw.services.once(u,
+			component.Step{Name: "other gateways", Check: gw.hasZone, Apply: gw.recordZone}))
 	}
 	return steps
 }
 
 // mayStartGateway returns nil unless the coordinator's gateway has yet to create the zone. Gateways that start
 // together could each create their own.
-func (b *reconciler) mayStartGateway(ctx context.Context) error {
-	if state, err := b.Machine.UnitState(ctx, b.gatewayUnit().Name); b.coordinates || err != nil || state == "active" {
+func (gw *gatewayDaemon) mayStartGateway(ctx context.Context) error {
+	if state, err := gw.Machine.UnitState(ctx, gatewayUnitOf(gw.plan).Name); gw.coordinates || err != nil ||
+		state == "active" {
 		return err
 	}
-	return b.hasZone(ctx)
+	return gw.hasZone(ctx)
 }
 
 // hasZone checks the application metadata of the gateway's root pool, which records that the zone exists.
-func (b *reconciler) hasZone(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
+func (gw *gatewayDaemon) hasZone(ctx context.Context) error {
+	c, err := gw.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
@@ -95,68 +111,62 @@ func (b *reconciler) hasZone(ctx context.Context) error {
 	return errors.New("the first gateway has not created its zone yet")
 }
 
-func (b *reconciler) recordZone(ctx context.Context) error {
-	b.invalidate()
-	_, err := b.ceph(ctx, nil, "osd", "pool", "application", "set", poolZones, "rgw", "zone", "default")
-	return err
+func (gw *gatewayDaemon) recordZone(ctx context.Context) error {
+	gw.cache.invalidate()
+	return gw.client.Do(ctx, SetApplicationKey(poolZones, "rgw", "zone", "default"))
 }
 
-// gatewayUnit returns the gateway's service. Multisite sync is off, because there is only one zone. A quarter of
+// gatewayUnitOf returns the gateway's service. Multisite sync is off, because there is only one zone. A quarter of
 // the default number of threads suits a host that it shares.
-func (p plan) gatewayUnit() component.Unit {
+func gatewayUnitOf(p plan) component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile},
 		Name:  "ceph-radosgw@" + p.node + ".service", Description: "Ceph object gateway " + p.node,
-		Head: p.afterMonitor(),
+		Head: afterMonitor(p.node),
 		Credentials: [][2]string{{"keyring", runDir + "/gateway.keyring"}, {"certificate", keyDir + "/" + gatewayCert},
 			{"key", keyDir + "/" + gatewayKey}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"TimeoutStopSec=15", // it does not stop while its pools are unavailable
 			"ExecStart=/usr/bin/radosgw --foreground --name "+gateway(p.node)+
 				" --keyring %d/keyring --rgw-enable-apis=s3 --rgw-run-sync-thread=false --rgw-thread-pool-size=128"+
-				` "--rgw-frontends=beast ssl_endpoint=`+p.endpoint()+
+				` "--rgw-frontends=beast ssl_endpoint=`+gatewayEndpoint(p)+
 				` ssl_certificate=%d/certificate ssl_private_key=%d/key"`),
 	}
 }
 
-// endpoint returns the gateway's ADDRESS:PORT.
-func (p plan) endpoint() string {
+// gatewayEndpoint returns the gateway's ADDRESS:PORT.
+func gatewayEndpoint(p plan) string {
 	return net.JoinHostPort(p.own.String(), strconv.Itoa(gatewayPort))
 }
 
-func (b *reconciler) read(name string) []byte {
-	content, err := b.Keys.Read(name)
-	if err != nil {
-		return nil // treated as missing
-	}
-	return content
-}
-
-func (b *reconciler) hasCertificate(context.Context) error {
-	if err := certificate.Usable(b.read(gatewayCert), b.read(gatewayKey), b.read(siteRoot), b.own.String(),
-		b.Now()); err != nil {
+func (gw *gatewayDaemon) hasCertificate(context.Context) error {
+	if err := certificate.Usable(gw.issued.read(gatewayCert), gw.issued.read(gatewayKey), gw.issued.read(siteRoot),
+		gw.own.String(),
+		gw.Now()); err != nil {
 		return fmt.Errorf("certificate of the object gateway: %w", err)
 	}
 	return nil
 }
 
 // requestCertificate generates a key and requests a certificate for it from the site.
-func (b *reconciler) requestCertificate(ctx context.Context) error {
+func (gw *gatewayDaemon) requestCertificate(ctx context.Context) error {
 	key, request, err := certificate.NewRequest()
 	if err != nil {
 		return err
 	}
-	material, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: map[string]string{certGateway: request}})
+	material, err := gw.issued.Join(ctx, api.CredentialRequest{Schema: 1,
+		Requests: map[string]string{certGateway: request}})
 	if err != nil {
 		return err
 	}
-	return errors.Join(b.Keys.Write(siteRoot, []byte(material.Authorities["site"])), b.Keys.Write(gatewayKey, key),
-		b.Keys.Write(gatewayCert, []byte(material.Certificates[certGateway])))
+	return errors.Join(gw.issued.Files.Write(siteRoot, []byte(material.Authorities["site"])),
+		gw.issued.Files.Write(gatewayKey, key),
+		gw.issued.Files.Write(gatewayCert, []byte(material.Certificates[certGateway])))
 }
 
 // hasGatewayUser returns nil if the first user can authenticate to the gateway.
-func (b *reconciler) hasGatewayUser(ctx context.Context) error {
-	status, err := b.probeGateway(ctx, true)
+func (gw *gatewayDaemon) hasGatewayUser(ctx context.Context) error {
+	status, err := gw.probeGateway(ctx, true)
 	if err == nil && status != http.StatusOK {
 		err = fmt.Errorf("the object gateway rejects user %s: %s", gatewayUser, http.StatusText(status))
 	}
@@ -166,51 +176,51 @@ func (b *reconciler) hasGatewayUser(ctx context.Context) error {
 var errGatewayUser = errors.New("cannot read the user of the object gateway")
 
 // createGatewayUser creates the first user.
-func (b *reconciler) createGatewayUser(ctx context.Context) error {
-	if err := b.syncGatewayKeys(ctx); !errors.Is(err, errGatewayUser) { // it exists, with other keys
+func (gw *gatewayDaemon) createGatewayUser(ctx context.Context) error {
+	if err := gw.syncGatewayKeys(ctx); !errors.Is(err, errGatewayUser) { // it exists, with other keys
 		return err
 	}
-	keys, err := b.keys()
+	keys, err := gw.issued.keys()
 	if err != nil {
 		return err
 	}
-	return b.putGatewayUser(ctx, map[string]any{
+	return gw.putGatewayUser(ctx, map[string]any{
 		"user_id": gatewayUser, "display_name": "operators of the site", "max_buckets": 0,
-		"op_mask": "read, write, delete", "type": "rgw", "keys": b.gatewayKeys(keys),
+		"op_mask": "read, write, delete", "type": "rgw", "keys": gw.gatewayKeys(keys),
 	})
 }
 
 // putGatewayUser writes the first user. Its secrets are passed on standard input, so other processes cannot see them.
-func (b *reconciler) putGatewayUser(ctx context.Context, data any) error {
+func (gw *gatewayDaemon) putGatewayUser(ctx context.Context, data any) error {
 	text, err := json.Marshal(map[string]any{"key": "user:" + gatewayUser, "data": data})
 	if err != nil {
 		return err
 	}
-	if _, err := b.Machine.Run(ctx, text, "radosgw-admin", "metadata", "put", "user:"+gatewayUser); err != nil {
+	if _, err := gw.Machine.Run(ctx, text, "radosgw-admin", "metadata", "put", "user:"+gatewayUser); err != nil {
 		return fmt.Errorf("cannot write the user of the object gateway: %w", err)
 	}
 	return nil
 }
 
 // probeGateway sends an anonymous request, or one signed as the first user, and returns the response status.
-func (b *reconciler) probeGateway(ctx context.Context, signed bool) (int, error) {
+func (gw *gatewayDaemon) probeGateway(ctx context.Context, signed bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+b.endpoint()+"/", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+gatewayEndpoint(gw.plan)+"/", nil)
 	if err != nil {
 		return 0, fmt.Errorf("cannot query the object gateway: %w", err)
 	}
 	if signed {
-		keys, err := b.keys()
+		keys, err := gw.issued.keys()
 		if err != nil {
 			return 0, err
 		}
-		sign(request, keys[secretAccess], keys[secretSecret], b.Now())
+		sign(request, keys[secretAccess], keys[secretSecret], gw.Now())
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(b.read(siteRoot))
+	roots.AppendCertsFromPEM(gw.issued.read(siteRoot))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
-		DialContext: b.dial}
+		DialContext: gw.dial}
 	defer transport.CloseIdleConnections()
 	response, err := transport.RoundTrip(request)
 	if err != nil {

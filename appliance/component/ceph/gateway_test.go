@@ -119,7 +119,8 @@ func TestInterruptedGatewayKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &reconciler{Agent: &Agent{Machine: user, Keys: dir}, plan: plan{placement: &api.Placement{}}}
+	p := plan{placement: &api.Placement{}}
+	b := &gatewayDaemon{plan: p, Machine: user, issued: &issuedKeys{plan: p, Files: dir}}
 	err = b.syncGatewayKeys(t.Context())
 	if err != nil || !slices.Equal(user.keys, want) || !slices.Equal(user.index, []string{"FOREIGN", "SHARED"}) {
 		t.Errorf("the user has %v, and the index %v: %v", user.keys, user.index, err)

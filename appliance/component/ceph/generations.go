@@ -79,7 +79,7 @@ func (p plan) daemonGeneration(node string) int {
 }
 
 // selectKeys sets the plain names among a host's keys to the values of a generation, or to those of its daemons.
-func (p plan) selectKeys(keys map[string]string, generation int) {
+func selectKeys(p plan, keys map[string]string, generation int) {
 	daemons := []string{osdKeys, manager(p.node), metadata(p.node), gateway(p.node)}
 	for secret := range keys {
 		from := generation

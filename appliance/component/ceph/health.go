@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -28,54 +27,42 @@ func (a *Agent) Checks() []component.Check {
 }
 
 // checkContext returns the reconciler for a health check, and whether this host runs a manager.
-func (a *Agent) checkContext(c *spec.Config) (b *reconciler, manages bool, err error) {
+func (a *Agent) checkContext(c *spec.Config) (r *reconciler, manages bool, err error) {
 	p, err := a.plan(c)
 	if !p.manages {
 		err = nil // the steps report it
 	}
-	return &reconciler{Agent: a, plan: p}, p.manages, err
+	return a.reconciler(p), p.manages, err
 }
 
 // findHealth uses the status that the steps cache. Only the coordinator reports the state of the cluster. Every
 // manager's host reports that the monitors do not respond, because the coordinator may have failed with them.
 func (a *Agent) findHealth(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, manages, err := a.checkContext(config)
+	r, manages, err := a.checkContext(config)
 	if err != nil || !manages {
 		return err
 	}
-	c, err := b.clusterStatus(ctx)
+	c, err := r.cache.clusterStatus(ctx)
 	if err != nil {
 		return fmt.Errorf("the monitors are not responding: %w", err)
 	}
-	if b.coordinates {
-		if b.plan.placement.Ceph.Stage != "" {
-			c = c.withoutUpgradeWarnings()
-		}
-		if held, _ := b.unrecoverable(c); len(held) > 0 || b.spec.SingleCopyWrites && len(c.pinned()) > 0 { // our flags
-			c = new(*c)
-			c.Health.Checks = maps.Clone(c.Health.Checks)
-			delete(c.Health.Checks, "OSD_FLAGS")
-		}
-		c.faults(f, b.spec.Files)
-		b.redundancyFaults(c, f)
-		b.recoveryFaults(c, f)
-		b.survivorFaults(c, f)
-		b.classFaults(c, f)
-		b.encryptionFaults(f)
+	if r.coordinates {
+		clusterFaults(r.plan, c, f)
+		a.coordinator.encryptionFaults(f)
 	}
 	return nil
 }
 
 // replicaFault returns the kind and text of an alarm if a tier has too few replicas or hosts.
-func (p plan) replicaFault(c *cluster) (kind, text string) {
-	t, hosts := p.target(c), c.storageHosts()
+func replicaFault(p plan, c tier) (kind, text string) {
+	t, hosts := targetOf(p, c), c.storageHosts()
 	switch short := cmp.Or(t.short, c.qualify(t.withRepair(t.checkPlaces(hosts), hosts, c.stored()))); {
 	case short != nil:
 		return "ceph-too-few-hosts", fmt.Sprintf("Ceph can keep only %d of %d replicas: %v",
 			min(t.copies, t.places(hosts)), p.spec.Copies, short)
 	case t.waiting != nil:
 		return "ceph-not-redundant", "the replicas cannot move to different hosts: " + t.waiting.Error()
-	case t.limit() > 1 && len(c.tier("", c.Pools).storageHosts()) > 1 && t.copies-t.limit() < minSize(t.copies):
+	case t.limit() > 1 && len(allHosts(c.cluster)) > 1 && t.copies-t.limit() < minSize(t.copies):
 		return "ceph-not-redundant", c.qualify(fmt.Errorf(
 			"%d replicas are on %d hosts, so I/O can stop with one of them; add a host with disks",
 			t.copies, len(hosts))).Error()
@@ -84,10 +71,10 @@ func (p plan) replicaFault(c *cluster) (kind, text string) {
 }
 
 // redundancyFaults adds the conditions that reduce the cluster's ability to survive the loss of a host.
-func (b *reconciler) redundancyFaults(c *cluster, f *component.Faults) {
+func redundancyFaults(p plan, c *cluster, f *component.Faults) {
 	texts := map[string][]string{}
-	for _, tier := range b.tiers(c) {
-		if kind, text := b.replicaFault(tier); kind != "" {
+	for _, tier := range tiersOf(p, c) {
+		if kind, text := replicaFault(p, tier); kind != "" {
 			texts[kind] = append(texts[kind], text)
 		}
 	}
@@ -105,12 +92,12 @@ func (b *reconciler) redundancyFaults(c *cluster, f *component.Faults) {
 		f.Add("ceph-host-down", "ceph", component.Names{"HOST": down[0]},
 			"all OSDs are down on "+strings.Join(down, ", "))
 	}
-	if len(b.plan.placement.Managers.Members()) > 1 {
+	if len(p.placement.Managers.Members()) > 1 {
 		var missing []string
 		if c.Manager.Standbys == 0 {
 			missing = append(missing, "the manager has no standby")
 		}
-		if b.spec.Files && c.Files.ID > 0 && c.Files.Standbys == 0 {
+		if p.spec.Files && c.Files.ID > 0 && c.Files.Standbys == 0 {
 			missing = append(missing, "the metadata server has no standby")
 		}
 		if len(missing) > 0 {
@@ -158,13 +145,13 @@ func kindOf(code string) string {
 }
 
 // isCritical reports whether a health check means that users cannot access data.
-func (c healthCheck) isCritical(code, kind string) bool {
+func isCritical(c healthCheck, code, kind string) bool {
 	return code == "OSD_FULL" || code == "OBJECT_UNFOUND" || kind == "ceph-other" && c.Severity == "HEALTH_ERR"
 }
 
-// faults adds one condition per alarm kind, which quotes all of its health checks. hasFiles is whether the site has
-// CephFS.
-func (c *cluster) faults(f *component.Faults, hasFiles bool) {
+// addHealthChecks adds one condition per alarm kind, which quotes all of its health checks. hasFiles is whether the
+// site has CephFS.
+func addHealthChecks(c *cluster, f *component.Faults, hasFiles bool) {
 	texts, critical := map[string][]string{}, map[string]bool{}
 	for _, code := range sorted(c.Health.Checks) {
 		check, kind := c.Health.Checks[code], kindOf(code)
@@ -175,7 +162,7 @@ func (c *cluster) faults(f *component.Faults, hasFiles bool) {
 			continue
 		}
 		texts[kind] = append(texts[kind], check.Summary.Message)
-		critical[kind] = critical[kind] || check.isCritical(code, kind)
+		critical[kind] = critical[kind] || isCritical(check, code, kind)
 	}
 	// Ceph itself waits a minute before it warns of this.
 	if _, warned := c.Health.Checks["PG_AVAILABILITY"]; !warned && c.reachable() != nil {
@@ -194,100 +181,112 @@ func (c *cluster) faults(f *component.Faults, hasFiles bool) {
 
 // findDisks detects OSDs of this host that are not running, or not up and in, and disks that need an operator.
 func (a *Agent) findDisks(ctx context.Context, config *spec.Config, f *component.Faults) error {
-	b, _, err := a.checkContext(config)
+	r, _, err := a.checkContext(config)
 	if err != nil {
 		return err
 	}
-	notes, err := a.records()
+	checks := &diskChecks{
+		plan: r.plan, osds: r.osds, inventory: r.inventory, records: a.records, cache: a.cache, issued: r.issued,
+		DiskName: a.DiskName, Retirements: a.loop.retirements,
+	}
+	return checks.find(ctx, f)
+}
+
+// diskChecks detects the faults of this host's disks and OSDs.
+type diskChecks struct {
+	plan
+	osds        *osdDaemons
+	inventory   *inventory
+	records     *recordStore
+	cache       *statusCache
+	issued      *issuedKeys
+	DiskName    func(path string) string // name of a disk in alarms; nil: its base name
+	Retirements func() []api.Operation   // see [remover.retireDisks]
+}
+
+// find detects OSDs that are not running, or not up and in, and disks that need an operator.
+func (dc *diskChecks) find(ctx context.Context, f *component.Faults) error {
+	notes, err := dc.records.all()
 	if err != nil {
 		return err
 	}
-	cached := a.cachedStatus()
+	cached := dc.cache.cachedStatus()
 	for _, uuid := range sorted(notes) {
 		o := notes[uuid]
-		entity := f.Host + "/disk/" + a.diskName(o.Path)
+		entity := f.Host + "/disk/" + dc.diskName(o.Path)
 		isGone := func(d spec.CephDisk) bool { return d.Path == o.Path && d.Gone }
-		if slices.ContainsFunc(b.spec.On(b.node), isGone) || !o.Created || o.Retired {
+		if slices.ContainsFunc(dc.spec.On(dc.node), isGone) || !o.Created || o.Retired {
 			continue // acknowledged as gone, still being created, or being purged
 		}
-		state, err := a.Machine.UnitState(ctx, o.unit().Name)
+		state, err := dc.osds.Machine.UnitState(ctx, o.unit().Name)
 		if err != nil {
 			return err
 		}
-		if state != "active" && o.Encrypted && !a.hasDiskKey() {
-			f.Add("disk-locked", entity, nil, b.node+": the site has not issued the key of disk "+o.Path)
+		if state != "active" && o.Encrypted && !dc.issued.hasDiskKey() {
+			f.Add("disk-locked", entity, nil, dc.node+": the site has not issued the key of disk "+o.Path)
 		}
-		down := a.checkService(ctx, &o)
+		down := dc.osds.checkService(ctx, &o)
 		if down == nil && cached != nil {
-			down = cached.checkOSD(&o)
+			down = checkOSD(cached, &o)
 		}
 		if down != nil {
-			f.Add("ceph-disk-down", entity, nil, b.node+": "+down.Error())
+			f.Add("ceph-disk-down", entity, nil, dc.node+": "+down.Error())
 		}
 	}
-	return b.diskFaults(cached, f)
+	return dc.diskFaults(cached, f)
 }
 
 // diskFaults adds the conditions of disks that have no OSD or cannot leave, and of OSDs that have no disk.
-func (b *reconciler) diskFaults(c *cluster, f *component.Faults) error {
-	if b.fsid() == "" {
+func (dc *diskChecks) diskFaults(c *cluster, f *component.Faults) error {
+	if dc.issued.fsid() == "" {
 		return nil // every OSD would count as that of another cluster
 	}
-	list, err := b.disks()
+	list, err := dc.inventory.disks()
 	if err != nil {
 		return err
 	}
-	entity := func(path string) string { return f.Host + "/disk/" + b.diskName(path) }
+	entity := func(path string) string { return f.Host + "/disk/" + dc.diskName(path) }
 	for _, d := range list {
 		if d.action == refuse && d.record == nil && d.found != nil {
-			f.Add("ceph-disk-refused", entity(d.Path), nil, b.node+": "+d.refused.Error())
+			f.Add("ceph-disk-refused", entity(d.Path), nil, dc.node+": "+d.refused.Error())
 		}
 	}
-	for _, o := range b.orphans(c, list) {
+	for _, o := range orphans(dc.plan, c, list) {
 		f.Add("ceph-disk-down", f.Host+"/disk/"+osdName(o.ID), nil, fmt.Sprintf(
-			"%s: no configured disk has OSD %d; list its disk, with gone: true if it is lost", b.node, o.ID))
+			"%s: no configured disk has OSD %d; list its disk, with gone: true if it is lost", dc.node, o.ID))
 	}
-	var retiring []api.Operation
-	b.update(func() { retiring = b.retiring })
-	for _, op := range retiring {
+	for _, op := range dc.Retirements() {
 		if op.Blocker != "" {
-			f.Add("ceph-retire-blocked", entity(strings.TrimPrefix(op.Subject, b.node+":")), nil,
-				b.node+": "+op.Blocker)
+			f.Add("ceph-retire-blocked", entity(strings.TrimPrefix(op.Subject, dc.node+":")), nil,
+				dc.node+": "+op.Blocker)
 		}
 	}
 	return nil
 }
 
-// hasDiskKey reports whether the site has issued this host's disk encryption key since the daemon started.
-func (a *Agent) hasDiskKey() bool {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	return a.diskKey != nil
-}
-
 // diskName returns the name of a disk in alarms. It is also called while the disk is present, so DiskName can cache
 // it.
-func (a *Agent) diskName(path string) string {
-	if a.DiskName != nil {
-		return a.DiskName(path)
+func (dc *diskChecks) diskName(path string) string {
+	if dc.DiskName != nil {
+		return dc.DiskName(path)
 	}
 	return filepath.Base(path)
 }
 
 // findObjects returns an error if the S3 gateway does not respond.
 func (a *Agent) findObjects(ctx context.Context, config *spec.Config, _ *component.Faults) error {
-	b, control, err := a.checkContext(config)
-	if err == nil && control && b.spec.Objects {
-		_, err = b.probeGateway(ctx, false)
+	r, control, err := a.checkContext(config)
+	if err == nil && control && r.spec.Objects {
+		_, err = r.gateway.probeGateway(ctx, false)
 	}
 	return err
 }
 
 // findCertificates detects an overdue renewal of the gateway's certificate.
 func (a *Agent) findCertificates(_ context.Context, config *spec.Config, f *component.Faults) error {
-	b, control, err := a.checkContext(config)
-	if err == nil && control && b.spec.Objects {
-		f.Certificates(name, map[string][]byte{certGateway: b.read(gatewayCert)})
+	r, control, err := a.checkContext(config)
+	if err == nil && control && r.spec.Objects {
+		f.Certificates(name, map[string][]byte{certGateway: r.issued.read(gatewayCert)})
 	}
 	return err
 }

@@ -90,12 +90,12 @@ func TestHealth(t *testing.T) {
 		if err := json.Unmarshal([]byte(text), c); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		c.faults(f, true)
+		addHealthChecks(c, f, true)
 		if got := strings.TrimSuffix(componenttest.Lines(t, f.Conditions()), "\n"); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 		f = &component.Faults{}
-		if c.faults(f, false); name == "no files" && len(f.Conditions()) > 0 {
+		if addHealthChecks(c, f, false); name == "no files" && len(f.Conditions()) > 0 {
 			t.Errorf("a site without the file system misses it: %v", f.Conditions())
 		}
 	}
@@ -123,9 +123,10 @@ func TestChecks(t *testing.T) {
 		if got := run(config); got != "" {
 			t.Errorf("a cluster that works has %s", got)
 		}
-		h.DiskName = func(path string) string { return "S6XNNS0T" + path[len(path)-1:] }
+		diskName := func(path string) string { return "S6XNNS0T" + path[len(path)-1:] }
+		h.DiskName = diskName
 		w.units["ceph-osd@0.service"] = "activating"
-		notes, err := h.records()
+		notes, err := w.records().all()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -134,9 +135,11 @@ func TestChecks(t *testing.T) {
 		if got := run(config); !strings.HasPrefix(got, down+"osd.0 of disk "+path+" keeps failing") {
 			t.Errorf("without disk %s there is %s", path, got)
 		}
-		o, key := notes[w.osds[0].UUID], h.diskKey
-		o.Encrypted, h.diskKey = true, nil
-		if err := h.saveRecord(&o); err != nil {
+		o := notes[w.osds[0].UUID]
+		o.Encrypted = true
+		h = w.host() // a new daemon has no key
+		h.DiskName = diskName
+		if err := w.records().saveRecord(&o); err != nil {
 			t.Fatal(err)
 		}
 		locked := "critical disk-locked host/1/disk/" + h.DiskName(path) +
@@ -144,11 +147,14 @@ func TestChecks(t *testing.T) {
 		if got := run(config); !strings.HasPrefix(got, locked) {
 			t.Errorf("without the key of disk %s there is %s", path, got)
 		}
-		if h.diskKey = []byte("key"); strings.Contains(run(config), "disk-locked") {
+		if err := h.Steps(config)[0].Apply(t.Context()); err != nil { // it fetches the keys
+			t.Fatal(err)
+		}
+		if strings.Contains(run(config), "disk-locked") {
 			t.Error("the site has given the key, and the disk counts as locked")
 		}
-		o.Encrypted, h.diskKey = false, key
-		if err := h.saveRecord(&o); err != nil {
+		o.Encrypted = false
+		if err := w.records().saveRecord(&o); err != nil {
 			t.Fatal(err)
 		}
 		w.units["ceph-osd@0.service"], w.osds[0].Up = "active", 0

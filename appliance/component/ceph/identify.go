@@ -12,7 +12,7 @@ import (
 // OSDs returns the UUIDs of the OSDs that this host has created or adopted, and of the cluster's former OSDs on the
 // disks of its configuration. c may be nil.
 func (a *Agent) OSDs(c *spec.Ceph) (uuids []string, err error) {
-	records, err := a.records()
+	records, err := a.records.all()
 	for uuid, o := range records {
 		if o.Created {
 			uuids = append(uuids, uuid)
@@ -43,6 +43,6 @@ func labelOf(path string) *label {
 }
 
 // encrypts reports whether a new OSD on a disk is encrypted.
-func (a *Agent) encrypts(d spec.CephDisk) bool {
-	return d.Encrypt || a.EncryptsAll != nil && a.EncryptsAll()
+func (inv *inventory) encrypts(d spec.CephDisk) bool {
+	return d.Encrypt || inv.EncryptsAll != nil && inv.EncryptsAll()
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // isolate publishes a placement with one isolation, runs the host, and reports whether it has completed the stage.
-func (s *coordinator) isolate(name string, stage api.State, addresses ...string) (complete bool) {
+func (s *site) isolate(name string, stage api.State, addresses ...string) (complete bool) {
 	s.depart()
 	s.placement.Isolations = []api.Isolation{
 		{Fence: "f", Host: "id-" + name, Name: name, State: stage, Addresses: addresses},
@@ -20,7 +20,7 @@ func (s *coordinator) isolate(name string, stage api.State, addresses ...string)
 }
 
 func TestIsolation(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.grow(2)
 		for _, s.maps.behind = range []bool{true, false} {
 			if s.isolate("b", api.Blocklisting, "10.77.0.3", "fd00::3") == s.maps.behind || len(s.maps.ranges) != 2 {
@@ -57,7 +57,7 @@ func TestIsolation(t *testing.T) {
 
 // TestBlocklistedStart boots the only coordinator while it is blocklisted, with the placement from before that.
 func TestBlocklistedStart(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		if err := s.changeRange("add", "10.77.0.2/32"); err != nil {
 			t.Fatal(err)
 		}

@@ -147,10 +147,10 @@ func TestLook(t *testing.T) {
 		if !errors.Is(err, test.err) || err == nil && got.String() != test.want {
 			t.Errorf("%s: got %s, %v", name, &got, err)
 		}
-		if name == "the same, and marked" && !got.is(&osd{UUID: uuid}) {
+		if name == "the same, and marked" && !(&osd{UUID: uuid}).isOn(&got) {
 			t.Errorf("encrypting it was cut, and it is no more known: %+v", got)
 		}
-		if name == "encrypted" && !got.is(&osd{UUID: uuid, Created: true}) {
+		if name == "encrypted" && !(&osd{UUID: uuid, Created: true}).isOn(&got) {
 			t.Errorf("got %+v", got.osd)
 		}
 	}

@@ -10,6 +10,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
+// laggyGroups unblocks laggy placement groups.
+type laggyGroups struct {
+	*term
+	repeered *time.Time // last markdown
+}
+
 const (
 	repeerInterval = 3 * time.Minute // keeps an OSD below the five markdowns in ten minutes after which it exits
 	maxRepeers     = 8               // placement groups in one pass, each with a process of ceph
@@ -18,49 +24,48 @@ const (
 // passLaggy works around https://tracker.ceph.com/issues/61650. If the read lease of a placement group with one OSD
 // expires, Ceph 18 blocks its I/O until it peers again. ceph pg repeer needs a second OSD, so this marks the OSD down
 // where it may, and the OSD returns immediately.
-func (b *reconciler) passLaggy(ctx context.Context) error {
-	if c := b.cachedStatus(); c == nil || !c.any("laggy") || c.Health.Checks["SLOW_OPS"].Severity == "" {
+func (lg *laggyGroups) passLaggy(ctx context.Context) error {
+	if c := lg.cache.cachedStatus(); c == nil || !c.any("laggy") || c.Health.Checks["SLOW_OPS"].Severity == "" {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout) // a fence must not wait for a lost manager
 	defer cancel()
-	var dump struct {
-		Groups []groupMapping `json:"pg_stats"`
-	}
-	var current osdMap
-	if err := b.query(ctx, &dump, "pg", "dump", "pgs_brief"); err != nil {
+	all, err := lg.client.Groups(ctx)
+	if err != nil {
 		return err
 	}
-	if err := b.query(ctx, &current, "osd", "dump"); err != nil {
+	current, err := lg.client.OSDMap(ctx)
+	if err != nil {
 		return err
 	}
-	ids, groups := current.stuck(dump.Groups)
+	ids, groups := stuck(current, all)
 	if len(groups) > 0 {
-		return b.repeer(ctx, groups[:min(len(groups), maxRepeers)])
+		return lg.repeer(ctx, groups[:min(len(groups), maxRepeers)])
 	}
-	if len(ids) == 0 || b.Now().Sub(b.repeered).Abs() < repeerInterval {
+	if len(ids) == 0 || lg.Now().Sub(*lg.repeered).Abs() < repeerInterval {
 		return nil
 	}
-	if b.repeered = b.Now(); b.Log != nil {
-		b.Log.Warn("marking OSDs down to unblock their laggy placement groups", "osds", ids)
+	*lg.repeered = lg.Now()
+	if lg.Log != nil {
+		lg.Log.Warn("marking OSDs down to unblock their laggy placement groups", "osds", ids)
 	}
-	return b.change(ctx, append([]string{"osd", "down"}, ids...)...)
+	return lg.cache.change(ctx, MarkDown(ids))
 }
 
-func (b *reconciler) repeer(ctx context.Context, groups []string) error {
-	if b.Log != nil {
-		b.Log.Warn("forcing laggy placement groups to peer again", "groups", groups)
+func (lg *laggyGroups) repeer(ctx context.Context, groups []string) error {
+	if lg.Log != nil {
+		lg.Log.Warn("forcing laggy placement groups to peer again", "groups", groups)
 	}
 	var commands errgroup.Group // each waits for a commit of the monitors
 	for _, id := range groups {
-		commands.Go(func() error { return b.change(ctx, "pg", "repeer", id) })
+		commands.Go(func() error { return lg.cache.change(ctx, Repeer(id)) })
 	}
 	return commands.Wait()
 }
 
 // stuck returns the OSDs that serve a laggy placement group alone, and may be marked down. Those of a survivor, which
 // have the flag nodown, must stay up once the other server has returned, so it returns their placement groups instead.
-func (m osdMap) stuck(all []groupMapping) (ids, groups []string) {
+func stuck(m osdMap, all []groupMapping) (ids, groups []string) {
 	others := slices.ContainsFunc(m.OSDs, func(o member) bool { return o.Up == 1 && !o.hasNodown() })
 	for _, o := range m.OSDs {
 		var laggy []string

@@ -24,7 +24,7 @@ func TestLaggyGroups(t *testing.T) {
 		"all would stay down":  {laggy, []int{0}, "", "noup,sortbitwise", 1, ""},
 	} {
 		m := osdMap{Flags: test.flags, OSDs: []member{{Up: 1, State: []string{test.flag}}, {ID: 1, Up: test.otherUp}}}
-		ids, groups := m.stuck([]groupMapping{{ID: "1.0", State: test.state, Acting: test.acting}})
+		ids, groups := stuck(m, []groupMapping{{ID: "1.0", State: test.state, Acting: test.acting}})
 		if strings.Join(append(ids, groups...), " ") != test.want {
 			t.Errorf("%s: marks %q down and repeers %q, want %q", name, ids, groups, test.want)
 		}

@@ -35,13 +35,13 @@ func (l *ledger) add(addresses []netip.Addr) (changed bool) {
 	return changed
 }
 
-func (b *reconciler) readLedger(ctx context.Context) (*ledger, error) {
-	var dump map[string]string
-	if err := b.query(ctx, &dump, "config-key", "dump", ledgerKey); err != nil {
+func (t *term) readLedger(ctx context.Context) (*ledger, error) {
+	text, found, err := t.client.ReadKey(ctx, ledgerKey)
+	if err != nil {
 		return nil, err
 	}
 	l := &ledger{Weights: map[string]int{}}
-	if text, ok := dump[ledgerKey]; ok {
+	if found {
 		if err := json.Unmarshal([]byte(text), l); err != nil {
 			return nil, fmt.Errorf("cannot read the key %s of Ceph: %w", ledgerKey, err)
 		}
@@ -49,38 +49,38 @@ func (b *reconciler) readLedger(ctx context.Context) (*ledger, error) {
 	return l, nil
 }
 
-func (b *reconciler) writeLedger(ctx context.Context, l *ledger) error {
+func (t *term) writeLedger(ctx context.Context, l *ledger) error {
 	text, err := json.Marshal(l)
 	if err == nil {
-		_, err = b.ceph(ctx, text, "config-key", "set", ledgerKey, "--in-file", "-")
+		err = t.client.WriteKey(ctx, ledgerKey, text)
 	}
 	return err
 }
 
 // checkLedger returns an error if a coordinator with a newer placement has taken over. A controller that was cut off
 // or forgotten still takes itself for the coordinator, and would apply its outdated configuration.
-func (b *reconciler) checkLedger(l *ledger) (epoch int64, err error) {
-	if epoch = b.EpochOf(b.placement); l.Epoch > epoch || l.Epoch == epoch && l.Revision > b.placement.Revision {
+func (t *term) checkLedger(l *ledger) (epoch int64, err error) {
+	if epoch = t.EpochOf(t.placement); l.Epoch > epoch || l.Epoch == epoch && l.Revision > t.placement.Revision {
 		return 0, errors.New("another controller coordinates Ceph, with a newer placement than this host has")
 	}
 	return epoch, nil
 }
 
 // claimLedger returns the ledger, after it has recorded this coordinator's placement in it.
-func (b *reconciler) claimLedger(ctx context.Context) (*ledger, error) {
-	l, err := b.readLedger(ctx)
+func (t *term) claimLedger(ctx context.Context) (*ledger, error) {
+	l, err := t.readLedger(ctx)
 	if err != nil {
 		return nil, err
 	}
-	epoch, err := b.checkLedger(l)
-	if p := b.placement; err == nil && (l.Epoch != epoch || l.Revision != p.Revision) &&
+	epoch, err := t.checkLedger(l)
+	if p := t.placement; err == nil && (l.Epoch != epoch || l.Revision != p.Revision) &&
 		(p.Clustered || l.Revision > 0 || len(p.Departures)+len(p.Isolations) > 0) {
 		if l.Revision == 0 { // a rebuild from the OSDs loses the ledger, but keeps the blocklist
 			l.Blocklist = blocklisted(p)
 		}
-		l.add(b.isolatedAddresses(true)) // saves a write while workloads wait
+		l.add(isolatedAddresses(t.plan, true)) // saves a write while workloads wait
 		l.Epoch, l.Revision = epoch, p.Revision
-		err = b.writeLedger(ctx, l)
+		err = t.writeLedger(ctx, l)
 	}
 	return l, err
 }
@@ -98,27 +98,27 @@ func blocklisted(p *api.Placement) (list []string) {
 }
 
 // checkCoordinator returns nil if this host may change pools and options.
-func (b *reconciler) checkCoordinator(ctx context.Context) error {
-	if !b.placement.Clustered {
+func (t *term) checkCoordinator(ctx context.Context) error {
+	if !t.placement.Clustered {
 		return nil
 	}
-	l, err := b.readLedger(ctx)
+	l, err := t.readLedger(ctx)
 	if err == nil {
-		_, err = b.checkLedger(l)
+		_, err = t.checkLedger(l)
 	}
 	return err
 }
 
 // coordinate runs commands that change the cluster, unless this host has been replaced as the coordinator.
-func (b *reconciler) coordinate(ctx context.Context, commands [][]string) error {
+func (t *term) coordinate(ctx context.Context, commands []Command) error {
 	if len(commands) == 0 {
 		return nil
 	}
-	if err := b.checkCoordinator(ctx); err != nil {
+	if err := t.checkCoordinator(ctx); err != nil {
 		return err
 	}
-	for _, args := range commands {
-		if err := b.change(ctx, args...); err != nil {
+	for _, command := range commands {
+		if err := t.cache.change(ctx, command); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,8 @@ import (
 	"roost/appliance/spec"
 )
 
-// coordinator is the host "one" with its steps and its loop, in a world with other hosts' OSDs.
-type coordinator struct {
+// site is the host "one" with its steps and its loop, in a world with other hosts' OSDs.
+type site struct {
 	*world
 	h         *Agent
 	config    *spec.Config
@@ -28,9 +28,9 @@ type coordinator struct {
 }
 
 // withCoordinator runs a test on a cluster that was brought up with a configuration.
-func withCoordinator(t *testing.T, config *spec.Config, test func(*coordinator)) {
+func withCoordinator(t *testing.T, config *spec.Config, test func(*site)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &coordinator{world: newWorld(t), config: config, placement: placedOn("id-one")()}
+		s := &site{world: newWorld(t), config: config, placement: placedOn("id-one")()}
 		s.reboot()
 		if err := s.ensure(s.h, config); err != nil {
 			t.Fatal(err)
@@ -40,13 +40,13 @@ func withCoordinator(t *testing.T, config *spec.Config, test func(*coordinator))
 }
 
 // reboot starts a new daemon.
-func (s *coordinator) reboot() {
+func (s *site) reboot() {
 	s.h, s.left = s.host(), -1
 	s.h.Placement = func() *api.Placement { return s.placement }
 }
 
 // run runs the steps and then the loop for two minutes, and returns the report and the error of the steps.
-func (s *coordinator) run() (status api.ServiceStatus, err error) {
+func (s *site) run() (status api.ServiceStatus, err error) {
 	time.Sleep(time.Minute) // the cached status expires
 	_ = s.ensure(s.h, s.config)
 	ctx, cancel := context.WithTimeout(s.t.Context(), 2*time.Minute)
@@ -60,7 +60,7 @@ func (s *coordinator) run() (status api.ServiceStatus, err error) {
 }
 
 // settle is run for a site whose steps must succeed.
-func (s *coordinator) settle() api.ServiceStatus {
+func (s *site) settle() api.ServiceStatus {
 	s.t.Helper()
 	status, err := s.run()
 	if err != nil {
@@ -70,23 +70,20 @@ func (s *coordinator) settle() api.ServiceStatus {
 }
 
 // depart publishes a placement with these departures.
-func (s *coordinator) depart(list ...api.Departure) {
+func (s *site) depart(list ...api.Departure) {
 	s.placement = s.placement.Clone()
 	s.placement.Revision++
 	s.placement.Departures = list
 }
 
-func (s *coordinator) alarms() string {
+func (s *site) alarms() string {
 	f := &component.Faults{Host: "host/1", Node: "one", Now: time.Now()}
-	for _, find := range []func(context.Context, *spec.Config, *component.Faults) error{s.h.findHealth, s.h.findDisks} {
-		if err := find(s.t.Context(), s.config, f); err != nil {
-			s.t.Fatal(err)
-		}
-	}
+	s.runCheck(s.h, "ceph", s.config, f)
+	s.runCheck(s.h, "ceph-disks", s.config, f)
 	return componenttest.Lines(s.t, f.Conditions())
 }
 
-func (s *coordinator) wantAlarm(parts ...string) {
+func (s *site) wantAlarm(parts ...string) {
 	s.t.Helper()
 	got := s.alarms()
 	for _, part := range parts {
@@ -100,7 +97,7 @@ func (s *coordinator) wantAlarm(parts ...string) {
 }
 
 // grow adds hosts b, c and so on with one OSD each.
-func (s *coordinator) grow(hosts int) api.ServiceStatus {
+func (s *site) grow(hosts int) api.ServiceStatus {
 	for i := range hosts {
 		s.addOSDs(string(rune('b'+i)), fmt.Sprintf("10.77.0.%d", 3+i), 1)
 	}
@@ -108,8 +105,8 @@ func (s *coordinator) grow(hosts int) api.ServiceStatus {
 }
 
 // idOf returns the ID of the OSD on a disk.
-func (s *coordinator) idOf(path string) (id int) {
-	found, err := s.h.inspectDisk(path)
+func (s *site) idOf(path string) (id int) {
+	found, err := s.inspectDisk(path)
 	if err != nil || found.osd == nil {
 		s.t.Fatalf("disk %s has %v: %v", path, found, err)
 	}
@@ -117,7 +114,7 @@ func (s *coordinator) idOf(path string) (id int) {
 	return id
 }
 
-func (s *coordinator) rules() (list []int) {
+func (s *site) rules() (list []int) {
 	for _, p := range s.pools {
 		list = append(list, p.Rule)
 	}
@@ -132,7 +129,7 @@ func threePools() *spec.Config {
 
 // TestGrow moves one pool at a time, also those of others, but none with a rule of an operator.
 func TestGrow(t *testing.T) {
-	withCoordinator(t, threePools(), func(s *coordinator) {
+	withCoordinator(t, threePools(), func(s *site) {
 		s.maps.rules = []rule{{1, "own"}}
 		s.pools = append(s.pools, pool{Name: ".mgr", Size: 3, MinSize: 2},
 			pool{Name: "x", Rule: 1, Size: 3, MinSize: 2})
@@ -175,7 +172,7 @@ func TestGrow(t *testing.T) {
 
 // TestRemappedReplicas counts where the replicas are. With a host down, a placement group can stay remapped for ever.
 func TestRemappedReplicas(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.grow(2) // OSDs 0 to 2 are on the first host
 		s.groups = "active+clean+remapped"
 		for want, osds := range map[int][]int{1: {0, 3, 4}, 2: {0, 1, 3}, 3: {4}} {
@@ -192,7 +189,7 @@ func TestRemappedReplicas(t *testing.T) {
 func TestLaterHosts(t *testing.T) {
 	config := withDisks(spec.CephDisk{Host: "one", Path: "/dev/a"}, spec.CephDisk{Host: "b", Path: "/dev/a"},
 		spec.CephDisk{Host: "c", Path: "/dev/a"})
-	withCoordinator(t, config, func(s *coordinator) {
+	withCoordinator(t, config, func(s *site) {
 		s.wantAlarm("ceph-too-few-hosts ceph: Ceph can keep only 1 of 3 replicas: host b has no OSD yet")
 		s.groups, s.maps.remapped = "active+undersized+degraded+remapped+backfilling", []actingSet{{"0.0", []int{0}}}
 		if data := s.grow(2).Data; data.Replicas != 3 || data.MinReplicas != 1 || data.FailureDomain != "osd" {
@@ -213,7 +210,7 @@ func TestLaterHosts(t *testing.T) {
 
 // TestReplacedCoordinator has a controller return that still has its old placement and configuration.
 func TestReplacedCoordinator(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.depart()
 		s.placement.Clustered = true
 		old := s.placement
@@ -238,7 +235,7 @@ func leaving(disks ...spec.CephDisk) *spec.Config {
 }
 
 func TestRetire(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		id, fourth := s.idOf("/dev/a"), spec.CephDisk{Path: "/dev/d"}
 		s.setWeight(id, 12345)
 		s.config = leaving()
@@ -271,7 +268,7 @@ func TestRetire(t *testing.T) {
 
 // TestPurgedDiskReturns has a host come back with a disk whose OSD was purged in the meantime.
 func TestPurgedDiskReturns(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		id, before := s.idOf("/dev/a"), slices.Clone(s.disks["/dev/a"])
 		s.osds = slices.DeleteFunc(s.osds, func(m member) bool { return m.ID == id })
 		s.restart()
@@ -295,7 +292,7 @@ func TestPurgedDiskReturns(t *testing.T) {
 
 // TestGoneElsewhere marks a disk as gone that was moved to another host, and one that failed before a reinstallation.
 func TestGoneElsewhere(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		moved := s.idOf("/dev/a")
 		s.place(moved, "b")
 		delete(s.disks, "/dev/a")
@@ -327,7 +324,7 @@ func departureOf(host string, state api.State, addresses ...string) api.Departur
 }
 
 func TestDrain(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.grow(2)
 		s.depart(departureOf("b", api.Draining, "10.77.0.3"))
 		if ops := s.settle().Operations; len(ops) != 1 || !strings.Contains(ops[0].Blocker, "set copies: 2") ||
@@ -351,7 +348,7 @@ func TestDrain(t *testing.T) {
 }
 
 func TestBlocklist(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.grow(2)
 		for _, own := range []string{"10.77.0.9/32", "10.77.1.3/32"} { // of an operator
 			if err := s.changeRange("add", own); err != nil {
@@ -391,7 +388,7 @@ func TestBlocklist(t *testing.T) {
 }
 
 func TestLostLogMessage(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.maps.health = map[string]any{"SLOW_OPS": map[string]any{"severity": "HEALTH_WARN"}}
 		for _, test := range []struct {
 			operation string
@@ -413,7 +410,7 @@ func TestLostLogMessage(t *testing.T) {
 
 // TestBlocklistAfterRebuild lifts an entry that is older than the monitors' database.
 func TestBlocklistAfterRebuild(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.depart(departureOf("b", api.Removed, "10.77.0.3"))
 		s.settle()
 		s.maps.ledger = ""
@@ -429,26 +426,26 @@ func TestBlocklistAfterRebuild(t *testing.T) {
 func TestRemoveHost(t *testing.T) {
 	removing := departureOf("b", api.Removing, "10.77.0.3")
 	for name, test := range map[string]struct {
-		change  func(*coordinator, *api.Departure)
+		change  func(*site, *api.Departure)
 		osds    int
 		blocker string
 	}{
-		"dead":    {func(s *coordinator, _ *api.Departure) { s.setUp("b", 0) }, 4, ""},
-		"running": {func(*coordinator, *api.Departure) {}, 4, ""},
+		"dead":    {func(s *site, _ *api.Departure) { s.setUp("b", 0) }, 4, ""},
+		"running": {func(*site, *api.Departure) {}, 4, ""},
 		"running with the last copy": {
-			func(s *coordinator, _ *api.Departure) { s.maps.needed = true }, 5, "still running",
+			func(s *site, _ *api.Departure) { s.maps.needed = true }, 5, "still running",
 		},
 		"dead with the last copy": {
-			func(s *coordinator, _ *api.Departure) { s.setUp("b", 0); s.groups = "down" }, 5, "ceph osd purge 3",
+			func(s *site, _ *api.Departure) { s.setUp("b", 0); s.groups = "down" }, 5, "ceph osd purge 3",
 		},
 		"running at another address": {
-			func(_ *coordinator, d *api.Departure) { d.Addresses = nil }, 5, "power that host off",
+			func(_ *site, d *api.Departure) { d.Addresses = nil }, 5, "power that host off",
 		},
-		"replaced":   {func(s *coordinator, d *api.Departure) { s.setUp("b", 0); d.Replaced = true }, 5, ""},
-		"moved disk": {func(s *coordinator, _ *api.Departure) { s.setUp("b", 0); s.place(3, "c") }, 5, ""},
+		"replaced":   {func(s *site, d *api.Departure) { s.setUp("b", 0); d.Replaced = true }, 5, ""},
+		"moved disk": {func(s *site, _ *api.Departure) { s.setUp("b", 0); s.place(3, "c") }, 5, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withCoordinator(t, three(), func(s *coordinator) {
+			withCoordinator(t, three(), func(s *site) {
 				s.grow(2)
 				d := removing
 				test.change(s, &d)
@@ -470,7 +467,7 @@ func TestRemoveHost(t *testing.T) {
 
 // TestKeepDisks leaves the OSDs of a host that is to be reinstalled.
 func TestKeepDisks(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.grow(2)
 		s.setUp("b", 0)
 		d := departureOf("b", api.Removing, "10.77.0.3")
@@ -484,7 +481,7 @@ func TestKeepDisks(t *testing.T) {
 
 // TestRemoveReinstalledHost keeps the OSDs of a forgotten host down, although its predecessor had kept them.
 func TestRemoveReinstalledHost(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.grow(2)
 		s.depart(api.Departure{Host: "former", Name: "b", State: api.Removed, KeepDisks: true, Replaced: true},
 			departureOf("b", api.Removing, "10.77.0.3"))
@@ -497,7 +494,7 @@ func TestRemoveReinstalledHost(t *testing.T) {
 // TestLoopCrash kills the daemon before each action of a growth, a retirement and a removal.
 func TestLoopCrash(t *testing.T) {
 	for n, done := 0, false; !done; n++ {
-		withCoordinator(t, three(), func(s *coordinator) {
+		withCoordinator(t, three(), func(s *site) {
 			for i, host := range []string{"b", "c", "d"} {
 				s.addOSDs(host, fmt.Sprintf("10.77.0.%d", 3+i), 1)
 			}
@@ -517,7 +514,7 @@ func TestLoopCrash(t *testing.T) {
 
 // TestCoordinatorAlarms has only the coordinator report the state of the cluster.
 func TestCoordinatorAlarms(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.placement = s.placement.Clone()
 		s.placement.Managers = append(s.placement.Managers, api.Instance{Host: "id-b", Name: "b", State: api.Joined})
 		s.maps.health = map[string]any{"MON_CLOCK_SKEW": map[string]any{

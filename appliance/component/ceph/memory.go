@@ -54,7 +54,9 @@ func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 	return b
 }
 
-func (p plan) budget() budget { return budgetOf(p.spec, p.placement.AutoOSDMemory, p.node, p.memory) }
+func plannedBudget(p plan) budget {
+	return budgetOf(p.spec, p.placement.AutoOSDMemory, p.node, p.memory)
+}
 
 // Memory returns the bytes of a host's memory that are reserved for Ceph, and so not offered to pods and VMs. control
 // is whether the host is a controller.
@@ -80,30 +82,32 @@ func Memory(c *spec.Config, p *api.Placement, node string, control bool, total i
 }
 
 // settings returns the end of ceph.conf, which continues the section of OSDs. The values override those of ceph config,
-// because they must match the reservation. Running daemons get them from [reconciler.resizeCaches].
+// because they must match the reservation. Running daemons get them from [repairer.resizeCaches].
 func (b budget) settings() string {
 	return fmt.Sprintf("osd_memory_target = %d\n[mds]\nmds_cache_memory_limit = %d\n", b.osdTarget, b.mdsCache)
 }
 
+// cacheSizes has the sizes that the running daemons have accepted, by daemon name.
+type cacheSizes map[string]int64
+
 // resizeCaches passes a changed budget to the running daemons. It tries again for those that do not respond.
-func (b *reconciler) resizeCaches(ctx context.Context) error {
+func (rp *repairer) resizeCaches(ctx context.Context, accepted cacheSizes) error {
 	set := func(daemon, option string, size int64) {
-		if b.cacheSizes[daemon] == size {
+		if accepted[daemon] == size {
 			return
 		}
-		command := map[string]any{"prefix": "config set", "var": option, "val": []string{strconv.FormatInt(size, 10)}}
-		if _, err := b.askDaemon(ctx, daemon, command); err == nil {
-			b.cacheSizes[daemon] = size
+		if err := rp.sockets.SetOption(ctx, daemon, option, strconv.FormatInt(size, 10)); err == nil {
+			accepted[daemon] = size
 		}
 	}
-	records, err := b.records()
+	records, err := rp.records.all()
 	for _, o := range records {
 		if o.Created {
-			set(osdName(o.ID), "osd_memory_target", b.budget().osdTarget)
+			set(osdName(o.ID), "osd_memory_target", plannedBudget(rp.plan).osdTarget)
 		}
 	}
-	if b.manages && b.spec.Files {
-		set(metadata(b.node), "mds_cache_memory_limit", b.budget().mdsCache)
+	if rp.manages && rp.spec.Files {
+		set(metadata(rp.node), "mds_cache_memory_limit", plannedBudget(rp.plan).mdsCache)
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func TestMemoryByHost(t *testing.T) {
 }
 
 func TestMemoryChangesWithoutRestart(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.total = 62 * gib
 		s.wantAlarm()
 		s.config.Ceph.OSDMemory = spec.AutoMemory

@@ -26,40 +26,45 @@ func (a *Agent) findMonitor(ctx context.Context, config *spec.Config, f *compone
 	if err != nil || p.placement.Rebuild != nil {
 		return nil // the steps report it
 	}
-	b, m := &reconciler{Agent: a, plan: p}, a.observeMonitor(ctx)
-	if free, err := a.FreeSpace(); p.keepsMonitor && err == nil && free <= monitorSpaceLow {
-		f.Add("ceph-monitor-full", f.Host, nil, fmt.Sprintf("%s: only %d %% of /var is free, and the monitor does not "+
-			"start with %d %% or less; free space there, and it recovers by itself", p.node, free, monitorSpaceStop))
-	}
-	if reason := b.lostMonitors(ctx, m); reason != "" {
-		f.Add("ceph-monitors-lost", "ceph", nil, reason)
-		return nil
-	}
-	if err := b.isInQuorum(ctx); err != nil && p.keepsMonitor && !p.onlyMonitor() {
-		f.Add("ceph-monitor-down", f.Host, nil, p.node+": "+err.Error())
-	}
+	a.reconciler(p).daemon.addFaults(ctx, f)
 	return nil
 }
 
+// addFaults adds the conditions of this host's monitor, and that of the loss of too many monitors.
+func (mon *monitorDaemon) addFaults(ctx context.Context, f *component.Faults) {
+	m := mon.watcher.observeMonitor(ctx)
+	if free, err := mon.FreeSpace(); mon.keepsMonitor && err == nil && free <= monitorSpaceLow {
+		f.Add("ceph-monitor-full", f.Host, nil, fmt.Sprintf("%s: only %d %% of /var is free, and the monitor does not "+
+			"start with %d %% or less; free space there, and it recovers by itself", mon.node, free, monitorSpaceStop))
+	}
+	if reason := mon.lostMonitors(ctx, m); reason != "" {
+		f.Add("ceph-monitors-lost", "ceph", nil, reason)
+		return
+	}
+	if err := mon.isInQuorum(ctx); err != nil && mon.keepsMonitor && !mon.onlyMonitor() {
+		f.Add("ceph-monitor-down", f.Host, nil, mon.node+": "+err.Error())
+	}
+}
+
 // lostMonitors returns why the monitors may never have a quorum again, or "".
-func (b *reconciler) lostMonitors(ctx context.Context, m monitorState) string {
-	staying := b.staying()
+func (mon *monitorDaemon) lostMonitors(ctx context.Context, m monitorState) string {
+	staying := mon.staying()
 	gone := slices.DeleteFunc(slices.Clone(m.names), func(name string) bool { return slices.Contains(staying, name) })
 	switch {
-	case b.monHost == "" && b.manages:
+	case mon.monHost == "" && mon.manages:
 		return "the site has no host with a monitor any more"
-	case !b.keepsMonitor || m.inQuorum:
+	case !mon.keepsMonitor || m.inQuorum:
 		return ""
-	case b.onlyMonitor() && b.mayHaveDatabase(ctx) != nil:
-		return b.node + " has lost the database of the only monitor"
-	case m.stalled(b.Now()) && len(m.names)-len(gone) <= len(m.names)/2:
-		return fmt.Sprintf("the monitor on %s cannot form a quorum without %s, which left the site", b.node,
+	case mon.onlyMonitor() && mon.mayHaveDatabase(ctx) != nil:
+		return mon.node + " has lost the database of the only monitor"
+	case m.stalled(mon.Now()) && len(m.names)-len(gone) <= len(m.names)/2:
+		return fmt.Sprintf("the monitor on %s cannot form a quorum without %s, which left the site", mon.node,
 			strings.Join(gone, " and "))
-	case m.exists || b.onlyMonitor():
+	case m.exists || mon.onlyMonitor():
 		return ""
 	}
-	if _, err := b.clusterMap(ctx); err != nil {
-		return b.node + " has no monitor database, and the other monitors have no quorum from which to copy one"
+	if _, err := mon.clusterMap(ctx); err != nil {
+		return mon.node + " has no monitor database, and the other monitors have no quorum from which to copy one"
 	}
 	return ""
 }
@@ -67,18 +72,18 @@ func (b *reconciler) lostMonitors(ctx context.Context, m monitorState) string {
 // dropLostMessages restarts this host's monitor if it has forwarded a log message that the leader never answered. The
 // leader ignores a duplicate, also after an election, and the cluster would report a slow operation forever. The wait
 // depends on the rank, so that two monitors do not restart for the same cause at once.
-func (b *reconciler) dropLostMessages(ctx context.Context) error {
-	c, m := b.cachedStatus(), b.lastMonitor()
+func (mon *monitorDaemon) dropLostMessages(ctx context.Context) error {
+	c, m := mon.cache.cachedStatus(), mon.watcher.lastMonitor()
 	if c == nil || c.Health.Checks["SLOW_OPS"].Severity == "" || !m.inQuorum || len(m.quorum) < len(m.names) ||
-		len(m.names) == 2 || b.Now().Sub(b.dropped).Abs() < time.Hour {
+		len(m.names) == 2 || mon.Now().Sub(mon.watcher.dropped).Abs() < time.Hour {
 		return nil
 	}
-	response, err := b.askMonitor(ctx, "ops")
-	if err != nil || !hasLostMessage(response, float64(60+30*slices.Index(m.names, b.node))) {
+	response, err := mon.sockets.AskMonitor(ctx, mon.node, "ops")
+	if err != nil || !hasLostMessage(response, float64(60+30*slices.Index(m.names, mon.node))) {
 		return err
 	}
-	b.dropped = b.Now()
-	return b.Machine.StartUnit(ctx, monitorUnitName(b.node))
+	mon.watcher.dropped = mon.Now()
+	return mon.Machine.StartUnit(ctx, monitorUnitName(mon.node))
 }
 
 // hasLostMessage reports whether the operations of a monitor include a log message that is older than seconds.

@@ -31,7 +31,7 @@ func monitorDir(node string) string { return dataDir + "/mon/ceph-" + node }
 func monitorUnitName(node string) string { return "ceph-mon@" + node + ".service" }
 
 // monitorFiles returns the files of a host with a monitor.
-func (p plan) monitorFiles(keys map[string]string) []component.File {
+func monitorFiles(p plan, keys map[string]string) []component.File {
 	// When one of several monitors stops, the others commit nothing until its lease has expired and they have held an
 	// election. So it outlasts the daemons of its host by the time that their peers need to take over.
 	linger := 0
@@ -39,17 +39,17 @@ func (p plan) monitorFiles(keys map[string]string) []component.File {
 		linger = 5
 	}
 	files := []component.File{
-		{Path: monitorKeyring, Mode: 0o600, Text: p.monitorUser(keys)},
+		{Path: monitorKeyring, Mode: 0o600, Text: monitorUser(p, keys)},
 		{Path: monitorEnv, Mode: 0o644, Text: fmt.Sprintf("LINGER=%d\n", linger)},
-		p.monitorUnit().File(),
+		monitorUnit(p).File(),
 	}
 	if p.bootstraps || p.rebuilds {
-		files = append(files, component.File{Path: usersKeyring, Mode: 0o600, Text: p.initialUsers(keys)})
+		files = append(files, component.File{Path: usersKeyring, Mode: 0o600, Text: initialUsers(p, keys)})
 	}
 	return files
 }
 
-func (p plan) monitorUnit() component.Unit {
+func monitorUnit(p plan) component.Unit {
 	command := "ExecStart=/usr/bin/ceph-mon --foreground --id " + p.node + " --public-addr " +
 		p.monitorAddress().String()
 	if r := p.placement.Rebuild; p.rebuilds && r.Source == api.FromOSDs {
@@ -78,14 +78,14 @@ func task(name, description string, credentials [][2]string, commands ...string)
 }
 
 // inScratchDir surrounds commands that fill scratchDir with those that make it the monitor's database atomically.
-func (p plan) inScratchDir(commands ...string) []string {
+func inScratchDir(p plan, commands ...string) []string {
 	list := append([]string{"rm -rf " + scratchDir, "mkdir -m 0700 " + scratchDir}, commands...)
 	return append(list, "sync --file-system "+scratchDir,
 		"mv --no-target-directory "+scratchDir+" "+monitorDir(p.node), "sync --file-system "+dataDir)
 }
 
 // soleMap returns the command that writes /tmp/monmap with only this host's monitor.
-func (p plan) soleMap(fsid string) string {
+func soleMap(p plan, fsid string) string {
 	ciphers := ""
 	if p.series != "" && p.series.Compare("20") >= 0 { // as in an upgraded cluster; a new map would refuse all our keys
 		ciphers = " --auth-allowed-ciphers aes,aes256k --auth-preferred-cipher aes --auth-service-cipher aes"
@@ -94,28 +94,28 @@ func (p plan) soleMap(fsid string) string {
 		api.MonitorAddress(p.monitorAddress()) + " /tmp/monmap"
 }
 
-func (p plan) mkfs(monmap, keyring string) string {
+func mkfs(p plan, monmap, keyring string) string {
 	return "ceph-mon --mkfs --id " + p.node + " --mon-data " + scratchDir + " --monmap " + monmap +
 		" --keyring " + keyring
 }
 
 // foundUnit returns the task that creates the cluster.
-func (p plan) foundUnit(fsid string, more ...string) component.Unit {
+func foundUnit(p plan, fsid string, more ...string) component.Unit {
 	return task(taskFound, "Create the Ceph cluster", [][2]string{{"users", usersKeyring}},
-		p.inScratchDir(append([]string{p.soleMap(fsid), p.mkfs("/tmp/monmap", "%d/users")}, more...)...)...)
+		inScratchDir(p, append([]string{soleMap(p, fsid), mkfs(p, "/tmp/monmap", "%d/users")}, more...)...)...)
 }
 
 // joinUnit returns the task that creates an empty database, which the monitor fills from the others in monmapFile.
-func (p plan) joinUnit() component.Unit {
+func joinUnit(p plan) component.Unit {
 	return task(taskJoin, "Create a further Ceph monitor",
 		[][2]string{{"keyring", monitorKeyring}, {"monmap", monmapFile}},
-		p.inScratchDir(p.mkfs("%d/monmap", "%d/keyring"))...)
+		inScratchDir(p, mkfs(p, "%d/monmap", "%d/keyring"))...)
 }
 
 // isolateUnit returns the task that removes all other monitors from the map of a stopped one. In a rebuild, for
 // which mark is not empty, it then replaces the monitor's key and creates that file.
-func (p plan) isolateUnit(fsid, mark string) component.Unit {
-	commands := []string{p.soleMap(fsid), "ceph-mon --id " + p.node + " --inject-monmap /tmp/monmap"}
+func isolateUnit(p plan, fsid, mark string) component.Unit {
+	commands := []string{soleMap(p, fsid), "ceph-mon --id " + p.node + " --inject-monmap /tmp/monmap"}
 	if mark != "" {
 		commands = append(commands, "install -m 0600 %d/monitor "+monitorDir(p.node)+"/keyring",
 			"sync --file-system "+dataDir, "touch "+monitorDir(p.node)+"/"+mark)
@@ -126,7 +126,7 @@ func (p plan) isolateUnit(fsid, mark string) component.Unit {
 }
 
 // setAsideUnit returns the task that renames the monitor's directory. It replaces an older one with that suffix.
-func (p plan) setAsideUnit(suffix string) component.Unit {
+func setAsideUnit(p plan, suffix string) component.Unit {
 	dir := monitorDir(p.node)
 	u := task("ceph-mon-set-aside", "Set the database of the Ceph monitor aside", nil,
 		"rm -rf "+dir+"."+suffix, "mv --no-target-directory "+dir+" "+dir+"."+suffix, "sync --file-system "+dataDir)
@@ -148,11 +148,11 @@ func (o *osd) objectstoreTool(args string) string {
 
 // rebuildUnit returns the task that creates the monitor's database from the maps of an OSD (Ceph's documentation,
 // "Recovery using OSDs").
-func (p plan) rebuildUnit(fsid, mark string, o *osd) component.Unit {
+func rebuildUnit(p plan, fsid, mark string, o *osd) component.Unit {
 	collect := o.objectstoreTool("--op update-mon-db --mon-store-path " + scratchDir)
-	u := o.offline(taskRebuild, "Rebuild the Ceph monitor", p.inScratchDir(
+	u := o.offline(taskRebuild, "Rebuild the Ceph monitor", inScratchDir(p,
 		collect, collect, // only the second run records the first epoch of an OSD that has trimmed its maps
-		p.soleMap(fsid),
+		soleMap(p, fsid),
 		"ceph-monstore-tool "+scratchDir+" rebuild -- --keyring %d/users --monmap /tmp/monmap",
 		"install -m 0600 %d/monitor "+scratchDir+"/keyring",
 		"touch "+scratchDir+"/"+mark)...)

@@ -29,45 +29,45 @@ func (p *plan) locate(c *spec.Config, host string) {
 }
 
 // moveSteps returns the step that gives the only monitor the address of the placement.
-func (b *reconciler) moveSteps() []component.Step {
-	if !b.monitor.IsValid() || !b.keepsMonitor || len(b.placement.Monitors) > 1 {
+func (mon *monitorDaemon) moveSteps() []component.Step {
+	if !mon.monitor.IsValid() || !mon.keepsMonitor || len(mon.placement.Monitors) > 1 {
 		return nil
 	}
-	moved := func(m monitorState) bool { return len(m.names) == 1 && m.address != b.monitor }
+	moved := func(m monitorState) bool { return len(m.names) == 1 && m.address != mon.monitor }
 	check := func(ctx context.Context) error {
-		if m := b.observeMonitor(ctx); moved(m) {
-			return fmt.Errorf("monitor %s is at %s instead of %s", b.node, m.address, b.monitor)
+		if m := mon.watcher.observeMonitor(ctx); moved(m) {
+			return fmt.Errorf("monitor %s is at %s instead of %s", mon.node, m.address, mon.monitor)
 		}
-		return b.isInQuorum(ctx)
+		return mon.isInQuorum(ctx)
 	}
 	apply := func(ctx context.Context) error {
-		if !moved(b.observeMonitor(ctx)) {
+		if !moved(mon.watcher.observeMonitor(ctx)) {
 			return nil
 		}
-		return b.isolateMonitor(ctx)
+		return mon.isolateMonitor(ctx)
 	}
 	return []component.Step{{Name: "monitor address", Check: check, Apply: apply, Limit: 2 * time.Minute}}
 }
 
 // awaitReplicas waits until the data is available without an OSD that is about to move, if it can be. After the only
 // monitor has moved, no OSD reaches it, and there is nothing to wait for.
-func (b *reconciler) awaitReplicas(ctx context.Context, m member) error {
-	if !b.storage.IsValid() || m.Up == 0 || m.address() == b.address || len(b.placement.Monitors) < 2 ||
-		!slices.Contains(b.Machine.Addresses(), m.address().String()) {
+func (rs *restarter) awaitReplicas(ctx context.Context, m member) error {
+	if !rs.storage.IsValid() || m.Up == 0 || m.address() == rs.address || len(rs.placement.Monitors) < 2 ||
+		!slices.Contains(rs.Machine.Addresses(), m.address().String()) {
 		return nil
 	}
-	for limit := b.Now().Add(bootTimeout); ; {
-		c, err := b.recentStatus(ctx, 0)
+	for limit := rs.Now().Add(bootTimeout); ; {
+		c, err := rs.cache.recentStatus(ctx, 0)
 		if err != nil {
 			return err
 		}
-		v := b.okToStop(ctx, &restartState{own: []int{m.ID}, cluster: c})
+		v := okToStop(ctx, rs.client, rs.node, &restartState{own: []int{m.ID}, cluster: c})
 		if !v.incomplete && (!v.osdsNeeded || v.inherent) {
 			return nil
 		}
-		if b.Now().After(limit) || !sleep.For(ctx, busyMin) {
+		if rs.Now().After(limit) || !sleep.For(ctx, busyMin) {
 			return fmt.Errorf("cannot move OSD %d to %s yet: some data has too few other copies; "+
-				"see 'ceph health detail'", m.ID, b.address)
+				"see 'ceph health detail'", m.ID, rs.address)
 		}
 	}
 }

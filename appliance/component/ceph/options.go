@@ -7,12 +7,12 @@ import (
 	"strconv"
 )
 
-// options returns the options that depend on the replication and on the hosts. They are stored in the monitors'
+// desiredOptions returns the options that depend on the replication and on the hosts. They are stored in the monitors'
 // configuration database, which running daemons follow; a change of ceph.conf would restart every daemon. An earlier
 // release sets some of them in ceph.conf, which takes precedence after a rollback.
-func (p plan) options(c *cluster) map[string]string {
-	tier := p.tiers(c)[0]
-	r := p.target(tier).replication
+func desiredOptions(p plan, c *cluster) map[string]string {
+	tier := tiersOf(p, c)[0]
+	r := targetOf(p, tier).replication
 	// Ceph resets the min_size of a pool to this when its size changes. It must not rise before the replicas exist.
 	needed := minSize(r.copies)
 	for _, have := range c.replicatedPools() {
@@ -33,17 +33,17 @@ func (p plan) options(c *cluster) map[string]string {
 		// With all components, the autoscaler's minimums add up to 257 on each OSD of a small site. Ceph 18 allows 250.
 		"mon_max_pg_per_osd": "500",
 		// Reports are counted by host. Without enough of them, a hung OSD blocks I/O for up to 15 minutes.
-		"mon_osd_min_down_reporters": strconv.Itoa(min(max(len(c.storageHosts())-1, 1), 2)),
+		"mon_osd_min_down_reporters": strconv.Itoa(min(max(len(allHosts(c))-1, 1), 2)),
 	}
 	maps.Copy(list, encryptionOptions())
-	if p.placement.CephSecure && c.isUnused() { // otherwise see [reconciler.passEncryption]
+	if p.placement.CephSecure && c.isUnused() { // otherwise see [encryptionEnforcer.passEncryption]
 		maps.Copy(list, requirementOptions())
 	}
 	added := func(r rule) bool { return ownRule.MatchString(r.Name) }
 	if len(c.Crush.hosts()) < 2 && !slices.ContainsFunc(c.Crush.Rules, added) {
 		return list
 	}
-	list["osd_pool_default_crush_rule"] = strconv.Itoa(c.Crush.ruleID(tier.layout(r)))
+	list["osd_pool_default_crush_rule"] = strconv.Itoa(ruleID(c.Crush, tier.layout(r)))
 	// Mark the OSDs of a dead host out only if the others can take its replicas. Otherwise that restores nothing, or
 	// fills their disks.
 	list["mon_osd_down_out_subtree_limit"] = "rack"
@@ -57,22 +57,22 @@ func (p plan) options(c *cluster) map[string]string {
 
 // outdatedOptions returns the options that have another value in the cluster. Each query starts a Python process, so
 // the cluster is not queried again once all were correct.
-func (b *reconciler) outdatedOptions(ctx context.Context, desired map[string]string) (map[string]string, error) {
-	b.mu.Lock()
-	verified := maps.Equal(b.verified, desired)
-	b.mu.Unlock()
+func (rep *replicator) outdatedOptions(ctx context.Context, desired map[string]string) (map[string]string, error) {
+	rep.state.optionsMu.Lock()
+	verified := maps.Equal(rep.state.verified, desired)
+	rep.state.optionsMu.Unlock()
 	if verified {
 		return nil, nil
 	}
-	var dump []storedOption
-	if err := b.query(ctx, &dump, "config", "dump"); err != nil {
+	dump, err := rep.client.Options(ctx)
+	if err != nil {
 		return nil, err
 	}
 	outdated := withoutStored(desired, dump)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.verified = nil; len(outdated) == 0 {
-		b.verified = desired
+	rep.state.optionsMu.Lock()
+	defer rep.state.optionsMu.Unlock()
+	if rep.state.verified = nil; len(outdated) == 0 {
+		rep.state.verified = desired
 	}
 	return outdated, nil
 }
@@ -96,20 +96,20 @@ func withoutStored(desired map[string]string, dump []storedOption) map[string]st
 // sameValue compares two values of an option. Ceph adds decimals to those of the type float.
 func sameValue(desired, stored string) bool { return stored == desired || stored == desired+".000000" }
 
-func (b *reconciler) setOptions(ctx context.Context, desired map[string]string) error {
-	outdated, err := b.outdatedOptions(ctx, desired)
+func (rep *replicator) setOptions(ctx context.Context, desired map[string]string) error {
+	outdated, err := rep.outdatedOptions(ctx, desired)
 	if err != nil || len(outdated) == 0 {
 		return err
 	}
-	return b.storeOptions(ctx, outdated)
+	return rep.storeOptions(ctx, outdated)
 }
 
-func (b *reconciler) storeOptions(ctx context.Context, options map[string]string) error {
-	if err := b.checkCoordinator(ctx); err != nil {
+func (t *term) storeOptions(ctx context.Context, options map[string]string) error {
+	if err := t.checkCoordinator(ctx); err != nil {
 		return err
 	}
 	for _, name := range sorted(options) {
-		if _, err := b.ceph(ctx, nil, "config", "set", "global", name, options[name]); err != nil {
+		if err := t.client.Do(ctx, SetOption(name, options[name])); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package ceph
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,9 +14,21 @@ import (
 	"roost/images/sleep"
 )
 
+// osdDaemons creates and starts the OSDs of this host.
+type osdDaemons struct {
+	plan
+	runner
+	client    *cephClient
+	cache     *statusCache
+	issued    *issuedKeys
+	records   *recordStore
+	inspector *inspector
+	inventory *inventory
+}
+
 // checkDisks returns nil if no disk needs operator action.
-func (b *reconciler) checkDisks(context.Context) error {
-	list, err := b.disks()
+func (inv *inventory) checkDisks(context.Context) error {
+	list, err := inv.disks()
 	if err != nil {
 		return err
 	}
@@ -31,8 +42,8 @@ func (b *reconciler) checkDisks(context.Context) error {
 }
 
 // hasOSDs returns nil if every usable disk has an OSD that has been started.
-func (b *reconciler) hasOSDs(ctx context.Context) error {
-	list, err := b.disks()
+func (ds *osdDaemons) hasOSDs(ctx context.Context) error {
+	list, err := ds.inventory.disks()
 	if err != nil {
 		return err
 	}
@@ -49,7 +60,7 @@ func (b *reconciler) hasOSDs(ctx context.Context) error {
 			if d.record.Size != d.found.size {
 				return fmt.Errorf("the size of disk %s is not recorded yet", d.Path)
 			}
-			if err := b.isSupervised(ctx, d.record); err != nil {
+			if err := ds.isSupervised(ctx, d.record); err != nil {
 				return fmt.Errorf("disk %s: %w", d.Path, err)
 			}
 		}
@@ -58,16 +69,16 @@ func (b *reconciler) hasOSDs(ctx context.Context) error {
 }
 
 // ensureOSDs creates missing OSDs and starts stopped ones. It works in parallel, because most of the time is spent
-// waiting for disks. It leaves restarts to [reconciler.restartOSDs].
-func (b *reconciler) ensureOSDs(ctx context.Context) error {
-	if err := b.awaitFormatting(ctx); err != nil {
+// waiting for disks. It leaves restarts to [restarter.restartOSDs].
+func (ds *osdDaemons) ensureOSDs(ctx context.Context) error {
+	if err := ds.awaitFormatting(ctx); err != nil {
 		return err
 	}
-	b.invalidate()
-	_, unreachable := b.clusterStatus(ctx)
-	list, err := b.disks()
+	ds.cache.invalidate()
+	_, unreachable := ds.cache.clusterStatus(ctx)
+	list, err := ds.inventory.disks()
 	if err == nil && unreachable == nil {
-		list, err = b.dropRecords(ctx, list)
+		list, err = ds.dropRecords(ctx, list)
 	}
 	if err != nil {
 		return err
@@ -81,22 +92,22 @@ func (b *reconciler) ensureOSDs(ctx context.Context) error {
 			failed[i] = fmt.Errorf("disk %s: %w", d.Path, unreachable)
 		default:
 			created = created || d.action == create
-			group.Go(func() { failed[i] = b.ensureOSD(ctx, d) })
+			group.Go(func() { failed[i] = ds.ensureOSD(ctx, d) })
 		}
 	}
 	group.Wait()
-	b.invalidate()
+	ds.cache.invalidate()
 	if created { // the last known OSD map must have the new OSDs
-		_, err = b.clusterStatus(ctx)
+		_, err = ds.cache.clusterStatus(ctx)
 	}
 	return oneLine(append(failed, err))
 }
 
 // awaitFormatting waits for the units that a canceled step left running; systemd limits their time. A disk must not be
 // inspected meanwhile, because ceph-osd fails to create an OSD that has been completed since.
-func (b *reconciler) awaitFormatting(ctx context.Context) error {
+func (ds *osdDaemons) awaitFormatting(ctx context.Context) error {
 	for {
-		if ids, err := b.osdsInCreation(ctx); err != nil || len(ids) == 0 {
+		if ids, err := ds.osdsInCreation(ctx); err != nil || len(ids) == 0 {
 			return err
 		}
 		if !sleep.For(ctx, 200*time.Millisecond) {
@@ -107,7 +118,7 @@ func (b *reconciler) awaitFormatting(ctx context.Context) error {
 
 // dropRecords forgets the OSDs that are no longer this host's, before their IDs are reused. It returns the disks
 // afterwards.
-func (b *reconciler) dropRecords(ctx context.Context, list []disk) ([]disk, error) {
+func (ds *osdDaemons) dropRecords(ctx context.Context, list []disk) ([]disk, error) {
 	if !slices.ContainsFunc(list, func(d disk) bool { return d.action == drop }) {
 		return list, nil
 	}
@@ -115,94 +126,90 @@ func (b *reconciler) dropRecords(ctx context.Context, list []disk) ([]disk, erro
 		if d.action != drop {
 			continue
 		}
-		if err := b.removeUnits(ctx, d.record); err != nil {
+		if err := ds.removeUnits(ctx, d.record); err != nil {
 			return nil, err
 		}
-		if err := b.deleteRecord(d.record); err != nil {
+		if err := ds.records.deleteRecord(d.record); err != nil {
 			return nil, err
 		}
 	}
-	return b.disks()
+	return ds.inventory.disks()
 }
 
-func (b *reconciler) ensureOSD(ctx context.Context, d disk) (err error) {
+func (ds *osdDaemons) ensureOSD(ctx context.Context, d disk) (err error) {
 	o := d.record
 	switch d.action {
 	case adopt:
-		o, err = b.adopt(d)
+		o, err = ds.adopt(d)
 	case create:
-		o, err = b.create(ctx, d)
+		o, err = ds.create(ctx, d)
 	case serve:
 		if o.Path != d.Path || o.Size != d.found.size { // the OSD keeps running
-			err = b.editRecord(o, func(o *osd) { o.Path, o.Size = d.Path, d.found.size })
+			err = ds.records.editRecord(o, func(o *osd) { o.Path, o.Size = d.Path, d.found.size })
 		}
-		err = errors.Join(err, b.writeCredentials(o))
+		err = errors.Join(err, ds.writeCredentials(o))
 	}
 	if err != nil {
 		return err
 	}
-	if b.runs(ctx, o.unit()) == nil || d.action == serve && b.isSupervised(ctx, o) == nil {
+	if ds.runs(ctx, o.unit()) == nil || d.action == serve && ds.isSupervised(ctx, o) == nil {
 		return nil
 	}
-	return b.startOSD(ctx, o)
+	return ds.startOSD(ctx, o)
 }
 
-func (b *reconciler) startOSD(ctx context.Context, o *osd) error {
+func (ds *osdDaemons) startOSD(ctx context.Context, o *osd) error {
 	u := o.unit()
-	if err := u.File().Write(b.Root); err != nil {
+	if err := u.File().Write(ds.Root); err != nil {
 		return err
 	}
-	return b.Machine.StartUnit(ctx, u.Name)
+	return ds.Machine.StartUnit(ctx, u.Name)
 }
 
 // adopt records an existing OSD of this cluster, such as after a reinstallation of the host.
-func (b *reconciler) adopt(d disk) (*osd, error) {
+func (ds *osdDaemons) adopt(d disk) (*osd, error) {
 	id, err := strconv.Atoi(d.found.osd.meta["whoami"])
 	if err != nil {
 		return nil, fmt.Errorf("cannot use disk %s: its label has no OSD number", d.Path)
 	}
 	o := &osd{Path: d.Path, UUID: d.found.osd.uuid, ID: id, Encrypted: d.found.osd.encrypted, Created: true,
 		Size: d.found.size}
-	if err := b.saveRecord(o); err != nil {
+	if err := ds.records.saveRecord(o); err != nil {
 		return nil, err
 	}
-	return o, b.writeCredentials(o)
+	return o, ds.writeCredentials(o)
 }
 
 // create creates an OSD on a disk. It resumes from the state of the records, the cluster and the disk; each part is
 // idempotent.
-func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
+func (ds *osdDaemons) create(ctx context.Context, d disk) (*osd, error) {
 	o := d.record
 	if o == nil {
 		o = &osd{UUID: newUUID(), ID: -1}
 	}
 	o.Path, o.Size = d.Path, d.found.size
-	if !d.found.is(o) {
-		o.Encrypted = b.encrypts(d.CephDisk)
+	if !o.isOn(d.found) {
+		o.Encrypted = ds.inventory.encrypts(d.CephDisk)
 	}
-	if err := b.saveRecord(o); err != nil {
+	if err := ds.records.saveRecord(o); err != nil {
 		return nil, err
 	}
-	if d.found.is(o) && d.found.osd != nil && d.found.osd.finished() { // interrupted after mkfs
+	if o.isOn(d.found) && d.found.osd != nil && d.found.osd.finished() { // interrupted after mkfs
 		o.Created = true
-		return o, errors.Join(b.saveRecord(o), b.writeCredentials(o))
+		return o, errors.Join(ds.records.saveRecord(o), ds.writeCredentials(o))
 	}
-	if !d.found.is(o) {
-		if err := b.wipe(o); err != nil {
+	if !o.isOn(d.found) {
+		if err := ds.inspector.wipe(o.Path, o.UUID); err != nil {
 			return nil, err
 		}
 	}
 	if o.ID < 0 {
 		// Register after marking the disk, so that a registered OSD is always found again, regardless of its path.
-		keys, err := b.keys()
+		keys, err := ds.issued.keys()
 		if err != nil {
 			return nil, err
 		}
-		secret, err := json.Marshal(map[string]string{"cephx_secret": o.key(keys), "crush_device_class": d.Class})
-		if err != nil {
-			return nil, err
-		}
-		out, err := b.ceph(ctx, secret, b.asBootstrap("osd", "new", o.UUID, "--in-file", "-")...)
+		out, err := ds.client.AsBootstrap().NewOSD(ctx, o.UUID, o.key(keys), d.Class)
 		if err != nil {
 			return nil, err
 		}
@@ -210,57 +217,57 @@ func (b *reconciler) create(ctx context.Context, d disk) (*osd, error) {
 			return nil, fmt.Errorf("cannot create an OSD on disk %s: Ceph returned %q instead of its number",
 				d.Path, out)
 		}
-		if err := b.saveRecord(o); err != nil {
+		if err := ds.records.saveRecord(o); err != nil {
 			return nil, err
 		}
 	}
-	if err := b.markOut(ctx, o); err != nil {
+	if err := ds.markOut(ctx, o); err != nil {
 		return nil, err
 	}
-	if err := b.format(ctx, o); err != nil {
+	if err := ds.format(ctx, o); err != nil {
 		return nil, err
 	}
-	found, err := b.inspectDisk(d.Path)
+	found, err := ds.inspector.inspectDisk(d.Path)
 	if err != nil {
 		return nil, err
 	}
-	if o.Created = true; !found.is(o) {
+	if o.Created = true; !o.isOn(found) {
 		return nil, fmt.Errorf("cannot create an OSD on disk %s: afterwards the disk contains %s", d.Path, found)
 	}
-	return o, b.saveRecord(o)
+	return o, ds.records.saveRecord(o)
 }
 
 // key returns the OSD's cephx key. It is derived from a site secret, so a reinstalled host can derive it again.
 func (o *osd) key(keys map[string]string) string { return keyOf([]byte(keys[osdKeys]), o.UUID) }
 
 // writeCredentials writes the credentials of an OSD's services.
-func (b *reconciler) writeCredentials(o *osd) error {
-	keys, err := b.keys()
+func (ds *osdDaemons) writeCredentials(o *osd) error {
+	keys, err := ds.issued.keys()
 	if err != nil {
 		return err
 	}
 	if o.Encrypted {
-		if err := b.writePassphrases(o); err != nil {
+		if err := ds.writePassphrases(o); err != nil {
 			return err
 		}
 	}
 	return component.File{Path: o.keyringFile(), Mode: 0o600, Text: keyring(fmt.Sprintf("osd.%d", o.ID),
-		o.key(keys), nil)}.Write(b.Root)
+		o.key(keys), nil)}.Write(ds.Root)
 }
 
 const formatTimeout = 5 * time.Minute // for one OSD on a slow disk
 
 // format runs the service that creates the OSD and waits for it. It overwrites the remains of an interrupted run.
-func (b *reconciler) format(ctx context.Context, o *osd) error {
-	u := o.mkfsUnit(b.fsid())
-	if err := u.File().Write(b.Root); err != nil {
+func (ds *osdDaemons) format(ctx context.Context, o *osd) error {
+	u := o.mkfsUnit(ds.issued.fsid())
+	if err := u.File().Write(ds.Root); err != nil {
 		return err
 	}
-	if err := b.Machine.StopUnit(ctx, u.Name); err != nil {
+	if err := ds.Machine.StopUnit(ctx, u.Name); err != nil {
 		// The unit may be left over from a killed daemon, or from an OSD with the same ID.
 		return err
 	}
-	if err := b.Machine.StartUnit(ctx, u.Name); err != nil {
+	if err := ds.Machine.StartUnit(ctx, u.Name); err != nil {
 		return err
 	}
 	within, cancel := context.WithTimeout(ctx, formatTimeout)
@@ -268,7 +275,7 @@ func (b *reconciler) format(ctx context.Context, o *osd) error {
 	ticker := time.NewTicker(100 * time.Millisecond)
 	defer ticker.Stop()
 	for {
-		state, err := b.Machine.UnitState(ctx, u.Name)
+		state, err := ds.Machine.UnitState(ctx, u.Name)
 		switch {
 		case err != nil:
 			return err
@@ -298,4 +305,9 @@ func oneLine(list []error) error {
 		return nil
 	}
 	return errors.New(strings.Join(texts, "; "))
+}
+
+// asOSD returns the identity of one of this host's OSDs, which may change its own weight.
+func (ds *osdDaemons) asOSD(o *osd) identity {
+	return identity{User: osdName(o.ID), Keyring: ds.path(o.keyringFile())}
 }

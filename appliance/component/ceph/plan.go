@@ -32,7 +32,8 @@ const (
 // plan has all inputs for rendering this host's files.
 type plan struct {
 	spec        spec.Ceph // with defaults
-	node        string
+	hostID      string
+	node        string // name of this host
 	series      images.Version
 	own         netip.Addr // this host in the placement: its metrics and gateway
 	storage     netip.Addr // this host in the storage subnet; invalid on a site without subnets
@@ -72,8 +73,8 @@ func rolesOf(p *api.Placement, host string) (r roles) {
 // administers reports whether the host creates the users of the cluster.
 func (r roles) administers() bool { return r.manages || r.bootstraps || r.rebuilds }
 
-// users returns the Ceph users whose keys the roles need.
-func (r roles) users(node string) (list []string) {
+// userNames returns the Ceph users whose keys the roles need.
+func (r roles) userNames(node string) (list []string) {
 	if r.keepsMonitor {
 		list = append(list, r.monitorKey)
 	}
@@ -86,11 +87,12 @@ func (r roles) users(node string) (list []string) {
 	return list
 }
 
-// files returns the configuration and units of this host, except those of its OSDs. keys maps users to their keys.
-func (p plan) files(keys map[string]string) []component.File {
-	settings := p.settings(keys[secretFSID])
+// plannedFiles returns the configuration and units of this host, except those of its OSDs. keys maps users to their
+// keys.
+func plannedFiles(p plan, keys map[string]string) []component.File {
+	settings := restartingSettings(p, keys[secretFSID])
 	files := []component.File{
-		{Path: confFile, Mode: 0o644, Text: p.monitorSettings() + settings + p.budget().settings()},
+		{Path: confFile, Mode: 0o644, Text: monitorSettings(p) + settings + plannedBudget(p).settings()},
 		{Path: settingsFile, Mode: 0o644, Text: settings},
 		keyFile(confDir, userBootstrap, keys),
 	}
@@ -98,7 +100,7 @@ func (p plan) files(keys map[string]string) []component.File {
 		files = append(files, keyFile(confDir, userAdmin, keys))
 	}
 	if p.hasMonitor {
-		files = append(files, p.monitorFiles(keys)...)
+		files = append(files, monitorFiles(p, keys)...)
 	}
 	if !p.manages {
 		return files
@@ -115,23 +117,23 @@ func (p plan) files(keys map[string]string) []component.File {
 	if p.spec.Objects {
 		own("gateway", gateway(p.node))
 	}
-	for _, u := range p.managerUnits() {
+	for _, u := range managerUnits(p) {
 		files = append(files, u.File())
 	}
 	return files
 }
 
 // managerUnits returns the services of a manager's host, other than its monitor and OSDs.
-func (p plan) managerUnits() []component.Unit {
+func managerUnits(p plan) []component.Unit {
 	if !p.manages {
 		return nil
 	}
-	units := []component.Unit{p.managerUnit()}
+	units := []component.Unit{managerUnit(p)}
 	if p.spec.Files {
-		units = append(units, p.mdsUnit())
+		units = append(units, mdsUnit(p))
 	}
 	if p.spec.Objects {
-		units = append(units, p.gatewayUnit())
+		units = append(units, gatewayUnitOf(p))
 	}
 	return units
 }
@@ -140,14 +142,14 @@ func keyFile(dir, user string, keys map[string]string) component.File {
 	return component.File{Path: dir + "/ceph." + user + ".keyring", Mode: 0o600, Text: keyring(user, keys[user], nil)}
 }
 
-func (p plan) monitorUser(keys map[string]string) string {
+func monitorUser(p plan, keys map[string]string) string {
 	return keyring(userMonitor, keys[p.monitorKey], capsOf(userMonitor, nil))
 }
 
 // initialUsers returns the keyring with which the cluster is created.
-func (p plan) initialUsers(keys map[string]string) (text string) {
+func initialUsers(p plan, keys map[string]string) (text string) {
 	if r := p.placement.Rebuild; r == nil || r.Source != api.FromOSDs { // a rebuild would store it among the users
-		text = p.monitorUser(keys)
+		text = monitorUser(p, keys)
 	}
 	for _, user := range []string{userAdmin, userBootstrap, userReader} {
 		text += keyring(user, keys[user], capsOf(user, nil))
@@ -168,7 +170,7 @@ func (p plan) clients(keys map[string]string) (text string) {
 
 // monitorSettings returns the part of ceph.conf that names the monitors. Programs need it only to start; then they
 // follow the monitor map. Cinder stores the monitors in each attachment, which the override replaces for QEMU.
-func (p plan) monitorSettings() string {
+func monitorSettings(p plan) string {
 	user := component.CephUser(userCinder, component.CephGeneration(p.placement.Secrets))
 	return "[" + user + "]\nmon_host_override = " + p.monHost + "\n[global]\nmon_host = " + p.monHost + "\n"
 }
@@ -199,8 +201,9 @@ func failureTimers() []string {
 	}
 }
 
-// settings returns the rest of ceph.conf. A change restarts all daemons, so runtime options are in [plan.options].
-func (p plan) settings(fsid string) string {
+// restartingSettings returns the rest of ceph.conf. A change restarts all daemons, so runtime options are in
+// [desiredOptions].
+func restartingSettings(p plan, fsid string) string {
 	return strings.Join([]string{
 		"fsid = " + fsid,
 		"public_addr = " + p.address.String(),
@@ -276,16 +279,16 @@ func daemonLines() []string {
 
 // afterMonitor returns the [Unit] lines of a daemon that signs off when it stops, for which the monitor of its host
 // must still be running.
-func (p plan) afterMonitor() []string {
-	return []string{"After=network.target " + monitorUnitName(p.node), "StartLimitIntervalSec=0"}
+func afterMonitor(node string) []string {
+	return []string{"After=network.target " + monitorUnitName(node), "StartLimitIntervalSec=0"}
 }
 
 // managerUnit returns the manager's service. A manager does not sign off by itself, and a standby would wait 30 s.
-func (p plan) managerUnit() component.Unit {
+func managerUnit(p plan) component.Unit {
 	return component.Unit{
 		Reads: []string{settingsFile, metricsFile},
 		Name:  "ceph-mgr@" + p.node + ".service", Description: "Ceph manager " + p.node,
-		Head:        p.afterMonitor(),
+		Head:        afterMonitor(p.node),
 		Credentials: [][2]string{{"keyring", runDir + "/manager.keyring"}},
 		Lines: append(daemonLines(), "PrivateDevices=yes",
 			"ExecStartPre=/usr/bin/mkdir -p "+dataDir+"/mgr/ceph-"+p.node,

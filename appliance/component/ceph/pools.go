@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -52,16 +50,16 @@ func (p plan) ownsPool(have pool) bool {
 	return slices.ContainsFunc(p.pools(), func(w poolSpec) bool { return w.name == have.Name })
 }
 
-func (b *reconciler) hasPools(ctx context.Context) error {
-	c, err := b.clusterStatus(ctx)
+func (rep *replicator) hasPools(ctx context.Context) error {
+	c, err := rep.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	if err := c.checkPools(b.pools()); err != nil {
+	if err := checkPools(c, rep.pools()); err != nil {
 		return err
 	}
-	for _, tier := range b.tiers(c) {
-		t := b.target(tier)
+	for _, tier := range tiersOf(rep.plan, c) {
+		t := targetOf(rep.plan, tier)
 		for _, p := range tier.replicatedPools() {
 			if p.Size != t.copies { // the loop changes rules and min_size, which wait for the data
 				return fmt.Errorf("pool %s has size %d instead of %d", p.Name, p.Size, t.copies)
@@ -72,47 +70,34 @@ func (b *reconciler) hasPools(ctx context.Context) error {
 }
 
 // ensurePools creates missing pools and sets the size of every replicated pool.
-func (b *reconciler) ensurePools(ctx context.Context) error {
-	b.invalidate()
-	defer b.invalidate()
-	c, err := b.resize(ctx)
+func (rep *replicator) ensurePools(ctx context.Context) error {
+	rep.cache.invalidate()
+	defer rep.cache.invalidate()
+	c, err := rep.resize(ctx)
 	if err != nil {
 		return err
 	}
-	keys, err := b.keys()
+	keys, err := rep.issued.keys()
 	if err != nil {
 		return err
 	}
 	// Import the users first: the monitor may have been created before they existed.
-	if _, err := b.ceph(ctx, []byte(b.clients(keys)), "auth", "import", "--in-file", "-"); err != nil {
+	if err := rep.client.ImportUsers(ctx, rep.clients(keys)); err != nil {
 		return err
 	}
-	for _, w := range b.pools() {
+	for _, w := range rep.pools() {
 		i := slices.IndexFunc(c.Pools, func(p pool) bool { return p.Name == w.name })
 		if i < 0 {
-			if err := b.createPool(ctx, w); err != nil {
+			if err := rep.client.Do(ctx, CreatePool(w.name, w.groups)); err != nil {
 				return err
 			}
 		}
 		if i >= 0 && c.Pools[i].Applications[w.application] != nil {
 			continue
 		}
-		if _, err := b.ceph(ctx, nil, "osd", "pool", "application", "enable", w.name, w.application); err != nil {
+		if err := rep.client.Do(ctx, EnableApplication(w.name, w.application)); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// createPool creates a pool.
-func (b *reconciler) createPool(ctx context.Context, w poolSpec) error {
-	args := []string{"osd", "pool", "create", w.name}
-	if w.groups > 0 {
-		args = append(args, strconv.Itoa(w.groups), "--pg-num-min", strconv.Itoa(w.groups))
-	}
-	if strings.HasPrefix(w.name, ".") {
-		args = append(args, "--yes-i-really-mean-it") // without it Ceph creates nothing and reports success
-	}
-	_, err := b.ceph(ctx, nil, args...)
-	return err
 }

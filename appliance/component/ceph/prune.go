@@ -15,26 +15,26 @@ const keptCrashDumps = 10
 var (
 	// crashDump matches the directory of a crash: its time and a UUID (src/global/signal_handler.cc).
 	crashDump = regexp.MustCompile(`^[0-9][0-9TZ:._-]+_[0-9a-f-]{36}$`)
-	// formerDatabase matches the result of [plan.setAsideUnit]. The name of a host has no dot.
+	// formerDatabase matches the result of [setAsideUnit]. The name of a host has no dot.
 	formerDatabase = regexp.MustCompile(`^ceph-[a-z0-9-]+\.[a-z0-9-]+$`)
 )
 
 // limitCrashDumps keeps the newest crash dumps. They share a partition with the monitor and the site's store.
-func (b *reconciler) limitCrashDumps(ctx context.Context) error {
-	return b.deleteEntries(ctx, dataDir+"/crash", crashDump, keptCrashDumps)
+func (rp *repairer) limitCrashDumps(ctx context.Context) error {
+	return rp.deleteEntries(ctx, dataDir+"/crash", crashDump, keptCrashDumps)
 }
 
 // prune deletes all files of Ceph that no daemon uses.
-func (b *reconciler) prune(ctx context.Context) error {
-	if err := b.deleteEntries(ctx, dataDir+"/crash", crashDump, 0); err != nil {
+func (rp *repairer) prune(ctx context.Context) error {
+	if err := rp.deleteEntries(ctx, dataDir+"/crash", crashDump, 0); err != nil {
 		return err
 	}
-	return b.deleteEntries(ctx, dataDir+"/mon", formerDatabase, 0)
+	return rp.deleteEntries(ctx, dataDir+"/mon", formerDatabase, 0)
 }
 
 // deleteEntries deletes the matching entries of a directory, but keeps some of the last by name.
-func (b *reconciler) deleteEntries(ctx context.Context, dir string, pattern *regexp.Regexp, keep int) error {
-	entries, err := os.ReadDir(b.path(dir))
+func (rp *repairer) deleteEntries(ctx context.Context, dir string, pattern *regexp.Regexp, keep int) error {
+	entries, err := os.ReadDir(rp.path(dir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
@@ -47,7 +47,7 @@ func (b *reconciler) deleteEntries(ctx context.Context, dir string, pattern *reg
 	for some := range slices.Chunk(paths[:max(len(paths)-keep, 0)], 1000) {
 		u := task("ceph-prune", "Delete unused files of Ceph", nil, "rm -rf "+strings.Join(some, " "))
 		u.Lines = append(u.Lines, "PrivateTmp=no") // it needs space in /var
-		if err := b.runTask(ctx, u); err != nil {
+		if err := rp.daemon.runTask(ctx, u); err != nil {
 			return err
 		}
 	}

@@ -7,20 +7,32 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"roost/appliance/component"
 )
 
+// remover removes OSDs of this host from the cluster: those of lost, retired and broken disks.
+type remover struct {
+	plan
+	client    *cephClient
+	cache     *statusCache
+	issued    *issuedKeys
+	records   *recordStore
+	inspector *inspector
+	inventory *inventory
+	osds      *osdDaemons
+	Now       func() time.Time
+}
+
 // hasPurged returns nil if the cluster has no OSD of a disk that is marked as gone.
-func (b *reconciler) hasPurged(context.Context) error {
-	list, err := b.disks()
+func (rm *remover) hasPurged(context.Context) error {
+	list, err := rm.inventory.disks()
 	if err != nil {
 		return err
 	}
-	for _, d := range b.purgeable(list) {
+	for _, d := range rm.inventory.purgeable(list) {
 		return fmt.Errorf("OSD %d of disk %s, which is marked as gone, is still in the cluster", d.record.ID, d.Path)
 	}
 	return nil
@@ -28,7 +40,7 @@ func (b *reconciler) hasPurged(context.Context) error {
 
 // purgeable returns the disks whose OSDs are to be purged. A reinstalled host has no record of a disk that failed
 // before. Such OSDs count as those of its gone entries if there are enough entries, and no other disk is missing.
-func (b *reconciler) purgeable(list []disk) (out []disk) {
+func (inv *inventory) purgeable(list []disk) (out []disk) {
 	var unrecorded []disk
 	complete := true
 	for _, d := range list {
@@ -41,7 +53,7 @@ func (b *reconciler) purgeable(list []disk) (out []disk) {
 			complete = false
 		}
 	}
-	if orphans := b.orphans(b.lastStatus(), list); complete && len(orphans) <= len(unrecorded) {
+	if orphans := orphans(inv.plan, inv.cache.lastStatus(), list); complete && len(orphans) <= len(unrecorded) {
 		for i, o := range orphans {
 			unrecorded[i].record = &osd{Path: unrecorded[i].Path, UUID: o.UUID, ID: o.ID}
 			out = append(out, unrecorded[i])
@@ -51,33 +63,33 @@ func (b *reconciler) purgeable(list []disk) (out []disk) {
 }
 
 // orphans returns the OSDs of this host that are down, and are neither recorded nor on one of its disks. c may be nil.
-func (p plan) orphans(c *cluster, list []disk) []placedOSD {
+func orphans(p plan, c *cluster, list []disk) []placedOSD {
 	if c == nil || p.placement.Removing(p.node) != nil {
 		return nil
 	}
 	return slices.DeleteFunc(c.osdsOn(p.node), func(o placedOSD) bool {
 		return o.Up == 1 || slices.ContainsFunc(list, func(d disk) bool {
-			return d.record != nil && d.record.UUID == o.UUID || d.found.is(&osd{UUID: o.UUID})
+			return d.record != nil && d.record.UUID == o.UUID || (&osd{UUID: o.UUID}).isOn(d.found)
 		})
 	})
 }
 
 // purge removes the OSDs of disks that are marked as gone. Ceph recovers their data from other replicas.
-func (b *reconciler) purge(ctx context.Context) error {
-	list, err := b.disks()
+func (rm *remover) purge(ctx context.Context) error {
+	list, err := rm.inventory.disks()
 	if err != nil {
 		return err
 	}
-	for _, d := range b.purgeable(list) {
+	for _, d := range rm.inventory.purgeable(list) {
 		if d.record.ID >= 0 {
-			if err := b.removeOSD(ctx, d); err != nil {
+			if err := rm.removeOSD(ctx, d); err != nil {
 				return err
 			}
 		}
-		if _, err := b.recentStatus(ctx, 0); err != nil { // or it would count as an orphan
+		if _, err := rm.cache.recentStatus(ctx, 0); err != nil { // or it would count as an orphan
 			return err
 		}
-		if err := b.deleteRecord(d.record); err != nil {
+		if err := rm.records.deleteRecord(d.record); err != nil {
 			return err
 		}
 	}
@@ -85,8 +97,8 @@ func (b *reconciler) purge(ctx context.Context) error {
 }
 
 // removeUnits stops and deletes the units of an OSD, unless another OSD of this host has its ID by now.
-func (b *reconciler) removeUnits(ctx context.Context, o *osd) error {
-	records, err := b.records()
+func (ds *osdDaemons) removeUnits(ctx context.Context, o *osd) error {
+	records, err := ds.records.all()
 	if err != nil {
 		return err
 	}
@@ -95,11 +107,11 @@ func (b *reconciler) removeUnits(ctx context.Context, o *osd) error {
 			return nil
 		}
 	}
-	for _, u := range []component.Unit{o.unit(), o.mkfsUnit(b.fsid())} {
-		if err := b.Machine.StopUnit(ctx, u.Name); err != nil {
+	for _, u := range []component.Unit{o.unit(), o.mkfsUnit(ds.issued.fsid())} {
+		if err := ds.Machine.StopUnit(ctx, u.Name); err != nil {
 			return err
 		}
-		if err := os.Remove(b.path(u.File().Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := os.Remove(ds.path(u.File().Path)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
@@ -109,19 +121,19 @@ func (b *reconciler) removeUnits(ctx context.Context, o *osd) error {
 // removeOSD stops an OSD's units and purges it from the cluster. The manager's safe-to-destroy check never passes on a
 // site with as many disks as replicas, so the purge is forced, after a check here that the disk holds no last replica.
 // An OSD that is not in the OSD map was already purged, and one in another host's bucket has moved with its disk.
-func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
-	if err := b.removeUnits(ctx, d.record); err != nil {
+func (rm *remover) removeOSD(ctx context.Context, d disk) error {
+	if err := rm.osds.removeUnits(ctx, d.record); err != nil {
 		return err
 	}
-	c, err := b.recentStatus(ctx, 0)
+	c, err := rm.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
 	o := c.find(d.record.UUID)
-	if o == nil || o.host != "" && o.host != b.node {
+	if o == nil || o.host != "" && o.host != rm.node {
 		return nil
 	}
-	switch err := b.checkLastCopy(ctx, c, *o); {
+	switch err := rm.client.checkLastCopy(ctx, c, rm.Now(), *o); {
 	case errors.Is(err, errLastCopy):
 		return fmt.Errorf("cannot purge OSD %d: disk %s %w. Reconnect the disk and remove gone: true from its entry. "+
 			"If the disk is lost, accept the loss of that data with 'ceph osd purge %[1]d --yes-i-really-mean-it'",
@@ -130,13 +142,13 @@ func (b *reconciler) removeOSD(ctx context.Context, d disk) error {
 		return err
 	}
 	// A new disk at the same path can get its OSD only after the purge.
-	if replaced := d.found != nil && !d.found.belongsTo(b.fsid()); !replaced {
-		if err := b.checkRecovery(c, *o); err != nil {
+	if replaced := d.found != nil && !d.found.belongsTo(rm.issued.fsid()); !replaced {
+		if err := checkRecovery(rm.plan, c, *o); err != nil {
 			return fmt.Errorf("cannot purge OSD %d of disk %s yet: %w; add the new disk first, or delete data",
 				o.ID, d.Path, err)
 		}
 	}
-	return b.change(ctx, b.asBootstrap("osd", "purge", strconv.Itoa(o.ID), "--yes-i-really-mean-it")...)
+	return rm.cache.change(ctx, ForcePurgeOSD(o.ID).As(rm.client.Bootstrap))
 }
 
 var (
@@ -145,16 +157,16 @@ var (
 )
 
 // checkLastCopy returns nil if all data has a complete replica on other OSDs than these, which must have stopped.
-func (b *reconciler) checkLastCopy(ctx context.Context, c *cluster, osds ...placedOSD) error {
+func (c *cephClient) checkLastCopy(ctx context.Context, state *cluster, now time.Time, osds ...placedOSD) error {
 	for _, o := range osds {
-		if o.Up == 1 || c.justStopped(o, b.Now()) {
+		if o.Up == 1 || state.justStopped(o, now) {
 			return fmt.Errorf("OSD %d %w", o.ID, errJustStopped)
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var groups groupSummary
-	if err := b.query(ctx, &groups, b.asBootstrap("pg", "stat")...); err != nil {
+	if err := c.AsBootstrap().query(ctx, &groups, "pg", "stat"); err != nil {
 		return err
 	}
 	if missing := groups.missing(); missing != "" {

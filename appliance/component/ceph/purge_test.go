@@ -55,7 +55,7 @@ func TestStoppedJustNow(t *testing.T) {
 		if err := w.ensure(w.host(), three()); err != nil {
 			t.Fatal(err)
 		}
-		notes, err := (&reconciler{Agent: w.host()}).records()
+		notes, err := w.records().all()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -113,8 +113,7 @@ func TestGivenUp(t *testing.T) {
 			gone := three()
 			gone.Ceph.Disks[2].Gone, w.groups = true, state
 			if state == "down" {
-				h := w.host()
-				notes, err := (&reconciler{Agent: h}).records()
+				notes, err := w.records().all()
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -124,7 +123,7 @@ func TestGivenUp(t *testing.T) {
 			if len(w.osds) != 2 {
 				t.Errorf("%s: OSDs %v", state, w.osds)
 			}
-			notes, err := (&reconciler{Agent: w.host()}).records()
+			notes, err := w.records().all()
 			if err != nil || len(notes) != 2 {
 				t.Errorf("%s: this host still has %v, %v", state, notes, err)
 			}
@@ -140,7 +139,7 @@ func TestTwoCopies(t *testing.T) {
 			t.Errorf("%d copies: a write needs %d, want %d", copies, got, want)
 		}
 	}
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.config = three()
 		s.config.Ceph.Copies = 2
 		if s.settle(); s.pools[0].MinSize != 2 {

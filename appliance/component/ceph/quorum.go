@@ -13,6 +13,21 @@ import (
 	"roost/appliance/component"
 )
 
+// monitorDaemon runs the monitor of this host.
+type monitorDaemon struct {
+	plan
+	runner
+	client    *cephClient
+	cache     *statusCache
+	issued    *issuedKeys
+	records   *recordStore
+	inventory *inventory
+	watcher   *watcher
+	sockets   sockets
+	FreeSpace func() (percent int, err error) // returns that of the state partition
+	Now       func() time.Time
+}
+
 // errLost is the state in which only an operator can continue: anything automatic would be a second cluster.
 var errLost = errors.New("all monitors of Ceph are lost, and no new cluster is created; " +
 	"restore them with 'roost ceph rebuild'")
@@ -21,36 +36,36 @@ var errLost = errors.New("all monitors of Ceph are lost, and no new cluster is c
 const commandTimeout = 30 * time.Second
 
 // monitorSteps returns the steps that run this host's monitor and wait until the cluster responds. One of several
-// monitors does not hold up the other daemons of its host; [reconciler.monitorGates] reports its failure.
-func (b *reconciler) monitorSteps() []component.Step {
-	steps := []component.Step{{Name: "find OSDs", Check: b.findOSDs}}
-	if b.hasMonitor && !b.keepsMonitor {
+// monitors does not hold up the other daemons of its host; [monitorDaemon.monitorGates] reports its failure.
+func (mon *monitorDaemon) monitorSteps() []component.Step {
+	steps := []component.Step{{Name: "find OSDs", Check: mon.findOSDs}}
+	if mon.hasMonitor && !mon.keepsMonitor {
 		steps = append(steps,
-			attempt(component.Step{Name: "retire monitor", Check: b.isMonitorNeeded, Apply: b.retireMonitor}))
+			attempt(component.Step{Name: "retire monitor", Check: mon.isMonitorNeeded, Apply: mon.retireMonitor}))
 	}
 	switch {
-	case b.monHost == "":
+	case mon.monHost == "":
 		return append(steps, component.Impossible("monitors", errLost))
-	case !b.hasMonitor:
+	case !mon.hasMonitor:
 		return steps
-	case b.onlyMonitor():
-		steps = append(steps, b.manualStep("monitor database", b.mayHaveDatabase), b.startMonitor())
+	case mon.onlyMonitor():
+		steps = append(steps, manualStep("monitor database", mon.mayHaveDatabase), mon.startMonitor())
 	default:
-		steps = append(steps, attempt(b.startMonitor()))
+		steps = append(steps, attempt(mon.startMonitor()))
 	}
 	return append(steps,
-		attempt(component.Step{Name: "monitor map", Check: b.hasCurrentMap, Apply: b.shrinkMap}),
-		component.Step{Name: "monitors", Check: b.reachesMonitors, Limit: 2 * time.Minute, Serves: b.waitsForPeers})
+		attempt(component.Step{Name: "monitor map", Check: mon.hasCurrentMap, Apply: mon.shrinkMap}),
+		component.Step{Name: "monitors", Check: mon.reachesMonitors, Limit: 2 * time.Minute, Serves: mon.waitsForPeers})
 }
 
 // monitorGates returns the steps that require this host's monitor to be in the quorum.
-func (b *reconciler) monitorGates() []component.Step {
-	if !b.keepsMonitor || b.onlyMonitor() {
+func (mon *monitorDaemon) monitorGates() []component.Step {
+	if !mon.keepsMonitor || mon.onlyMonitor() {
 		return nil
 	}
-	start := b.startMonitor()
+	start := mon.startMonitor()
 	start.Serves = component.Always
-	return []component.Step{start, {Name: "quorum", Check: b.isInQuorum, Serves: component.Always}}
+	return []component.Step{start, {Name: "quorum", Check: mon.isInQuorum, Serves: component.Always}}
 }
 
 // attempt returns a step that is applied once in each run, and then passes whatever the result.
@@ -85,38 +100,38 @@ func (p plan) staying() (names []string) {
 }
 
 // findOSDs records whether a disk has an OSD of this cluster that the host has not adopted yet.
-func (b *reconciler) findOSDs(context.Context) error {
-	records, err := b.records()
+func (mon *monitorDaemon) findOSDs(context.Context) error {
+	records, err := mon.records.all()
 	var list []disk
 	if err == nil && len(records) == 0 {
-		list, err = b.disks()
+		list, err = mon.inventory.disks()
 	}
-	b.seen.mu.Lock()
-	defer b.seen.mu.Unlock()
-	b.seen.adoptable = slices.ContainsFunc(list, func(d disk) bool { return d.action == adopt })
-	b.seen.unreadable = nil
+	mon.watcher.mu.Lock()
+	defer mon.watcher.mu.Unlock()
+	mon.watcher.adoptable = slices.ContainsFunc(list, func(d disk) bool { return d.action == adopt })
+	mon.watcher.unreadable = nil
 	for _, d := range list {
 		if d.found == nil && !d.Gone {
-			b.seen.unreadable = append(b.seen.unreadable, d.Path)
+			mon.watcher.unreadable = append(mon.watcher.unreadable, d.Path)
 		}
 	}
 	return err
 }
 
 // mayHaveDatabase returns nil if the only monitor has its database, or may create the cluster.
-func (b *reconciler) mayHaveDatabase(context.Context) error {
+func (mon *monitorDaemon) mayHaveDatabase(context.Context) error {
 	switch {
-	case b.hasDatabase(), b.placement.Revision == 0: // the site has not named a founder yet
+	case mon.watcher.hasDatabase(), mon.placement.Revision == 0: // the site has not named a founder yet
 		return nil
-	case !b.bootstraps:
+	case !mon.bootstraps:
 		return errLost
 	}
-	return b.hasNoOSDs()
+	return mon.hasNoOSDs()
 }
 
 // hasNoOSDs returns nil unless this host proves that the cluster has existed.
-func (b *reconciler) hasNoOSDs() error {
-	list, err := b.disks()
+func (mon *monitorDaemon) hasNoOSDs() error {
+	list, err := mon.inventory.disks()
 	if err != nil {
 		return err
 	}
@@ -129,21 +144,21 @@ func (b *reconciler) hasNoOSDs() error {
 }
 
 // startMonitor returns the step that starts the monitor, after it has created a missing database.
-func (b *reconciler) startMonitor() component.Step {
-	step := b.start(b.monitorUnit(), "monitor", 2*time.Minute)
+func (mon *monitorDaemon) startMonitor() component.Step {
+	step := mon.start(monitorUnit(mon.plan), "monitor", 2*time.Minute)
 	check, start := step.Check, step.Apply
 	step.Check = func(ctx context.Context) error {
 		switch {
-		case b.hasDatabase():
+		case mon.watcher.hasDatabase():
 			return check(ctx)
-		case b.keepsMonitor:
+		case mon.keepsMonitor:
 			return errors.New("this host has no monitor database yet")
 		}
 		return nil // it has just been retired
 	}
 	step.Apply = func(ctx context.Context) error {
-		if !b.hasDatabase() {
-			if err := b.createDatabase(ctx); err != nil {
+		if !mon.watcher.hasDatabase() {
+			if err := mon.createDatabase(ctx); err != nil {
 				return err
 			}
 		}
@@ -154,34 +169,34 @@ func (b *reconciler) startMonitor() component.Step {
 
 // createDatabase creates the cluster on its founder. Every other monitor needs the map from a quorum of others, so it
 // can only join them.
-func (b *reconciler) createDatabase(ctx context.Context) error {
-	if err := b.stopTasks(ctx); err != nil || b.hasDatabase() {
+func (mon *monitorDaemon) createDatabase(ctx context.Context) error {
+	if err := mon.stopTasks(ctx); err != nil || mon.watcher.hasDatabase() {
 		return err
 	}
-	if err := b.setAside(ctx, "incomplete"); err != nil {
+	if err := mon.setAside(ctx, "incomplete"); err != nil {
 		return err
 	}
 	switch {
-	case b.onlyMonitor() && b.bootstraps:
-		if err := b.hasNoOSDs(); err != nil {
+	case mon.onlyMonitor() && mon.bootstraps:
+		if err := mon.hasNoOSDs(); err != nil {
 			return err
 		}
-		return b.runTask(ctx, b.foundUnit(b.fsid()))
-	case b.onlyMonitor():
+		return mon.runTask(ctx, foundUnit(mon.plan, mon.issued.fsid()))
+	case mon.onlyMonitor():
 		return errors.New("the site has not allowed this host to create the cluster yet")
 	}
 	within, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	if _, err := b.ceph(within, nil, b.asBootstrap("mon", "getmap", "--out-file", b.path(monmapFile))...); err != nil {
+	if err := mon.client.AsBootstrap().Do(within, SaveMonitorMap(mon.path(monmapFile))); err != nil {
 		return fmt.Errorf("cannot join the other monitors: %w", err)
 	}
-	return b.runTask(ctx, b.joinUnit())
+	return mon.runTask(ctx, joinUnit(mon.plan))
 }
 
 // stopTasks stops the tasks of an interrupted run that would yet create a database.
-func (b *reconciler) stopTasks(ctx context.Context) error {
+func (mon *monitorDaemon) stopTasks(ctx context.Context) error {
 	for _, name := range []string{taskFound, taskJoin, taskRebuild} {
-		if err := b.Machine.StopUnit(ctx, name+".service"); err != nil {
+		if err := mon.Machine.StopUnit(ctx, name+".service"); err != nil {
 			return err
 		}
 	}
@@ -189,59 +204,57 @@ func (b *reconciler) stopTasks(ctx context.Context) error {
 }
 
 // runTask runs a unit to its end. Tasks are units because they need the user ceph.
-func (b *reconciler) runTask(ctx context.Context, u component.Unit) error {
-	if err := u.File().Write(b.Root); err != nil {
+func (mon *monitorDaemon) runTask(ctx context.Context, u component.Unit) error {
+	if err := u.File().Write(mon.Root); err != nil {
 		return err
 	}
-	if err := b.Machine.RunUnit(ctx, u.Name); err != nil {
+	if err := mon.Machine.RunUnit(ctx, u.Name); err != nil {
 		return fmt.Errorf("%w ('roost host logs HOST --unit %s')", err, u.Name)
 	}
-	b.observeMonitor(ctx)
-	return os.Remove(b.path(u.File().Path))
+	mon.watcher.observeMonitor(ctx)
+	return os.Remove(mon.path(u.File().Path))
 }
 
 // setAside stops the monitor and renames its directory, if there is one.
-func (b *reconciler) setAside(ctx context.Context, suffix string) error {
-	if err := b.Machine.StopUnit(ctx, b.monitorUnit().Name); err != nil {
+func (mon *monitorDaemon) setAside(ctx context.Context, suffix string) error {
+	if err := mon.Machine.StopUnit(ctx, monitorUnit(mon.plan).Name); err != nil {
 		return err
 	}
-	if _, err := os.Stat(b.path(monitorDir(b.node))); os.IsNotExist(err) {
+	if _, err := os.Stat(mon.path(monitorDir(mon.node))); os.IsNotExist(err) {
 		return nil
 	}
-	return b.runTask(ctx, b.setAsideUnit(suffix))
+	return mon.runTask(ctx, setAsideUnit(mon.plan, suffix))
 }
 
 // clusterMap returns the names in the map of the monitors that have a quorum.
-func (b *reconciler) clusterMap(ctx context.Context) ([]string, error) {
+func (mon *monitorDaemon) clusterMap(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
-	var dump monitorMap
-	err := b.query(ctx, &dump, b.asBootstrap("mon", "dump")...)
-	return dump.names(), err
+	return mon.client.AsBootstrap().MonitorNames(ctx)
 }
 
 // isMonitorNeeded returns nil unless the cluster has removed this host's monitor. Until then it may be part of the
 // majority, regardless of the placement.
-func (b *reconciler) isMonitorNeeded(ctx context.Context) error {
-	if m := b.observeMonitor(ctx); !m.exists || m.inQuorum && len(m.names) > 1 || b.monHost == "" {
+func (mon *monitorDaemon) isMonitorNeeded(ctx context.Context) error {
+	if m := mon.watcher.observeMonitor(ctx); !m.exists || m.inQuorum && len(m.names) > 1 || mon.monHost == "" {
 		return nil
 	}
-	if names, err := b.clusterMap(ctx); err != nil || len(names) == 0 || slices.Contains(names, b.node) {
+	if names, err := mon.clusterMap(ctx); err != nil || len(names) == 0 || slices.Contains(names, mon.node) {
 		return nil
 	}
 	return errors.New("the cluster has removed the monitor of this host")
 }
 
-func (b *reconciler) retireMonitor(ctx context.Context) error {
-	if err := b.setAside(ctx, "removed"); err != nil {
+func (mon *monitorDaemon) retireMonitor(ctx context.Context) error {
+	if err := mon.setAside(ctx, "removed"); err != nil {
 		return err
 	}
-	return b.removeUnit(ctx, b.monitorUnit().Name)
+	return mon.removeUnit(ctx, monitorUnit(mon.plan).Name)
 }
 
 // nextRemoval returns a leaving monitor that this host should remove from the map now, or "". offline means that it
 // is the other of two and does not respond, so that only the database can be edited.
-func (p plan) nextRemoval(m monitorState, now time.Time) (name string, offline bool) {
+func nextRemoval(p plan, m monitorState, now time.Time) (name string, offline bool) {
 	leaves := func(name string) bool {
 		return !slices.Contains(p.staying(), name) &&
 			slices.ContainsFunc(p.placement.Monitors, func(in api.Instance) bool { return in.Name == name })
@@ -260,8 +273,8 @@ func (p plan) nextRemoval(m monitorState, now time.Time) (name string, offline b
 	return "", false
 }
 
-func (b *reconciler) hasCurrentMap(ctx context.Context) error {
-	if name, _ := b.nextRemoval(b.observeMonitor(ctx), b.Now()); name != "" {
+func (mon *monitorDaemon) hasCurrentMap(ctx context.Context) error {
+	if name, _ := nextRemoval(mon.plan, mon.watcher.observeMonitor(ctx), mon.Now()); name != "" {
 		return fmt.Errorf("monitor %s is leaving, but is still in the map", name)
 	}
 	return nil
@@ -269,50 +282,50 @@ func (b *reconciler) hasCurrentMap(ctx context.Context) error {
 
 // shrinkMap removes a leaving monitor. The offline edit is one transaction, and the monitor is started by the usual
 // step after a power cut at any point.
-func (b *reconciler) shrinkMap(ctx context.Context) error {
-	name, offline := b.nextRemoval(b.observeMonitor(ctx), b.Now())
+func (mon *monitorDaemon) shrinkMap(ctx context.Context) error {
+	name, offline := nextRemoval(mon.plan, mon.watcher.observeMonitor(ctx), mon.Now())
 	if name == "" {
 		return nil
 	}
 	if !offline {
 		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 		defer cancel()
-		_, err := b.ceph(ctx, nil, "--name", userMonitor, "--keyring", b.path(monitorDir(b.node)+"/keyring"),
-			"mon", "remove", name)
-		return err
+		own := identity{User: userMonitor, Keyring: mon.path(monitorDir(mon.node) + "/keyring")}
+		return mon.client.As(own).Do(ctx, RemoveMonitor(name))
 	}
-	return b.isolateMonitor(ctx)
+	return mon.isolateMonitor(ctx)
 }
 
 // isolateMonitor restarts the monitor with a map that has only itself.
-func (b *reconciler) isolateMonitor(ctx context.Context) error {
-	if err := b.Machine.StopUnit(ctx, b.monitorUnit().Name); err != nil {
+func (mon *monitorDaemon) isolateMonitor(ctx context.Context) error {
+	if err := mon.Machine.StopUnit(ctx, monitorUnit(mon.plan).Name); err != nil {
 		return err
 	}
-	return errors.Join(b.runTask(ctx, b.isolateUnit(b.fsid(), "")), b.Machine.StartUnit(ctx, b.monitorUnit().Name))
+	return errors.Join(mon.runTask(ctx, isolateUnit(mon.plan, mon.issued.fsid(), "")),
+		mon.Machine.StartUnit(ctx, monitorUnit(mon.plan).Name))
 }
 
 // isInQuorum returns nil if this host's monitor is in the quorum.
-func (b *reconciler) isInQuorum(ctx context.Context) error {
-	m := b.observeMonitor(ctx)
+func (mon *monitorDaemon) isInQuorum(ctx context.Context) error {
+	m := mon.watcher.observeMonitor(ctx)
 	switch {
-	case m.participates(b.Now()):
+	case m.participates(mon.Now()):
 		return nil
 	case !m.running:
-		return fmt.Errorf("monitor %s does not respond", b.node)
+		return fmt.Errorf("monitor %s does not respond", mon.node)
 	}
-	return fmt.Errorf("monitor %s has no quorum; it needs %d of the monitors %s", b.node, len(m.names)/2+1,
+	return fmt.Errorf("monitor %s has no quorum; it needs %d of the monitors %s", mon.node, len(m.names)/2+1,
 		strings.Join(m.names, ", "))
 }
 
 // reachesMonitors returns nil if the cluster responds. The other monitors are asked only if this host's is late.
-func (b *reconciler) reachesMonitors(ctx context.Context) error {
-	err := b.isInQuorum(ctx)
-	m := b.lastMonitor()
-	if err == nil || b.onlyMonitor() || m.exists && b.keepsMonitor && b.Now().Sub(m.since) < electionTime/2 {
+func (mon *monitorDaemon) reachesMonitors(ctx context.Context) error {
+	err := mon.isInQuorum(ctx)
+	m := mon.watcher.lastMonitor()
+	if err == nil || mon.onlyMonitor() || m.exists && mon.keepsMonitor && mon.Now().Sub(m.since) < electionTime/2 {
 		return err
 	}
-	if _, failed := b.clusterMap(ctx); failed == nil {
+	if _, failed := mon.clusterMap(ctx); failed == nil {
 		return nil
 	}
 	if !m.exists {
@@ -323,7 +336,7 @@ func (b *reconciler) reachesMonitors(ctx context.Context) error {
 }
 
 // waitsForPeers reports whether this host's monitor works, and only other hosts are missing for a quorum.
-func (b *reconciler) waitsForPeers(context.Context) bool {
-	m := b.lastMonitor()
-	return m.running && len(m.names) > 1 && (m.hadQuorum || m.stalled(b.Now()))
+func (mon *monitorDaemon) waitsForPeers(context.Context) bool {
+	m := mon.watcher.lastMonitor()
+	return m.running && len(m.names) > 1 && (m.hadQuorum || m.stalled(mon.Now()))
 }

@@ -62,11 +62,9 @@ func (w *world) loseDatabase() {
 	}
 }
 
-func (w *world) monitorAlarms(a *Agent) (kinds []string) {
+func (w *world) monitorAlarms(h *Agent) (kinds []string) {
 	f := &component.Faults{Host: "host/id-one", Node: "one", Now: time.Now()}
-	if err := a.findMonitor(w.t.Context(), three(), f); err != nil {
-		w.t.Fatal(err)
-	}
+	w.runCheck(h, "ceph-monitor", three(), f)
 	for _, c := range f.Conditions() {
 		scenario.SawAlarm(w.t, c.Kind)
 		kinds = append(kinds, c.Kind)
@@ -257,24 +255,32 @@ func TestRebuild(t *testing.T) {
 	}
 }
 
-// TestForgottenHostLosesUsers does not import a removed user again, unless the site confirms the host.
+// TestForgottenHostLosesUsers has the coordinator remove the users of a host's daemons.
 func TestForgottenHostLosesUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := founded(t, three())
 		p := monitorsOn("two")
 		p.Managers, p.Departures = p.Monitors, []api.Departure{{Host: "id-one", Name: "one", State: api.Removing}}
-		coordinator := &reconciler{Agent: w.placed(p), plan: plan{placement: p}}
-		if err := coordinator.revokeUsers(t.Context()); err != nil || strings.Contains(w.users, "[mgr.one]") {
+		err := RevokeUsers(t.Context(), &term{plan: plan{placement: p}, client: &cephClient{Machine: w}})
+		if err != nil || strings.Contains(w.users, "[mgr.one]") {
 			t.Fatalf("got %v, users %s", err, w.users)
 		}
-		b := &reconciler{Agent: w.host(), plan: plan{placement: monitorsOn("one")}}
-		join := b.Join
-		b.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, errDied }
+	})
+}
+
+// TestRemovedUserNeedsMembership does not import a removed user again, unless the site confirms the host.
+func TestRemovedUserNeedsMembership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := founded(t, three())
+		w.users = strings.ReplaceAll(w.users, "[mgr.one]", "")
+		h := w.host()
+		join := h.Join
+		h.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, errDied }
 		for _, member := range []bool{false, false, true} {
 			if member {
-				b.Join = join
+				h.Join = join
 			}
-			if err := b.importUser(t.Context(), "mgr.one"); err != nil ||
+			if err := h.ImportUser(t.Context(), monitorsOn("one"), "mgr.one"); err != nil ||
 				strings.Contains(w.users, "[mgr.one]") != member {
 				t.Errorf("member %v: got %v, users %s", member, err, w.users)
 			}

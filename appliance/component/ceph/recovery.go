@@ -13,6 +13,12 @@ import (
 // Ceph marks a down OSD out whether or not the others have room for its data (OSDMonitor::tick), and one full OSD stops
 // all writes. The coordinator therefore sets the flag noout on an OSD whose data does not fit.
 
+// nooutKeeper keeps the OSDs in whose data does not fit on the others.
+type nooutKeeper struct {
+	*term
+	nooutState *string // the OSDs whose flags were last reconciled
+}
+
 // nooutKey lists the UUIDs of the OSDs on which Roost has set noout, so that it never clears an operator's flag.
 const nooutKey = "roost/noout" // frozen: stored in the cluster
 
@@ -28,9 +34,9 @@ func (r replication) fills(hosts []storageHost, stored int64) map[string]float64
 
 // checkRecovery returns nil unless the data of lost OSDs would take other disks beyond maxFill. Replicas for which the
 // rule has no place are not recovered, and so need no space.
-func (p plan) checkRecovery(c *cluster, lost ...placedOSD) error {
-	for _, tier := range p.tiers(c) {
-		r := p.current(tier)
+func checkRecovery(p plan, c *cluster, lost ...placedOSD) error {
+	for _, tier := range tiersOf(p, c) {
+		r := currentOf(p, tier)
 		before := r.fills(tier.storageHosts(), tier.stored())
 		after := r.fills(tier.storageHosts(lost...), tier.stored())
 		for _, host := range sorted(after) {
@@ -44,14 +50,14 @@ func (p plan) checkRecovery(c *cluster, lost ...placedOSD) error {
 }
 
 // unrecoverable returns the OSDs that are down and must stay in, and the reason for the first.
-func (p plan) unrecoverable(c *cluster) (held []placedOSD, reason error) {
+func unrecoverable(p plan, c *cluster) (held []placedOSD, reason error) {
 	down := slices.DeleteFunc(c.placed(), func(o placedOSD) bool { return o.Up == 1 || o.In == 0 })
-	if len(down) == 0 || p.checkRecovery(c, down...) == nil {
+	if len(down) == 0 || checkRecovery(p, c, down...) == nil {
 		return nil, nil
 	}
 	var lost []placedOSD
 	for _, o := range down {
-		if err := p.checkRecovery(c, append(lost, o)...); err != nil {
+		if err := checkRecovery(p, c, append(lost, o)...); err != nil {
 			held, reason = append(held, o), cmp.Or(reason, err)
 		} else {
 			lost = append(lost, o)
@@ -63,56 +69,56 @@ func (p plan) unrecoverable(c *cluster) (held []placedOSD, reason error) {
 func (m member) hasNoout() bool { return slices.Contains(m.State, "noout") }
 
 // passNoout reconciles the flags if they, or the OSDs that need one, have changed since it last did.
-func (b *reconciler) passNoout(ctx context.Context) error {
-	c := b.cachedStatus()
+func (nk *nooutKeeper) passNoout(ctx context.Context) error {
+	c := nk.cache.cachedStatus()
 	if c == nil || c.Placement.Total == 0 && c.Placement.Data == 0 { // a new manager has no statistics yet
 		return nil
 	}
-	held, _ := b.unrecoverable(c)
-	held = slices.DeleteFunc(held, func(o placedOSD) bool { return !o.hasNoout() && c.justStopped(o, b.Now()) })
+	held, _ := unrecoverable(nk.plan, c)
+	held = slices.DeleteFunc(held, func(o placedOSD) bool { return !o.hasNoout() && c.justStopped(o, nk.Now()) })
 	flagged := slices.DeleteFunc(c.placed(), func(o placedOSD) bool { return !o.hasNoout() })
 	state := fmt.Sprint(idsOf(held), idsOf(flagged))
-	if state == b.nooutState {
+	if state == *nk.nooutState {
 		return nil
 	}
-	b.nooutState = ""
-	if err := b.reconcileNoout(ctx, c, held); err != nil {
+	*nk.nooutState = ""
+	if err := nk.reconcileNoout(ctx, c, held); err != nil {
 		return err
 	}
-	b.nooutState = state
+	*nk.nooutState = state
 	return nil
 }
 
 // reconcileNoout clears flags before it deletes their records, and records others before it sets them.
-func (b *reconciler) reconcileNoout(ctx context.Context, c *cluster, held []placedOSD) error {
-	var keys map[string]string
-	if err := b.query(ctx, &keys, "config-key", "dump", nooutKey); err != nil {
+func (nk *nooutKeeper) reconcileNoout(ctx context.Context, c *cluster, held []placedOSD) error {
+	record, _, err := nk.client.ReadKey(ctx, nooutKey)
+	if err != nil {
 		return err
 	}
-	var commands, setting [][]string
+	var commands, setting []Command
 	var own []string
 	for _, o := range c.placed() {
-		needed, recorded := hasOSD(held, o), strings.Contains(keys[nooutKey], o.UUID)
+		needed, recorded := hasOSD(held, o), strings.Contains(record, o.UUID)
 		switch {
 		case needed && !o.hasNoout():
-			own, setting = append(own, o.UUID), append(setting, []string{"osd", "set-group", "noout", osdName(o.ID)})
+			own, setting = append(own, o.UUID), append(setting, SetOSDFlag("noout", osdName(o.ID)))
 		case needed && recorded:
 			own = append(own, o.UUID)
 		case recorded && o.hasNoout():
-			commands = append(commands, []string{"osd", "unset-group", "noout", osdName(o.ID)})
+			commands = append(commands, UnsetOSDFlag("noout", osdName(o.ID)))
 		}
 	}
-	if text := strings.Join(own, ","); text == "" && keys[nooutKey] != "" {
-		commands = append(commands, []string{"config-key", "rm", nooutKey})
-	} else if text != keys[nooutKey] {
-		commands = append(commands, []string{"config-key", "set", nooutKey, text})
+	if text := strings.Join(own, ","); text == "" && record != "" {
+		commands = append(commands, RemoveKey(nooutKey))
+	} else if text != record {
+		commands = append(commands, SetKey(nooutKey, text))
 	}
-	return b.coordinate(ctx, append(commands, setting...))
+	return nk.coordinate(ctx, append(commands, setting...))
 }
 
 // recoveryFaults adds a condition if the data of a failed disk does not fit, or that of the next one would not.
-func (p plan) recoveryFaults(c *cluster, f *component.Faults) {
-	if held, reason := p.unrecoverable(c); reason != nil {
+func recoveryFaults(p plan, c *cluster, f *component.Faults) {
+	if held, reason := unrecoverable(p, c); reason != nil {
 		f.Add("ceph-recovery-blocked", "ceph", nil,
 			fmt.Sprintf("Ceph does not recover the data of %s: %v", strings.Join(namesOf(held), ", "), reason))
 		return
@@ -124,7 +130,7 @@ func (p plan) recoveryFaults(c *cluster, f *component.Faults) {
 		}
 	}
 	for _, key := range sorted(largest) {
-		if err := p.checkRecovery(c, largest[key]); err != nil {
+		if err := checkRecovery(p, c, largest[key]); err != nil {
 			f.Add("ceph-recovery-space-low", "ceph", nil,
 				fmt.Sprintf("if %s failed, Ceph could not recover its data: %v", osdName(largest[key].ID), err))
 			return

@@ -13,7 +13,7 @@ import (
 const tib = 1 << 40
 
 func TestOneHostReportsHungOSD(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		if got := s.options["mon_osd_min_down_reporters"]["value"]; got != "1" {
 			t.Errorf("%q hosts must report an OSD", got)
 		}
@@ -21,8 +21,8 @@ func TestOneHostReportsHungOSD(t *testing.T) {
 }
 
 // withPairs runs a test on three hosts with two disks each, which are 60 % full.
-func withPairs(t *testing.T, test func(*coordinator)) {
-	withCoordinator(t, withDisks(three().Ceph.Disks[:2]...), func(s *coordinator) {
+func withPairs(t *testing.T, test func(*site)) {
+	withCoordinator(t, withDisks(three().Ceph.Disks[:2]...), func(s *site) {
 		s.addOSDs("b", "10.77.0.3", 2)
 		s.addOSDs("c", "10.77.0.4", 2)
 		s.settle()
@@ -35,7 +35,7 @@ func withPairs(t *testing.T, test func(*coordinator)) {
 }
 
 func TestNoout(t *testing.T) {
-	withPairs(t, func(s *coordinator) {
+	withPairs(t, func(s *site) {
 		s.osds[5].State = []string{"noout"} // by an operator
 		for _, step := range []struct {
 			name   string
@@ -59,11 +59,11 @@ func TestNoout(t *testing.T) {
 }
 
 func TestGoneDoesNotOverfill(t *testing.T) {
-	for _, replace := range []func(*coordinator){
-		func(s *coordinator) { s.disks["/dev/a"] = s.disks["/dev/d"] },
-		func(s *coordinator) { s.config.Ceph.Disks = append(s.config.Ceph.Disks, spec.CephDisk{Path: "/dev/d"}) },
+	for _, replace := range []func(*site){
+		func(s *site) { s.disks["/dev/a"] = s.disks["/dev/d"] },
+		func(s *site) { s.config.Ceph.Disks = append(s.config.Ceph.Disks, spec.CephDisk{Path: "/dev/d"}) },
 	} {
-		withPairs(t, func(s *coordinator) {
+		withPairs(t, func(s *site) {
 			s.damage("/dev/a")
 			delete(s.disks, "/dev/a")
 			s.config.Ceph.Disks[0].Gone = true
@@ -92,9 +92,9 @@ func TestRecoveryFits(t *testing.T) {
 		}
 		c := &cluster{osdMap: osdMap{OSDs: w.osds, Pools: []pool{{Rule: 1, Size: 3}}}, Crush: w.crush()}
 		c.Placement.Data = 4 * tib * random.Float64()
-		held, _ := plan{}.unrecoverable(c)
+		held, _ := unrecoverable(plan{}, c)
 		out := slices.DeleteFunc(c.placed(), func(o placedOSD) bool { return o.Up == 1 || hasOSD(held, o) })
-		for _, h := range c.storageHosts(out...) {
+		for _, h := range allHosts(c, out...) {
 			if h.osds < len(c.osdsOn(h.name)) && c.Placement.Data >= maxFill*float64(h.capacity) {
 				t.Errorf("seed %d: host %s is overfilled without %v", seed, h.name, idsOf(out))
 			}

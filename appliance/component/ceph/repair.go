@@ -5,18 +5,33 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
+	"sync/atomic"
+	"time"
 
 	"roost/appliance/api"
 )
 
+// repairer does the work of [upkeep] that does not concern the OSDs alone: repairs, cache sizes and unused files.
+type repairer struct {
+	plan
+	runner
+	cache    *statusCache
+	records  *recordStore
+	sockets  sockets
+	osds     *osdDaemons
+	remover  *remover
+	daemon   *monitorDaemon
+	version  seriesGuard
+	repaired *atomic.Pointer[api.CephRepairResult] // result of the last repair
+	Now      func() time.Time
+}
+
 // runRepair advances the repair that an operator has ordered for this host. A repair can run again after a restart of
 // the daemon, so each one refuses a daemon that works.
-func (b *reconciler) runRepair(ctx context.Context) error {
-	var last *api.CephRepairResult
-	b.update(func() { last = b.repaired })
-	if r := b.placement.Repair; r.InForce(b.Now()) && r.Host == b.ID && !last.Ends(r) {
-		err := b.repair(ctx, r)
+func (rp *repairer) runRepair(ctx context.Context) error {
+	last := rp.repaired.Load()
+	if r := rp.placement.Repair; r.InForce(rp.Now()) && r.Host == rp.hostID && !last.Ends(r) {
+		err := rp.repair(ctx, r)
 		if errors.Is(err, errJustStopped) || errors.Is(ctx.Err(), context.Canceled) {
 			return nil
 		}
@@ -24,45 +39,45 @@ func (b *reconciler) runRepair(ctx context.Context) error {
 		if err != nil {
 			result.Error = err.Error()
 		}
-		defer b.update(func() { b.repaired = result })
+		defer rp.repaired.Store(result)
 	}
-	records, err := b.records()
+	records, err := rp.records.all()
 	for _, o := range records {
 		if o.Recreate { // its repair has failed or expired
-			err = errors.Join(err, b.editRecord(&o, func(o *osd) { o.Recreate = false }))
+			err = errors.Join(err, rp.records.editRecord(&o, func(o *osd) { o.Recreate = false }))
 		}
 	}
 	return err
 }
 
-func (b *reconciler) repair(ctx context.Context, r *api.CephRepair) error {
+func (rp *repairer) repair(ctx context.Context, r *api.CephRepair) error {
 	switch {
 	case r.Action == api.PruneCeph:
-		return b.prune(ctx)
-	case r.Action == api.ResetMonitor && b.reached(api.CephMonitors):
-		return b.resetMonitor(ctx)
-	case !b.reached(api.CephOSDs):
+		return rp.prune(ctx)
+	case r.Action == api.ResetMonitor && rp.version.reached(api.CephMonitors):
+		return rp.daemon.resetMonitor(ctx)
+	case !rp.version.reached(api.CephOSDs):
 		return errors.New("cannot repair a daemon that waits for the upgrade of Ceph; see 'roost site status'")
 	case r.Action != api.RestartOSD && r.Action != api.RecreateOSD:
-		return fmt.Errorf("the release of host %s does not support %s; update it first", b.node, r.Action)
+		return fmt.Errorf("the release of host %s does not support %s; update it first", rp.node, r.Action)
 	}
-	c, err := b.recentStatus(ctx, 0)
+	c, err := rp.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
-	d, err := b.brokenDisk(c, r.OSD)
+	d, err := rp.remover.brokenDisk(c, r.OSD)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot repair %s: %w", r.OSD, err)
 	case r.Action == api.RestartOSD:
-		return b.startOSD(ctx, d.record)
+		return rp.osds.startOSD(ctx, d.record)
 	}
-	return b.recreateOSD(ctx, d)
+	return rp.remover.recreateOSD(ctx, d)
 }
 
 // brokenDisk returns the disk with a path or the name of an OSD, if it is readable and its OSD is down.
-func (b *reconciler) brokenDisk(c *cluster, name string) (disk, error) {
-	list, err := b.disks()
+func (rm *remover) brokenDisk(c *cluster, name string) (disk, error) {
+	list, err := rm.inventory.disks()
 	if err != nil {
 		return disk{}, err
 	}
@@ -70,7 +85,7 @@ func (b *reconciler) brokenDisk(c *cluster, name string) (disk, error) {
 		return d.record != nil && d.record.Created && (d.Path == name || osdName(d.record.ID) == name)
 	})
 	if i < 0 {
-		return disk{}, fmt.Errorf("host %s has no such OSD; see 'roost host health %[1]s'", b.node)
+		return disk{}, fmt.Errorf("host %s has no such OSD; see 'roost host health %[1]s'", rm.node)
 	}
 	switch d := list[i]; {
 	case d.action == recreate:
@@ -87,58 +102,58 @@ func (b *reconciler) brokenDisk(c *cluster, name string) (disk, error) {
 }
 
 // recreateOSD purges an OSD and erases its disk, on which the steps then create a new one.
-func (b *reconciler) recreateOSD(ctx context.Context, d disk) error {
+func (rm *remover) recreateOSD(ctx context.Context, d disk) error {
 	o := d.record
-	if d.Gone || d.Leave || !slices.Contains(b.spec.Disks, d.CephDisk) || o.Encrypted && !b.encrypts(d.CephDisk) {
+	if d.Gone || d.Leave || !slices.Contains(rm.spec.Disks, d.CephDisk) ||
+		o.Encrypted && !rm.inventory.encrypts(d.CephDisk) {
 		return fmt.Errorf("cannot recreate %s: disk %s needs an entry without gone and leave, and with encrypt if "+
 			"it is encrypted; see 'roost site config'", osdName(o.ID), d.Path)
 	}
-	if err := b.editRecord(o, func(o *osd) { o.Recreate, o.Path = true, d.Path }); err != nil {
+	if err := rm.records.editRecord(o, func(o *osd) { o.Recreate, o.Path = true, d.Path }); err != nil {
 		return err
 	}
-	if err := b.removeUnits(ctx, o); err != nil {
+	if err := rm.osds.removeUnits(ctx, o); err != nil {
 		return err
 	}
-	c, err := b.recentStatus(ctx, 0)
+	c, err := rm.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
 	if placed := c.find(o.UUID); placed != nil {
-		if err := b.checkLastCopy(ctx, c, *placed); errors.Is(err, errLastCopy) {
+		if err := rm.client.checkLastCopy(ctx, c, rm.Now(), *placed); errors.Is(err, errLastCopy) {
 			return fmt.Errorf("cannot recreate %s: it %w; restore the other OSDs first, see 'ceph health detail'",
 				osdName(o.ID), err)
 		} else if err != nil {
 			return err
 		}
-		args := b.asBootstrap("osd", "purge", strconv.Itoa(placed.ID), "--yes-i-really-mean-it")
-		if err := b.change(ctx, args...); err != nil {
+		if err := rm.cache.change(ctx, ForcePurgeOSD(placed.ID).As(rm.client.Bootstrap)); err != nil {
 			return err
 		}
 	}
-	found, err := b.inspectDisk(o.Path) // the path may belong to another disk by now
-	if found.is(o) {
-		err = b.wipe(o)
+	found, err := rm.inspector.inspectDisk(o.Path) // the path may belong to another disk by now
+	if o.isOn(found) {
+		err = rm.inspector.wipe(o.Path, o.UUID)
 	}
 	if err != nil {
 		return err
 	}
-	return b.deleteRecord(o)
+	return rm.records.deleteRecord(o)
 }
 
 // resetMonitor renames the database of this host's monitor. The steps then copy that of the others.
-func (b *reconciler) resetMonitor(ctx context.Context) error {
+func (mon *monitorDaemon) resetMonitor(ctx context.Context) error {
 	const failed, rebuild = "cannot reset the monitor of host %s: ", "'roost ceph rebuild --force'"
 	switch {
-	case !b.keepsMonitor:
-		return fmt.Errorf(failed+"it has none; see 'roost site status'", b.node)
-	case b.onlyMonitor():
-		return fmt.Errorf(failed+"it is the only one; if it is damaged, run "+rebuild, b.node)
+	case !mon.keepsMonitor:
+		return fmt.Errorf(failed+"it has none; see 'roost site status'", mon.node)
+	case mon.onlyMonitor():
+		return fmt.Errorf(failed+"it is the only one; if it is damaged, run "+rebuild, mon.node)
 	}
-	switch c, err := b.recentStatus(ctx, 0); {
+	switch c, err := mon.cache.recentStatus(ctx, 0); {
 	case err != nil:
-		return fmt.Errorf(failed+"the others have no quorum; start their hosts, or run "+rebuild+" (%w)", b.node, err)
-	case slices.Contains(c.Quorum, b.node):
-		return fmt.Errorf(failed+"it is in the quorum, and needs no repair", b.node)
+		return fmt.Errorf(failed+"the others have no quorum; start their hosts, or run "+rebuild+" (%w)", mon.node, err)
+	case slices.Contains(c.Quorum, mon.node):
+		return fmt.Errorf(failed+"it is in the quorum, and needs no repair", mon.node)
 	}
-	return b.setAside(ctx, "damaged")
+	return mon.setAside(ctx, "damaged")
 }

@@ -38,7 +38,7 @@ func (w *world) ResetRestarts(_ context.Context, unit string) error {
 }
 
 // damage makes the OSD of a disk fail at each start, and returns its unit. Its label stays readable.
-func (s *coordinator) damage(path string) (unit string) {
+func (s *site) damage(path string) (unit string) {
 	o := &osd{ID: s.idOf(path)}
 	unit, s.damaged = o.unit().Name, memberOf(s.osds, o).UUID
 	s.units[unit], s.groups = "activating", "active+undersized+degraded"
@@ -46,14 +46,14 @@ func (s *coordinator) damage(path string) (unit string) {
 	return unit
 }
 
-func (s *coordinator) order(action, osd string) {
+func (s *site) order(action, osd string) {
 	s.depart()
 	s.placement.Repair = &api.CephRepair{ID: s.placement.Revision, Action: action, Host: "id-one", OSD: osd,
 		Until: time.Now().Add(api.CephRepairPeriod)}
 }
 
 // wantRepair runs a repair, which must succeed if refusal is empty.
-func (s *coordinator) wantRepair(action, osd, refusal string) {
+func (s *site) wantRepair(action, osd, refusal string) {
 	s.t.Helper()
 	s.order(action, osd)
 	status, _ := s.run()
@@ -64,7 +64,7 @@ func (s *coordinator) wantRepair(action, osd, refusal string) {
 }
 
 // starts runs the steps and the loop, and counts the starts of a unit.
-func (s *coordinator) starts(unit string) int {
+func (s *site) starts(unit string) int {
 	before := len(s.acts)
 	_, _ = s.run()
 	return strings.Count(fmt.Sprint(s.acts[before:]), "start "+unit)
@@ -72,15 +72,12 @@ func (s *coordinator) starts(unit string) int {
 
 func TestBrokenOSDBlocksNoDaemon(t *testing.T) {
 	for _, stalled := range []bool{false, true} {
-		withCoordinator(t, all(), func(s *coordinator) {
+		withCoordinator(t, all(), func(s *site) {
 			s.damage("/dev/b")
 			s.restart()
 			s.reboot()
-			s.h.OpenDisk = func(path string, write bool) (Device, error) {
-				if stalled && path == "/dev/b" {
-					<-s.t.Context().Done()
-				}
-				return s.open(path, write)
+			if stalled {
+				s.stalled = "/dev/b"
 			}
 			agent := &component.Agent{Image: []string{name}, Now: time.Now, Log: slog.New(slog.DiscardHandler)}
 			err := agent.Ensure(s.t.Context(), s.h, s.config)
@@ -94,7 +91,7 @@ func TestBrokenOSDBlocksNoDaemon(t *testing.T) {
 }
 
 func TestRecreateOSD(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		name, before := osdName(s.idOf("/dev/b")), slices.Clone(s.disks["/dev/b"])
 		s.wantRepair(api.RecreateOSD, name, "it is up")
 		s.wantRepair(api.RecreateOSD, "/dev/d", "no such OSD")
@@ -117,11 +114,11 @@ func TestRecreateOSD(t *testing.T) {
 // TestRecreateCrash kills the daemon before each action of a repair.
 func TestRecreateCrash(t *testing.T) {
 	for n, done := 0, false; !done; n++ {
-		withCoordinator(t, three(), func(s *coordinator) {
+		withCoordinator(t, three(), func(s *site) {
 			s.damage("/dev/b")
 			s.order(api.RecreateOSD, "/dev/b")
 			s.left = n
-			done = s.h.installed(s.config).repair(s.t.Context(), s.placement.Repair) == nil
+			done = s.h.Repair(s.t.Context(), s.config, s.placement.Repair) == nil
 			s.reboot()
 			if s.settle(); len(s.osds) != 3 || strings.Contains(fmt.Sprint(s.osds), s.damaged) || n > 20 {
 				s.t.Fatalf("died before action %d: OSDs %v", n, s.osds)
@@ -131,7 +128,7 @@ func TestRecreateCrash(t *testing.T) {
 }
 
 func TestResetMonitor(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		s.wantRepair(api.ResetMonitor, "", "the only one")
 		for _, name := range []string{"b", "c"} {
 			s.placement.Monitors = append(s.placement.Monitors,
@@ -148,7 +145,7 @@ func TestResetMonitor(t *testing.T) {
 }
 
 func TestPrune(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		dirs := []string{"crash/posted", "mon/ceph-one.removed", "mon/ceph-one.before-rebuild-7"}
 		for day := 10; day < 25; day++ {
 			dirs = append(dirs, fmt.Sprintf("crash/2026-01-%dT10:00:00.123456Z_%s", day, fsid))
@@ -165,14 +162,14 @@ func TestPrune(t *testing.T) {
 		if s.settle(); len(remaining()) != 4+keptCrashDumps || !strings.Contains(remaining()[0], "01-15T") {
 			t.Errorf("without a request, %q remain", remaining())
 		}
-		if s.wantRepair(api.PruneCeph, "", ""); len(remaining()) != 2 || !s.h.hasDatabase() {
+		if s.wantRepair(api.PruneCeph, "", ""); len(remaining()) != 2 || s.ownMap() == nil {
 			t.Errorf("%q remain", remaining())
 		}
 	})
 }
 
 func TestFlappingOSD(t *testing.T) {
-	withCoordinator(t, three(), func(s *coordinator) {
+	withCoordinator(t, three(), func(s *site) {
 		unit := s.damage("/dev/b")
 		if n := s.starts(unit); n > 0 {
 			t.Errorf("the back-off was reset %d times", n)

@@ -119,7 +119,7 @@ func TestPoolsWithOwnRulesKeepTheirReplicas(t *testing.T) {
 	c := &cluster{osdMap: osdMap{Pools: []pool{{Name: "volumes", Rule: 1, Size: 3}}}}
 	c.Crush.Rules = []rule{{1, "own"}}
 	p := plan{spec: spec.Ceph{Disks: []spec.CephDisk{{Host: "awaited"}}}.Defaults(), placement: &api.Placement{}}
-	if got := p.target(c); got.copies != 3 {
+	if got := targetOf(p, tier{cluster: c}); got.copies != 3 {
 		t.Errorf("while a host has no OSD yet, the target is %+v", got)
 	}
 }

@@ -54,9 +54,9 @@ func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Ad
 	}
 	p.storage, _ = c.RoleAddress(spec.RoleStorage)
 	_ = p.bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
-	out.Files, out.Units = p.files(nil), p.managerUnits()
+	out.Files, out.Units = plannedFiles(p, nil), managerUnits(p)
 	if p.hasMonitor {
-		out.Units = append([]component.Unit{p.monitorUnit()}, out.Units...)
+		out.Units = append([]component.Unit{monitorUnit(p)}, out.Units...)
 	}
 	return out
 }

@@ -12,9 +12,9 @@ import (
 )
 
 // checkRemaining returns nil if the other OSDs can hold all data without the leaving ones.
-func (p plan) checkRemaining(c *cluster, leaving []placedOSD) error {
-	for _, tier := range p.tiers(c) {
-		r, hosts := p.target(tier).replication, tier.storageHosts(leaving...)
+func checkRemaining(p plan, c *cluster, leaving []placedOSD) error {
+	for _, tier := range tiersOf(p, c) {
+		r, hosts := targetOf(p, tier).replication, tier.storageHosts(leaving...)
 		if err := r.check(hosts, tier.stored()); err != nil && slices.ContainsFunc(leaving, tier.uses) {
 			return tier.qualify(r.withRepair(err, hosts, tier.stored()))
 		}
@@ -22,29 +22,18 @@ func (p plan) checkRemaining(c *cluster, leaving []placedOSD) error {
 	return nil
 }
 
-// safeToDestroy reports whether the OSDs have no data that the cluster needs for its full number of replicas.
-func (b *reconciler) safeToDestroy(ctx context.Context, osds ...placedOSD) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	var result struct {
-		Safe []int `json:"safe_to_destroy"`
-	}
-	err := b.query(ctx, &result, b.asBootstrap(append([]string{"osd", "safe-to-destroy"}, idsOf(osds)...)...)...)
-	return err == nil && len(result.Safe) == len(osds), err
-}
-
 // retireDisks advances the retirement of this host's disks that have leave set, and undoes it for the others. It
 // returns the operations in progress.
-func (b *reconciler) retireDisks(ctx context.Context) (operations []api.Operation, err error) {
-	records, err := b.records()
-	due := slices.ContainsFunc(b.spec.On(b.node), func(d spec.CephDisk) bool { return d.Leave })
+func (rm *remover) retireDisks(ctx context.Context) (operations []api.Operation, err error) {
+	records, err := rm.records.all()
+	due := slices.ContainsFunc(rm.spec.On(rm.node), func(d spec.CephDisk) bool { return d.Leave })
 	for _, o := range records {
 		due = due || o.Weight > 0
 	}
 	if err != nil || !due {
 		return nil, err
 	}
-	list, err := b.disks()
+	list, err := rm.inventory.disks()
 	if err != nil {
 		return nil, err
 	}
@@ -54,42 +43,42 @@ func (b *reconciler) retireDisks(ctx context.Context) (operations []api.Operatio
 			continue
 		}
 		if !d.Leave {
-			errs = append(errs, b.cancelRetirement(ctx, d.record))
+			errs = append(errs, rm.cancelRetirement(ctx, d.record))
 			continue
 		}
-		op := api.Operation{Kind: "retire-disk", Subject: b.node + ":" + d.Path, Step: "moving data to other disks"}
-		errs, operations = append(errs, b.retireDisk(ctx, d, list, &op)), append(operations, op)
+		op := api.Operation{Kind: "retire-disk", Subject: rm.node + ":" + d.Path, Step: "moving data to other disks"}
+		errs, operations = append(errs, rm.retireDisk(ctx, d, list, &op)), append(operations, op)
 	}
 	return operations, errors.Join(errs...)
 }
 
 // retireDisk takes the next step for a disk, and describes it in op. all are the disks of this host.
-func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api.Operation) error {
+func (rm *remover) retireDisk(ctx context.Context, d disk, all []disk, op *api.Operation) error {
 	if d.record.Retired {
 		op.Step = "purging its OSD"
-		return b.purgeRetired(ctx, d.record)
+		return rm.purgeRetired(ctx, d.record)
 	}
-	c, err := b.clusterStatus(ctx)
+	c, err := rm.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
 	o := c.find(d.record.UUID)
-	if o == nil || o.host != b.node { // it has not started yet, or was purged; the steps see to both
+	if o == nil || o.host != rm.node { // it has not started yet, or was purged; the steps see to both
 		return nil
 	}
 	if d.record.Weight == 0 {
 		// It has no weight if the host was reinstalled, or is draining.
 		weight := cmp.Or(o.weight, int(d.found.size/weightUnit), 1)
-		if err := b.editRecord(d.record, func(o *osd) { o.Weight = weight }); err != nil {
+		if err := rm.records.editRecord(d.record, func(o *osd) { o.Weight = weight }); err != nil {
 			return err
 		}
 	}
 	if o.weight == 0 {
 		op.Progress = c.progress()
-		if safe, err := b.safeToDestroy(ctx, *o); err != nil {
+		if safe, err := rm.client.SafeToDestroy(ctx, *o); err != nil {
 			return err
 		} else if safe && c.all("clean") { // otherwise the manager refuses to purge it once it has stopped
-			return b.editRecord(d.record, func(o *osd) { o.Retired = true })
+			return rm.records.editRecord(d.record, func(o *osd) { o.Retired = true })
 		}
 	}
 	var leaving []placedOSD
@@ -105,7 +94,7 @@ func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api
 		starting = starting || other.action == create || other.action == drop ||
 			other.action == serve && o != nil && slices.Contains(o.State, "new")
 	}
-	if err := b.checkRemaining(c, leaving); err != nil && starting {
+	if err := checkRemaining(rm.plan, c, leaving); err != nil && starting {
 		op.Step = "waiting for a new OSD"
 		return nil
 	} else if err != nil {
@@ -115,39 +104,39 @@ func (b *reconciler) retireDisk(ctx context.Context, d disk, all []disk, op *api
 	if o.weight == 0 {
 		return nil
 	}
-	return b.change(ctx, b.asOSD(d.record, reweightArgs(o.ID, 0)...)...)
+	return rm.cache.change(ctx, Reweight(o.ID, 0).As(rm.osds.asOSD(d.record)))
 }
 
 // purgeRetired stops and purges an OSD that had no more data. The manager verifies that again.
-func (b *reconciler) purgeRetired(ctx context.Context, o *osd) error {
-	if err := b.removeUnits(ctx, o); err != nil {
+func (rm *remover) purgeRetired(ctx context.Context, o *osd) error {
+	if err := rm.osds.removeUnits(ctx, o); err != nil {
 		return err
 	}
-	c, err := b.recentStatus(ctx, 0)
+	c, err := rm.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
 	if placed := c.find(o.UUID); placed != nil {
-		if err := b.change(ctx, b.asBootstrap("osd", "purge", osdName(placed.ID))...); err != nil {
+		if err := rm.cache.change(ctx, PurgeOSD(placed.ID).As(rm.client.Bootstrap)); err != nil {
 			return err
 		}
 	}
-	if _, err := b.recentStatus(ctx, 0); err != nil { // so that the steps do not adopt it again
+	if _, err := rm.cache.recentStatus(ctx, 0); err != nil { // so that the steps do not adopt it again
 		return err
 	}
-	return b.deleteRecord(o)
+	return rm.records.deleteRecord(o)
 }
 
 // cancelRetirement gives an OSD its former weight.
-func (b *reconciler) cancelRetirement(ctx context.Context, o *osd) error {
-	c, err := b.recentStatus(ctx, 0)
+func (rm *remover) cancelRetirement(ctx context.Context, o *osd) error {
+	c, err := rm.cache.recentStatus(ctx, 0)
 	if err != nil {
 		return err
 	}
 	if placed := c.find(o.UUID); placed != nil && placed.weight == 0 {
-		if err := b.change(ctx, b.asOSD(o, reweightArgs(o.ID, o.Weight)...)...); err != nil {
+		if err := rm.cache.change(ctx, Reweight(o.ID, o.Weight).As(rm.osds.asOSD(o))); err != nil {
 			return err
 		}
 	}
-	return b.editRecord(o, func(o *osd) { o.Weight, o.Retired = 0, false })
+	return rm.records.editRecord(o, func(o *osd) { o.Weight, o.Retired = 0, false })
 }

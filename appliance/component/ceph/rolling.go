@@ -14,6 +14,17 @@ import (
 // it enters the CRUSH map, and Ceph marks it in when it boots. Any number of hosts can then create OSDs together, or
 // vanish while they do. The OSD map may still have a new OSD that is in, so no OSD restarts until those have booted.
 
+// restarter restarts the OSDs whose configuration has changed.
+type restarter struct {
+	plan
+	runner
+	client    *cephClient
+	cache     *statusCache
+	inventory *inventory
+	osds      *osdDaemons
+	Now       func() time.Time
+}
+
 // bootTimeout is how long to wait for an OSD to boot.
 const bootTimeout = 2 * time.Minute
 
@@ -21,23 +32,20 @@ const bootTimeout = 2 * time.Minute
 func (m member) isNew() bool { return m.In == 1 && slices.Contains(m.State, "new") }
 
 // markOut marks an OSD out that has not been formatted yet.
-func (b *reconciler) markOut(ctx context.Context, o *osd) error {
-	if err := b.writeCredentials(o); err != nil {
+func (ds *osdDaemons) markOut(ctx context.Context, o *osd) error {
+	if err := ds.writeCredentials(o); err != nil {
 		return err
 	}
-	_, err := b.ceph(ctx, nil, b.asOSD(o, "osd", "out", osdName(o.ID))...)
-	return err
+	return ds.client.As(ds.asOSD(o)).Do(ctx, MarkOut(o.ID))
 }
 
 // awaitOSDs polls the OSD map until it meets a condition, and returns it. It gives up without an error after limit, so
 // that a dead OSD of another host does not block this one.
-func (b *reconciler) awaitOSDs(ctx context.Context, limit time.Duration, met func([]member) bool) ([]member, error) {
+func (rs *restarter) awaitOSDs(ctx context.Context, limit time.Duration, met func([]member) bool) ([]member, error) {
 	timeout := time.After(limit)
 	for {
-		var dump struct {
-			OSDs []member `json:"osds"`
-		}
-		if err := b.query(ctx, &dump, b.asBootstrap("osd", "dump")...); err != nil || met(dump.OSDs) {
+		dump, err := rs.client.AsBootstrap().OSDMap(ctx)
+		if err != nil || met(dump.OSDs) {
 			return dump.OSDs, err
 		}
 		select {
@@ -51,8 +59,8 @@ func (b *reconciler) awaitOSDs(ctx context.Context, limit time.Duration, met fun
 }
 
 // outdatedOSDs returns the OSDs that run with an outdated configuration, and the reason for the last one.
-func (b *reconciler) outdatedOSDs(ctx context.Context) (outdated []*osd, reason error) {
-	list, err := b.disks()
+func (rs *restarter) outdatedOSDs(ctx context.Context) (outdated []*osd, reason error) {
+	list, err := rs.inventory.disks()
 	if err != nil {
 		return nil, err
 	}
@@ -60,40 +68,40 @@ func (b *reconciler) outdatedOSDs(ctx context.Context) (outdated []*osd, reason 
 		if d.action != serve {
 			continue
 		}
-		if err := b.runs(ctx, d.record.unit()); errors.Is(err, component.ErrOutdated) {
+		if err := rs.runs(ctx, d.record.unit()); errors.Is(err, component.ErrOutdated) {
 			outdated, reason = append(outdated, d.record), err
 		}
 	}
 	return outdated, reason
 }
 
-func (b *reconciler) hasCurrentOSDs(ctx context.Context) error {
-	_, reason := b.outdatedOSDs(ctx)
+func (rs *restarter) hasCurrentOSDs(ctx context.Context) error {
+	_, reason := rs.outdatedOSDs(ctx)
 	return reason
 }
 
 // restartOSDs restarts the outdated OSDs one at a time, so that the other disks keep serving the data.
-func (b *reconciler) restartOSDs(ctx context.Context) error {
-	outdated, _ := b.outdatedOSDs(ctx) // the check reports errors
+func (rs *restarter) restartOSDs(ctx context.Context) error {
+	outdated, _ := rs.outdatedOSDs(ctx) // the check reports errors
 	noneNew := func(osds []member) bool { return !slices.ContainsFunc(osds, member.isNew) }
-	created := b.Now().Add(formatTimeout + bootTimeout) // by then a creation has succeeded or failed
+	created := rs.Now().Add(formatTimeout + bootTimeout) // by then a creation has succeeded or failed
 	for _, o := range outdated {
-		before, err := b.awaitOSDs(ctx, created.Sub(b.Now()), noneNew)
+		before, err := rs.awaitOSDs(ctx, created.Sub(rs.Now()), noneNew)
 		if err != nil {
 			return err
 		}
-		if err := b.awaitReplicas(ctx, memberOf(before, o)); err != nil {
+		if err := rs.awaitReplicas(ctx, memberOf(before, o)); err != nil {
 			return err
 		}
-		b.invalidate()
-		if err := b.startOSD(ctx, o); err != nil {
+		rs.cache.invalidate()
+		if err := rs.osds.startOSD(ctx, o); err != nil {
 			return err
 		}
 		booted := func(osds []member) bool {
 			m := memberOf(osds, o)
 			return m.Up == 1 && m.UpFrom > memberOf(before, o).UpFrom
 		}
-		if _, err := b.awaitOSDs(ctx, bootTimeout, booted); err != nil {
+		if _, err := rs.awaitOSDs(ctx, bootTimeout, booted); err != nil {
 			return err
 		}
 	}

@@ -19,81 +19,82 @@ import (
 
 // monitorKeySteps returns the step that gives the monitor its key. All monitors do that together, and have no quorum
 // until most have restarted. Clients keep their connections to the OSDs meanwhile.
-func (b *reconciler) monitorKeySteps() []component.Step {
-	if b.lastGeneration() == 0 || !b.keepsMonitor {
+func (mon *monitorDaemon) monitorKeySteps() []component.Step {
+	if mon.lastGeneration() == 0 || !mon.keepsMonitor {
 		return nil
 	}
-	file := monitorDir(b.node) + "/keyring"
+	file := monitorDir(mon.node) + "/keyring"
 	check := func(context.Context) error {
-		keys, err := b.keys()
-		if err != nil || !b.hasDatabase() {
+		keys, err := mon.issued.keys()
+		if err != nil || !mon.watcher.hasDatabase() {
 			return err
 		}
-		if have, _ := os.ReadFile(b.path(file)); !strings.Contains(string(have), keys[b.monitorKey]) {
+		if have, _ := os.ReadFile(mon.path(file)); !strings.Contains(string(have), keys[mon.monitorKey]) {
 			return errors.New("the monitor does not have its current key yet")
 		}
 		return nil
 	}
 	return []component.Step{{Name: "monitor key", Check: check, Serves: component.Always,
 		Apply: func(ctx context.Context) error {
-			if err := b.Machine.StopUnit(ctx, monitorUnitName(b.node)); err != nil {
+			if err := mon.Machine.StopUnit(ctx, monitorUnitName(mon.node)); err != nil {
 				return err
 			}
-			return b.runTask(ctx, task("ceph-mon-key", "Replace the key of the Ceph monitor",
+			return mon.runTask(ctx, task("ceph-mon-key", "Replace the key of the Ceph monitor",
 				[][2]string{{"monitor", monitorKeyring}}, "install -m 0600 %d/monitor "+file, "sync "+file))
 		}}}
 }
 
 // rotationSteps returns the steps of a rotation that need the monitors. They must precede all others that do.
-func (b *reconciler) rotationSteps() (steps []component.Step) {
-	state := b.placement.Secrets
+func (uk *userKeeper) rotationSteps() (steps []component.Step) {
+	state := uk.placement.Secrets
 	add := func(applies bool, step string, run func(context.Context) error) {
 		if !applies || !state.Rotates(name) {
 			return
 		}
-		event := fmt.Sprintln(step, state.Rotation.Step(), b.placement.Generation)
+		event := fmt.Sprintln(step, state.Rotation.Step(), uk.placement.Generation)
 		steps = append(steps, component.Step{Name: step, Limit: 2 * time.Minute, Serves: component.Always,
 			Check: func(ctx context.Context) error {
-				if b.seen.remembers(event) {
+				if uk.history.remembers(event) {
 					return nil
 				}
 				ctx, cancel := context.WithTimeout(ctx, passTimeout)
 				defer cancel()
 				err := run(ctx)
 				if err == nil {
-					b.seen.remember(event)
+					uk.history.remember(event)
 				}
 				return err
 			}})
 	}
 	restarted := state.Rotation.Restarted
-	add(b.manages && state.Rotation.Stage == api.SecretsSwitching, "admin key", b.replaceAdminKey)
-	add(b.coordinates, "rotate users", b.rotateUsers)
-	add(len(restarted) > 0 && restarted[len(restarted)-1] == b.node, "OSD keys", b.replaceOSDKeys)
+	add(uk.manages && state.Rotation.Stage == api.SecretsSwitching, "admin key", uk.replaceAdminKey)
+	add(uk.coordinates, "rotate users", uk.rotateUsers)
+	add(len(restarted) > 0 && restarted[len(restarted)-1] == uk.node, "OSD keys", uk.osds.replaceOSDKeys)
 	return steps
 }
 
-func (b *reconciler) replaceAdminKey(ctx context.Context) error {
-	keys, err := b.keys()
-	former, failed := b.keysOf(b.lastGeneration() - 1)
+func (uk *userKeeper) replaceAdminKey(ctx context.Context) error {
+	keys, err := uk.issued.keys()
+	former, failed := uk.issued.keysOf(uk.lastGeneration() - 1)
 	if err := cmp.Or(err, failed); err != nil {
 		return err
 	}
-	return b.importAsEither(ctx, former[userAdmin], keyring(userAdmin, keys[userAdmin], capsOf(userAdmin, nil)))
+	return uk.importAsEither(ctx, former[userAdmin], keyring(userAdmin, keys[userAdmin], capsOf(userAdmin, nil)))
 }
 
 // replaceOSDKeys writes the credentials with which a later step restarts the OSDs. It fails until the coordinator has
 // imported their keys, which it does for all together.
-func (b *reconciler) replaceOSDKeys(ctx context.Context) error {
-	records, err := b.records()
+func (ds *osdDaemons) replaceOSDKeys(ctx context.Context) error {
+	records, err := ds.records.all()
 	maps.DeleteFunc(records, func(_ string, o osd) bool { return !o.Created })
 	for _, o := range records {
-		if err := b.writeCredentials(&o); err != nil {
+		if err := ds.writeCredentials(&o); err != nil {
 			return err
 		}
 	}
 	for _, o := range records {
-		if _, err = b.ceph(ctx, nil, b.asOSD(&o, "osd", "stat")...); err == nil {
+		err = ds.client.As(ds.asOSD(&o)).Do(ctx, StatOSDs())
+		if err == nil {
 			break
 		}
 	}
@@ -107,7 +108,7 @@ type entity struct {
 }
 
 // withKey returns its entry for a keyring.
-func (e entity) withKey(key string) string {
+func withKey(e entity, key string) string {
 	var caps [][2]string
 	for _, daemon := range sorted(e.Caps) {
 		caps = append(caps, [2]string{daemon, e.Caps[daemon]})
@@ -116,27 +117,25 @@ func (e entity) withKey(key string) string {
 }
 
 // rotateUsers makes the users of the cluster match the stage of a rotation.
-func (b *reconciler) rotateUsers(ctx context.Context) error {
-	keys, err := b.keys()
+func (uk *userKeeper) rotateUsers(ctx context.Context) error {
+	keys, err := uk.issued.keys()
 	if err != nil {
 		return err
 	}
-	var have struct {
-		Users []entity `json:"auth_dump"`
-	}
-	if err := b.query(ctx, &have, "auth", "ls"); err != nil {
-		return err
-	}
-	c, err := b.recentStatus(ctx, 0)
+	have, err := uk.client.Users(ctx)
 	if err != nil {
 		return err
 	}
-	changed, obsolete := b.planUsers(have.Users, c, keys)
-	if _, err := b.ceph(ctx, []byte(changed), "auth", "import", "--in-file", "-"); err != nil {
+	c, err := uk.cache.recentStatus(ctx, 0)
+	if err != nil {
+		return err
+	}
+	changed, obsolete := planUsers(uk.plan, have, c, keys)
+	if err := uk.client.ImportUsers(ctx, changed); err != nil {
 		return err
 	}
 	for _, user := range obsolete {
-		if _, err := b.ceph(ctx, nil, "auth", "rm", user); err != nil {
+		if err := uk.client.Do(ctx, RemoveUser(user)); err != nil {
 			return err
 		}
 	}
@@ -144,7 +143,7 @@ func (b *reconciler) rotateUsers(ctx context.Context) error {
 }
 
 // planUsers returns the keyring to import, and the users to remove. It leaves those that an admin has created.
-func (p plan) planUsers(have []entity, c *cluster, keys map[string]string) (changed string, obsolete []string) {
+func planUsers(p plan, have []entity, c *cluster, keys map[string]string) (changed string, obsolete []string) {
 	last, want := p.lastGeneration(), map[string]string{}
 	for _, user := range workloadUsers() {
 		if key := keys[inGeneration(last, user)]; key != "" {
@@ -164,9 +163,9 @@ func (p plan) planUsers(have []entity, c *cluster, keys map[string]string) (chan
 	}
 	for _, e := range have {
 		if key := want[e.Entity]; key != "" && key != e.Key {
-			changed += e.withKey(key)
+			changed += withKey(e, key)
 		}
-		if p.placement.Secrets.Rotation.Stage == api.SecretsRevoking && p.isObsolete(e) {
+		if p.placement.Secrets.Rotation.Stage == api.SecretsRevoking && isObsolete(p, e) {
 			obsolete = append(obsolete, e.Entity)
 		}
 	}
@@ -174,7 +173,7 @@ func (p plan) planUsers(have []entity, c *cluster, keys map[string]string) (chan
 }
 
 // isObsolete reports whether Roost has created a user for an earlier generation, or for a daemon that no longer runs.
-func (p plan) isObsolete(e entity) bool {
+func isObsolete(p plan, e entity) bool {
 	for _, user := range workloadUsers() {
 		for i := range p.lastGeneration() {
 			if e.Entity == component.CephUser(user, i) {
@@ -200,23 +199,19 @@ const rekeyFile = runDir + "/rekey.sh"
 
 // writePassphrases writes the passphrase of an encrypted disk, and after a rotation those of all generations. The OSD's
 // unit replaces the one that the disk has, so a disk that was absent during a rotation catches up.
-func (b *reconciler) writePassphrases(o *osd) (err error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	write := func(path string, master []byte) {
-		file := component.File{Path: path, Mode: 0o600, Text: hex.EncodeToString(derive(master, o.UUID))}
-		err = errors.Join(err, file.Write(b.Root))
-	}
-	current := b.diskKey
-	if generation := b.daemonGeneration(b.node); generation < len(b.diskKeys) {
-		current = b.diskKeys[generation]
-	}
-	if current == nil {
-		return fmt.Errorf("cannot open disk %s: no key of the encrypted disks yet", o.Path)
-	}
-	for i, master := range b.diskKeys {
-		write(fmt.Sprint(o.diskKeyFile(), ".", i), master)
-	}
-	write(o.diskKeyFile(), current)
-	return errors.Join(err, component.File{Path: rekeyFile, Mode: 0o600, Text: rekeyScript}.Write(b.Root))
+func (ds *osdDaemons) writePassphrases(o *osd) error {
+	return ds.issued.withDiskKeys(func(current []byte, all [][]byte) (err error) {
+		write := func(path string, master []byte) {
+			file := component.File{Path: path, Mode: 0o600, Text: hex.EncodeToString(derive(master, o.UUID))}
+			err = errors.Join(err, file.Write(ds.Root))
+		}
+		if current == nil {
+			return fmt.Errorf("cannot open disk %s: no key of the encrypted disks yet", o.Path)
+		}
+		for i, master := range all {
+			write(fmt.Sprint(o.diskKeyFile(), ".", i), master)
+		}
+		write(o.diskKeyFile(), current)
+		return errors.Join(err, component.File{Path: rekeyFile, Mode: 0o600, Text: rekeyScript}.Write(ds.Root))
+	})
 }

@@ -3,6 +3,7 @@ package ceph
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
 	"strings"
@@ -11,13 +12,24 @@ import (
 	"roost/appliance/component"
 )
 
+// services runs the manager of this host, and what the metadata server and the gateway have in common with it.
+type services struct {
+	plan
+	runner
+	client  *cephClient
+	cache   *statusCache
+	users   *userKeeper
+	history *history
+	dial    dialer
+}
+
 // startAs returns the step that starts a service with a Ceph user of its own. It imports that user first, because the
 // monitor may have been created before the user existed.
-func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration, user string) component.Step {
-	step := b.start(u, name, limit)
+func (s *services) startAs(u component.Unit, name string, limit time.Duration, user string) component.Step {
+	step := s.start(u, name, limit)
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
-		if err := b.importUser(ctx, user); err != nil {
+		if err := s.users.importUser(ctx, user); err != nil {
 			return err
 		}
 		return start(ctx)
@@ -28,14 +40,13 @@ func (b *reconciler) startAs(u component.Unit, name string, limit time.Duration,
 // metricsPort is the port of a manager's Prometheus module, which only the active one runs.
 const metricsPort = 9283
 
-// startManager returns the step that starts the manager, with metrics on this host's address only. Module options are
-// known only after a manager's first start, so the monitor must accept this one unchecked (--force).
-func (b *reconciler) startManager() component.Step {
-	step := b.startAs(b.managerUnit(), "manager", time.Minute, manager(b.node))
+// startManager returns the step that starts the manager, with metrics on this host's address only.
+func (s *services) startManager() component.Step {
+	step := s.startAs(managerUnit(s.plan), "manager", time.Minute, manager(s.node))
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
-		if _, err := b.ceph(ctx, nil, "config", "set", "mgr", "mgr/prometheus/"+b.node+"/server_addr", b.own.String(),
-			"--force"); err != nil {
+		address := SetModuleOption("mgr/prometheus/"+s.node+"/server_addr", s.own.String())
+		if err := s.client.Do(ctx, address); err != nil {
 			return err
 		}
 		return start(ctx)
@@ -43,21 +54,18 @@ func (b *reconciler) startManager() component.Step {
 	return step
 }
 
-func (b *reconciler) metricsStep() component.Step {
-	return b.once(b.managerUnit(), component.Step{Name: "metrics", Check: b.isManagerUp, Limit: 2 * time.Minute})
+func (s *services) metricsStep() component.Step {
+	return s.once(managerUnit(s.plan), component.Step{Name: "metrics", Check: s.isManagerUp, Limit: 2 * time.Minute})
 }
 
 // isManagerUp returns nil if this host's manager serves metrics, or is a standby. A standby of Debian's Ceph 18
 // does not listen, because it fails to load the module's class for standbys.
-func (b *reconciler) isManagerUp(ctx context.Context) error {
-	conn, err := b.dial(ctx, "tcp", netip.AddrPortFrom(b.own, metricsPort).String())
+func (s *services) isManagerUp(ctx context.Context) error {
+	conn, err := s.dial(ctx, "tcp", netip.AddrPortFrom(s.own, metricsPort).String())
 	if err == nil {
 		return conn.Close()
 	}
-	type daemon struct{ Name string }
-	var dump struct{ Standbys []daemon }
-	if len(b.placement.Managers) > 1 && b.query(ctx, &dump, "mgr", "dump") == nil &&
-		slices.Contains(dump.Standbys, daemon{b.node}) {
+	if len(s.placement.Managers) > 1 && s.client.IsStandbyManager(ctx, s.node) {
 		return nil
 	}
 	return fmt.Errorf("the Ceph manager neither serves metrics nor is a standby yet: %w", err)
@@ -65,54 +73,54 @@ func (b *reconciler) isManagerUp(ctx context.Context) error {
 
 // once returns a step that is checked until it succeeds after each start of a unit. Its check would otherwise fail
 // whenever Ceph pauses for the loss of another host.
-func (b *reconciler) once(u component.Unit, step component.Step) component.Step {
+func (s *services) once(u component.Unit, step component.Step) component.Step {
 	check := step.Check
 	step.Check = func(ctx context.Context) error {
-		started, err := b.Machine.UnitStarted(ctx, u.Name)
+		started, err := s.Machine.UnitStarted(ctx, u.Name)
 		if err != nil {
 			return err
 		}
-		b.seen.mu.Lock()
-		last, found := b.seen.confirmed[step.Name]
-		b.seen.mu.Unlock()
+		s.history.mu.Lock()
+		last, found := s.history.confirmed[step.Name]
+		s.history.mu.Unlock()
 		if found && last.Equal(started) {
 			return nil
 		}
 		if err := check(ctx); err != nil {
 			return err
 		}
-		b.seen.mu.Lock()
-		defer b.seen.mu.Unlock()
-		if b.seen.confirmed == nil {
-			b.seen.confirmed = map[string]time.Time{}
+		s.history.mu.Lock()
+		defer s.history.mu.Unlock()
+		if s.history.confirmed == nil {
+			s.history.confirmed = map[string]time.Time{}
 		}
-		b.seen.confirmed[step.Name] = started
+		s.history.confirmed[step.Name] = started
 		return nil
 	}
 	return step
 }
 
-// services returns the steps for the configured services besides block devices, one sequence for each.
-func (b *reconciler) services() (lanes [][]component.Step) {
-	if b.spec.Files {
-		lanes = append(lanes, b.cephFSSteps())
+// serviceLanes returns the steps for the configured services besides block devices, one sequence for each.
+func (r *reconciler) serviceLanes() (lanes [][]component.Step) {
+	if r.spec.Files {
+		lanes = append(lanes, r.fileSystem.cephFSSteps())
 	}
-	if b.spec.Objects {
-		lanes = append(lanes, b.gatewaySteps())
+	if r.spec.Objects {
+		lanes = append(lanes, r.gateway.gatewaySteps())
 	}
 	return lanes
 }
 
 // unusedServices lists the units of services that are no longer configured, or have moved to other hosts.
-func (b *reconciler) unusedServices() []string {
-	return slices.DeleteFunc(b.units(), func(name string) bool {
+func (s *services) unusedServices() []string {
+	return slices.DeleteFunc(s.units(), func(name string) bool {
 		return strings.HasPrefix(name, "ceph-osd") || strings.HasPrefix(name, "ceph-mon") ||
-			slices.ContainsFunc(b.managerUnits(), func(u component.Unit) bool { return u.Name == name })
+			slices.ContainsFunc(managerUnits(s.plan), func(u component.Unit) bool { return u.Name == name })
 	})
 }
 
-func (b *reconciler) hasNoUnusedServices(context.Context) error {
-	if list := b.unusedServices(); len(list) > 0 {
+func (s *services) hasNoUnusedServices(context.Context) error {
+	if list := s.unusedServices(); len(list) > 0 {
 		return fmt.Errorf("not removed yet: %s", strings.Join(list, ", "))
 	}
 	return nil
@@ -120,12 +128,15 @@ func (b *reconciler) hasNoUnusedServices(context.Context) error {
 
 // removeUnusedServices removes these units. Their data stays in the cluster. Ceph reports a file system without a
 // metadata server as an error until an operator removes the file system.
-func (b *reconciler) removeUnusedServices(ctx context.Context) error {
-	b.invalidate()
-	for _, name := range b.unusedServices() {
-		if err := b.removeUnit(ctx, name); err != nil {
+func (s *services) removeUnusedServices(ctx context.Context) error {
+	s.cache.invalidate()
+	for _, name := range s.unusedServices() {
+		if err := s.removeUnit(ctx, name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
+
+// dialer connects to a daemon of this host.
+type dialer func(ctx context.Context, network, address string) (net.Conn, error)

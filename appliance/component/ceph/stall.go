@@ -2,8 +2,20 @@ package ceph
 
 import (
 	"errors"
+	"fmt"
+	"io"
+	"sync"
 	"time"
 )
+
+// inspector reads and wipes disks.
+type inspector struct {
+	// Open opens a disk. With write, it requires an unused disk and erases its signatures.
+	Open       func(path string, write bool) (Device, error)
+	Signatures func(path string) ([]string, error) // returns the known formats on a disk
+
+	stalls sync.Map // by the path of a disk, a channel that is closed when its stalled read ends
+}
 
 // stallTimeout is how long the inspection of a disk may take. The kernel gives a command as long.
 const stallTimeout = 30 * time.Second
@@ -12,11 +24,11 @@ var errStalled = errors.New("it does not respond")
 
 // inspectDisk returns the contents of a disk. A read cannot be canceled, so one that stalls is left behind, and the
 // disk counts as unreadable until it ends. Otherwise one disk would block all steps and health checks.
-func (a *Agent) inspectDisk(path string) (*contents, error) {
-	if earlier, stalled := a.stalls.Load(path); stalled {
+func (in *inspector) inspectDisk(path string) (*contents, error) {
+	if earlier, stalled := in.stalls.Load(path); stalled {
 		select {
 		case <-earlier.(chan struct{}):
-			a.stalls.CompareAndDelete(path, earlier)
+			in.stalls.CompareAndDelete(path, earlier)
 		default:
 			return nil, errStalled
 		}
@@ -26,13 +38,66 @@ func (a *Agent) inspectDisk(path string) (*contents, error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		found, err = a.readDisk(path)
+		found, err = in.readDisk(path)
 	}()
 	select {
 	case <-done:
 		return found, err
 	case <-time.After(stallTimeout):
-		a.stalls.Store(path, done)
+		in.stalls.Store(path, done)
 		return nil, errStalled
 	}
+}
+
+func (in *inspector) readDisk(path string) (*contents, error) {
+	device, err := in.Open(path, false)
+	if err != nil {
+		return nil, err
+	}
+	defer device.Close()
+	found, err := inspect(device, device.Size(), func() ([]string, error) { return in.Signatures(path) })
+	if err != nil {
+		return nil, err
+	}
+	found.size = device.Size()
+	return &found, nil
+}
+
+// wipe erases both ends of a disk, which hold all known signatures, and then marks it for the OSD with a UUID.
+func (in *inspector) wipe(path, uuid string) error {
+	device, err := in.Open(path, true)
+	if err != nil {
+		return err
+	}
+	defer device.Close()
+	head := make([]byte, min(edge, device.Size()))
+	tail := append(make([]byte, len(head)-markSize), newMark(uuid)...)
+	_, err = device.WriteAt(head, 0)
+	for _, at := range []int64{1 << 30, 10 << 30, 100 << 30, 1000 << 30} { // since Ceph 19, copies of BlueStore's label
+		if err == nil && at+labelSize <= device.Size() {
+			_, err = device.WriteAt(make([]byte, labelSize), at)
+		}
+	}
+	if err == nil {
+		err = device.Sync() // the wipe must be durable before the mark
+	}
+	if err == nil {
+		_, err = device.WriteAt(tail, device.Size()-int64(len(tail)))
+	}
+	if err == nil {
+		err = device.Sync()
+	}
+	if err != nil {
+		return fmt.Errorf("cannot wipe disk %s: %w", path, err)
+	}
+	return nil
+}
+
+// Device is an open disk.
+type Device interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	Sync() error
+	Size() int64
 }

@@ -14,6 +14,15 @@ import (
 	"roost/appliance/spec"
 )
 
+// stopper asks Ceph whether the daemons of this host may stop.
+type stopper struct {
+	plan
+	client   *cephClient
+	cache    *statusCache
+	verdicts *stopCache
+	Now      func() time.Time
+}
+
 const (
 	verdictTTL = 10 * time.Minute // for a cluster whose status does not change
 	// silenceGrace is how long a restart waits for a cluster that has stopped responding, as it does in an election
@@ -53,16 +62,16 @@ func (a *Agent) restartImpact(ctx context.Context, c *spec.Config, current bool)
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
-	if a.holds(p.placement) { // no daemon is running
+	if a.version().holds(p.placement) { // no daemon is running
 		return api.RestartImpact{}, nil
 	}
-	b := &reconciler{Agent: a, plan: p}
+	r := a.reconciler(p)
 	facts := restartState{monitor: p.hasMonitor, monitors: p.placement.Monitors, imminent: current}
 	facts.onlyManager = p.manages && len(p.placement.Managers) == 1
-	if facts.creating, err = b.osdsInCreation(ctx); err != nil {
+	if facts.creating, err = r.osds.osdsInCreation(ctx); err != nil {
 		return api.RestartImpact{}, err
 	}
-	records, err := b.records()
+	records, err := r.records.all()
 	if err != nil {
 		return api.RestartImpact{}, err
 	}
@@ -73,17 +82,17 @@ func (a *Agent) restartImpact(ctx context.Context, c *spec.Config, current bool)
 	}
 	slices.Sort(facts.own)
 	if facts.monitor || len(facts.own) > 0 {
-		b.observeRestart(ctx, &facts, current)
+		r.stopper.observeRestart(ctx, &facts, current)
 	}
 	return facts.effects(), nil
 }
 
 // osdsInCreation returns the IDs of the OSDs that are being created on this host.
-func (b *reconciler) osdsInCreation(ctx context.Context) (ids []string, err error) {
-	units, err := filepath.Glob(b.path(unitDir + "/ceph-osd-make@*.service"))
+func (ds *osdDaemons) osdsInCreation(ctx context.Context) (ids []string, err error) {
+	units, err := filepath.Glob(ds.path(unitDir + "/ceph-osd-make@*.service"))
 	for _, path := range units {
 		unit := filepath.Base(path)
-		if state, err := b.Machine.UnitState(ctx, unit); err == nil && state == "activating" {
+		if state, err := ds.Machine.UnitState(ctx, unit); err == nil && state == "activating" {
 			ids = append(ids, strings.TrimSuffix(strings.TrimPrefix(unit, "ceph-osd-make@"), ".service"))
 		}
 	}
@@ -91,24 +100,24 @@ func (b *reconciler) osdsInCreation(ctx context.Context) (ids []string, err erro
 }
 
 // observeRestart adds the cluster's status and verdict.
-func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, current bool) {
+func (s *stopper) observeRestart(ctx context.Context, facts *restartState, current bool) {
 	maxAge := ttlHealthy
 	if current {
 		maxAge = 0
 	}
-	status, err := b.recentStatus(ctx, maxAge)
-	cache := &b.stops
+	status, err := s.cache.recentStatus(ctx, maxAge)
+	cache := s.verdicts
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
 	if err != nil { // a cluster that stays unresponsive may be the reason for the restart
-		facts.silent = len(facts.monitors) > 1 && b.Now().Sub(cache.answered) < silenceGrace
+		facts.silent = len(facts.monitors) > 1 && s.Now().Sub(cache.answered) < silenceGrace
 		return
 	}
-	facts.cluster, cache.answered = status, b.Now()
-	facts.paired, facts.survivor = b.servers(status) != nil, status.isAlone(b.node)
-	key := fmt.Sprint(b.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups)
-	if current || key != cache.status || b.Now().Sub(cache.at) > verdictTTL {
-		cache.verdict, cache.status, cache.at = b.okToStop(ctx, facts), key, b.Now()
+	facts.cluster, cache.answered = status, s.Now()
+	facts.paired, facts.survivor = serversOf(s.plan, status) != nil, isAlone(status, s.node)
+	key := fmt.Sprint(s.placement.Revision, facts.own, status.Quorum, status.Members, status.Placement.Groups)
+	if current || key != cache.status || s.Now().Sub(cache.at) > verdictTTL {
+		cache.verdict, cache.status, cache.at = okToStop(ctx, s.client, s.node, facts), key, s.Now()
 	}
 	if facts.verdict = cache.verdict; facts.incomplete {
 		cache.status, facts.incomplete = "", current // a timeout blocks the restart itself, but not its preparation
@@ -116,15 +125,15 @@ func (b *reconciler) observeRestart(ctx context.Context, facts *restartState, cu
 }
 
 // okToStop asks Ceph about this host's daemons, with the key that every host has.
-func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdict) {
-	refuses := func(args ...string) bool {
-		_, err := b.ceph(ctx, nil, b.asBootstrap(args...)...)
-		busy := err != nil && strings.Contains(err.Error(), "Error EBUSY")
+func okToStop(ctx context.Context, c *cephClient, node string, facts *restartState) (v verdict) {
+	refuses := func(command Command) bool {
+		err := c.AsBootstrap().Do(ctx, command)
+		busy := isBusy(err)
 		v.incomplete = v.incomplete || err != nil && !busy
 		return busy
 	}
 	if facts.monitor && len(facts.monitors) > 2 {
-		v.monitorNeeded = refuses("mon", "ok-to-stop", b.node)
+		v.monitorNeeded = refuses(MonitorOKToStop(node))
 	}
 	if len(facts.own) == 0 {
 		return v
@@ -133,17 +142,14 @@ func (b *reconciler) okToStop(ctx context.Context, facts *restartState) (v verdi
 		v.osdsNeeded, v.inherent = true, true
 		return v
 	}
-	args := []string{"osd", "ok-to-stop"}
+	var ids []string
 	for _, id := range facts.own {
-		args = append(args, strconv.Itoa(id))
+		ids = append(ids, strconv.Itoa(id))
 	}
-	if refuses(args...) {
-		var dump struct {
-			Groups []groupMapping `json:"pg_stats"`
-		}
-		err := b.query(ctx, &dump, b.asBootstrap("pg", "dump", "pgs_brief")...)
+	if refuses(OSDsOKToStop(ids)) {
+		groups, err := c.AsBootstrap().Groups(ctx)
 		v.osdsNeeded, v.incomplete = err == nil, v.incomplete || err != nil
-		v.inherent = err == nil && facts.cluster.dependsOn(facts.own, dump.Groups, facts.paired)
+		v.inherent = err == nil && dependsOn(facts.cluster, facts.own, groups, facts.paired)
 	}
 	return v
 }
@@ -159,7 +165,7 @@ type groupMapping struct {
 
 // dependsOn reports whether a placement group has too few replicas without some OSDs, even if all others return and
 // recover. paired is whether one server may continue alone.
-func (c *cluster) dependsOn(osds []int, groups []groupMapping, paired bool) bool {
+func dependsOn(c *cluster, osds []int, groups []groupMapping, paired bool) bool {
 	down := 0
 	for _, m := range c.OSDs {
 		if m.Up == 0 && !slices.Contains(osds, m.ID) {
@@ -167,7 +173,7 @@ func (c *cluster) dependsOn(osds []int, groups []groupMapping, paired bool) bool
 		}
 	}
 	for _, p := range c.Pools {
-		if paired && slices.ContainsFunc(c.mirroredPools(), func(m pool) bool { return m.ID == p.ID }) {
+		if paired && slices.ContainsFunc(mirroredPools(c), func(m pool) bool { return m.ID == p.ID }) {
 			p.MinSize = 1
 		}
 		prefix := strconv.Itoa(p.ID) + "."

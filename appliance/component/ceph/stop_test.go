@@ -16,7 +16,6 @@ import (
 
 // stopCluster answers the queries of a host that is about to restart.
 type stopCluster struct {
-	Machine
 	osds    int      // number of OSDs
 	down    []int    // OSDs that are down
 	size    int      // of the only pool, whose min_size is 2
@@ -57,7 +56,7 @@ func (c *stopCluster) Run(_ context.Context, _ []byte, _ string, args ...string)
 }
 
 // restartOf returns the effects of a restart of host a, which has a monitor and OSD 0.
-func restartOf(b *reconciler, monitors int, current bool) api.RestartImpact {
+func restartOf(b *stopper, monitors int, current bool) api.RestartImpact {
 	facts := restartState{monitor: true, own: []int{0}}
 	for range monitors {
 		facts.monitors = append(facts.monitors, api.Instance{State: api.Joined})
@@ -66,11 +65,12 @@ func restartOf(b *reconciler, monitors int, current bool) api.RestartImpact {
 	return facts.effects()
 }
 
-func stopReconciler(c *stopCluster, now *time.Time) *reconciler {
-	p := &api.Placement{}
-	return &reconciler{
-		Agent: &Agent{Machine: c, Now: func() time.Time { return *now }, Placement: func() *api.Placement { return p }},
-		plan:  plan{node: "a", placement: p},
+func newStopper(c *stopCluster, now *time.Time) *stopper {
+	clock := func() time.Time { return *now }
+	ceph := &cephClient{Machine: c, Bootstrap: identity{User: userBootstrap, Keyring: "keyring"}}
+	return &stopper{
+		plan: plan{node: "a", placement: &api.Placement{}}, client: ceph, verdicts: &stopCache{}, Now: clock,
+		cache: &statusCache{Client: ceph, IsAdmin: func() bool { return false }, Now: clock},
 	}
 }
 
@@ -117,7 +117,7 @@ func TestRestartImpact(t *testing.T) {
 	} {
 		now := time.Now()
 		test.want.Stays = []string{"all data in Ceph"}
-		got := restartOf(stopReconciler(&test.cluster, &now), test.monitors, true)
+		got := restartOf(newStopper(&test.cluster, &now), test.monitors, true)
 		if !reflect.DeepEqual(got, test.want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", name, got, test.want)
 		}
@@ -127,7 +127,7 @@ func TestRestartImpact(t *testing.T) {
 // TestRestartVerdictIsCached checks that a steady cluster costs no query, and that a restart does not use the cache.
 func TestRestartVerdictIsCached(t *testing.T) {
 	c, now := &stopCluster{osds: 3, state: "active+clean"}, time.Now()
-	b := stopReconciler(c, &now)
+	b := newStopper(c, &now)
 	restartOf(b, 3, false)
 	c.calls, c.refuses = 0, []string{"mon ok-to-stop"}
 	if got := restartOf(b, 3, false); c.calls > 0 || got.Blockers != nil {

@@ -3,12 +3,11 @@ package ceph
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,6 +23,13 @@ import (
 //
 // Rejected: raising min_size when the other server returns (a placement group that needs backfill would be inactive
 // until that ends), and noup for its OSDs (recovery needs them up).
+
+// survivorKeeper lets one of two servers continue alone.
+type survivorKeeper struct {
+	*term
+	survivor *survivorState
+	poolsMu  *sync.Mutex // see [poolState]
+}
 
 // survivorKey lists the UUIDs of the survivor's OSDs. A replaced disk therefore voids the record.
 const survivorKey = "roost/survivor" // frozen: stored in the cluster
@@ -51,21 +57,21 @@ func (c *cluster) pinned() []placedOSD {
 }
 
 // mirroredPools returns the pools that have one replica on each of two hosts.
-func (c *cluster) mirroredPools() []pool {
-	return slices.DeleteFunc(c.managedPools(), func(p pool) bool {
-		r, _ := c.Crush.replicationOf(p)
+func mirroredPools(c *cluster) []pool {
+	return slices.DeleteFunc(managedPools(c), func(p pool) bool {
+		r, _ := replicationOf(c.Crush, p)
 		return r != replication{2, 1}
 	})
 }
 
-// servers returns the two hosts of which one may continue alone, or nil.
-func (p plan) servers(c *cluster) (hosts []string) {
+// serversOf returns the two hosts of which one may continue alone, or nil.
+func serversOf(p plan, c *cluster) (hosts []string) {
 	for _, o := range c.placed() {
 		if o.weight > 0 && !slices.Contains(hosts, o.host) {
 			hosts = append(hosts, o.host)
 		}
 	}
-	if !p.spec.SingleCopyWrites || len(hosts) != 2 || len(c.mirroredPools()) == 0 {
+	if !p.spec.SingleCopyWrites || len(hosts) != 2 || len(mirroredPools(c)) == 0 {
 		return nil
 	}
 	return hosts
@@ -81,9 +87,9 @@ func (p plan) isFenced(host string) bool {
 	return false
 }
 
-// successor returns the server that should continue alone, because the other is fenced or stops by plan, or "".
-func (p plan) successor(c *cluster) string {
-	servers := p.servers(c)
+// successorOf returns the server that should continue alone, because the other is fenced or stops by plan, or "".
+func successorOf(p plan, c *cluster) string {
+	servers := serversOf(p, c)
 	remaining := slices.DeleteFunc(slices.Clone(servers), p.isFenced)
 	if len(remaining) == 2 {
 		remaining = slices.DeleteFunc(remaining, func(host string) bool { return host == p.placement.CephStopping })
@@ -112,7 +118,7 @@ func (c *cluster) hasDownOSD() bool {
 // mayBeComplete reports whether the states of the placement groups allow that the running OSDs have all data. Clean
 // ones count even if their report is old, as after the loss of the manager: with min_size 2, each later write has
 // reached both servers. That does not hold if a server may have been alone since.
-func (c *cluster) mayBeComplete(hadSurvivor bool) bool {
+func mayBeComplete(c *cluster, hadSurvivor bool) bool {
 	for _, g := range c.Placement.Groups {
 		waits := inState(g.State, "peered") && !inState(g.State, "stale", "remapped", "recovering", "recovery_wait",
 			"recovery_unfound", "backfilling", "backfill_wait")
@@ -124,20 +130,18 @@ func (c *cluster) mayBeComplete(hadSurvivor bool) bool {
 }
 
 // checkNoneMissing asks the OSDs of a host whether they have all objects.
-func (b *reconciler) checkNoneMissing(ctx context.Context, c *cluster, host string) error {
+func (sk *survivorKeeper) checkNoneMissing(ctx context.Context, c *cluster, host string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for _, o := range c.osdsOn(host) {
 		if o.Up == 0 {
 			continue
 		}
-		var groups [][]json.RawMessage
-		err := b.query(ctx, &groups, "tell", osdName(o.ID), // frozen: Ceph's command
-			"debug", "dump_missing", os.DevNull) // it requires a file name, and ignores it
+		missing, err := sk.client.HasMissingObjects(ctx, o.ID)
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(groups, func(missing []json.RawMessage) bool { return len(missing) > 0 }) {
+		if missing {
 			return fmt.Errorf("host %s cannot continue alone: OSD %d has not recovered all objects", host, o.ID)
 		}
 	}
@@ -145,93 +149,98 @@ func (b *reconciler) checkNoneMissing(ctx context.Context, c *cluster, host stri
 }
 
 // passSurvivor reconciles the survivor if its inputs have changed since it last did.
-func (b *reconciler) passSurvivor(ctx context.Context) error {
-	c := b.cachedStatus()
-	if !b.spec.SingleCopyWrites && (c == nil || len(c.pinned()) == 0) && b.survivor.inputs == "" {
+func (sk *survivorKeeper) passSurvivor(ctx context.Context) error {
+	c := sk.cache.cachedStatus()
+	if !sk.spec.SingleCopyWrites && (c == nil || len(c.pinned()) == 0) && sk.survivor.inputs == "" {
 		return nil
 	}
-	c, err := b.clusterStatus(ctx)
+	c, err := sk.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	b.probeSurvivor(ctx, c)
+	sk.probeSurvivor(ctx, c)
 	state := func(c *cluster) string {
-		return fmt.Sprint(b.placement.Revision, b.spec.SingleCopyWrites, c.Epoch, c.mayBeComplete(false),
-			c.mayBeComplete(true), c.recovered(), b.unchangedFor(c, reportDelay), b.survivor.isSilent())
+		return fmt.Sprint(sk.placement.Revision, sk.spec.SingleCopyWrites, c.Epoch, mayBeComplete(c, false),
+			mayBeComplete(c, true), c.recovered(), sk.cache.unchangedFor(c, reportDelay), sk.survivor.isSilent())
 	}
-	if state(c) == b.survivor.inputs {
+	if state(c) == sk.survivor.inputs {
 		return nil
 	}
-	b.survivor.inputs = "failed"
-	if c, err = b.recentStatus(ctx, 0); err != nil {
+	sk.survivor.inputs = "failed"
+	if c, err = sk.cache.recentStatus(ctx, 0); err != nil {
 		return err
 	}
 	before := state(c)
-	if err := b.reconcileSurvivor(ctx, c); err != nil {
+	if err := sk.reconcileSurvivor(ctx, c); err != nil {
 		return err
 	}
-	b.survivor.inputs = before
+	sk.survivor.inputs = before
 	return nil
 }
 
 // probeSurvivor records whether the survivor's OSDs respond, while the map has them as up.
-func (b *reconciler) probeSurvivor(ctx context.Context, c *cluster) {
-	s := &b.survivor
-	if !c.isUp(s.host) || b.isFenced(s.host) {
+func (sk *survivorKeeper) probeSurvivor(ctx context.Context, c *cluster) {
+	s := sk.survivor
+	if !c.isUp(s.host) || sk.isFenced(s.host) {
 		s.probed, s.responded = time.Time{}, time.Time{}
 		return
 	}
-	if b.Now().Sub(s.probed).Abs() < probeInterval {
+	if sk.Now().Sub(s.probed).Abs() < probeInterval {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	silent := slices.ContainsFunc(c.osdsOn(s.host), func(o placedOSD) bool {
-		return o.Up == 1 && b.query(ctx, &struct{}{}, "tell", osdName(o.ID), "status") != nil // frozen: Ceph's command
+		if o.Up != 1 {
+			return false
+		}
+		_, err := sk.client.NewestEpoch(ctx, o.ID)
+		return err != nil
 	})
-	if s.probed = b.Now(); !silent || s.responded.IsZero() {
+	if s.probed = sk.Now(); !silent || s.responded.IsZero() {
 		s.responded = s.probed
 	}
 }
 
 // reconcileSurvivor ends the role of the recorded survivor before it gives it to another server.
-func (b *reconciler) reconcileSurvivor(ctx context.Context, c *cluster) error {
-	var keys map[string]string
-	if err := b.query(ctx, &keys, "config-key", "dump", survivorKey); err != nil {
+func (sk *survivorKeeper) reconcileSurvivor(ctx context.Context, c *cluster) error {
+	record, _, err := sk.client.ReadKey(ctx, survivorKey)
+	if err != nil {
 		return err
 	}
-	record, next := keys[survivorKey], b.successor(c)
+	next := successorOf(sk.plan, c)
 	survivor, intact := c.hostOf(strings.Split(record, ","))
-	if survivor != b.survivor.host {
-		b.survivor = survivorState{inputs: b.survivor.inputs, host: survivor}
+	if survivor != sk.survivor.host {
+		*sk.survivor = survivorState{inputs: sk.survivor.inputs, host: survivor}
 	}
 	if record == "" && next == "" {
 		return nil
 	}
-	if _, err := b.claimLedger(ctx); err != nil {
+	if _, err := sk.claimLedger(ctx); err != nil {
 		return err
 	}
 	if record == "" {
-		return b.appoint(ctx, c, next, c.mayBeComplete(false))
+		return sk.appoint(ctx, c, next, mayBeComplete(c, false))
 	}
 	switch {
-	case !b.spec.SingleCopyWrites || !intact || next != survivor && c.recovered() && b.unchangedFor(c, reportDelay):
-		if err := b.raiseMinSize(ctx, c, survivor); err != nil {
+	case !sk.spec.SingleCopyWrites || !intact ||
+		next != survivor && c.recovered() && sk.cache.unchangedFor(c, reportDelay):
+		if err := sk.raiseMinSize(ctx, c, survivor); err != nil {
 			return err
 		}
-		return b.change(ctx, "config-key", "rm", survivorKey)
-	case c.isUp(survivor) && !b.isFenced(survivor) && !b.survivor.isSilent():
-		return b.lowerMinSize(ctx, c, survivor)
+		return sk.cache.change(ctx, RemoveKey(survivorKey))
+	case c.isUp(survivor) && !sk.isFenced(survivor) && !sk.survivor.isSilent():
+		return sk.lowerMinSize(ctx, c, survivor)
 	}
 	// The record remains, so that the survivor can continue when it returns.
-	if err := b.raiseMinSize(ctx, c, survivor); err != nil || next == "" || next == survivor || c.isUp(survivor) {
+	if err := sk.raiseMinSize(ctx, c, survivor); err != nil || next == "" || next == survivor || c.isUp(survivor) {
 		return err
 	}
-	c, err := b.clusterStatus(ctx)
+	c, err = sk.cache.clusterStatus(ctx)
 	if err != nil {
 		return err
 	}
-	return b.appoint(ctx, c, next, c.mayBeComplete(true))
+	return sk.appoint(ctx, c, next, mayBeComplete(c, true))
 }
 
 // hostOf returns the host of some OSDs, and whether all of them exist.
@@ -248,53 +257,53 @@ func (c *cluster) hostOf(uuids []string) (host string, intact bool) {
 }
 
 // appoint makes a server the survivor, if it has all data.
-func (b *reconciler) appoint(ctx context.Context, c *cluster, host string, mayBeComplete bool) error {
+func (sk *survivorKeeper) appoint(ctx context.Context, c *cluster, host string, mayBeComplete bool) error {
 	if !mayBeComplete || !c.isUp(host) {
 		return nil
 	}
-	if err := b.checkNoneMissing(ctx, c, host); err != nil {
+	if err := sk.checkNoneMissing(ctx, c, host); err != nil {
 		return err
 	}
 	var uuids []string
 	for _, o := range c.osdsOn(host) {
 		uuids = append(uuids, o.UUID)
 	}
-	if err := b.change(ctx, "config-key", "set", survivorKey, strings.Join(uuids, ",")); err != nil {
+	if err := sk.cache.change(ctx, SetKey(survivorKey, strings.Join(uuids, ","))); err != nil {
 		return err
 	}
-	return b.lowerMinSize(ctx, c, host)
+	return sk.lowerMinSize(ctx, c, host)
 }
 
-func (b *reconciler) lowerMinSize(ctx context.Context, c *cluster, survivor string) (err error) {
+func (sk *survivorKeeper) lowerMinSize(ctx context.Context, c *cluster, survivor string) (err error) {
 	if osds := slices.DeleteFunc(c.osdsOn(survivor), placedOSD.hasNodown); len(osds) > 0 {
-		if err := b.change(ctx, append([]string{"osd", "set-group", "nodown"}, namesOf(osds)...)...); err != nil {
+		if err := sk.cache.change(ctx, SetOSDFlag("nodown", namesOf(osds)...)); err != nil {
 			return err
 		}
-		if c, err = b.recentStatus(ctx, 0); err != nil || !c.isUp(survivor) { // it failed before it had the flag
+		if c, err = sk.cache.recentStatus(ctx, 0); err != nil || !c.isUp(survivor) { // it failed before it had the flag
 			return err
 		}
 	}
-	return b.setMinSize(ctx, c, 1)
+	return sk.setMinSize(ctx, c, 1)
 }
 
-func (b *reconciler) raiseMinSize(ctx context.Context, c *cluster, survivor string) error {
+func (sk *survivorKeeper) raiseMinSize(ctx context.Context, c *cluster, survivor string) error {
 	osds := slices.DeleteFunc(c.pinned(), func(o placedOSD) bool { return o.host != survivor })
-	if err := b.setMinSize(ctx, c, 2); err != nil || len(osds) == 0 {
+	if err := sk.setMinSize(ctx, c, 2); err != nil || len(osds) == 0 {
 		return err
 	}
-	return b.change(ctx, append([]string{"osd", "unset-group", "nodown"}, namesOf(osds)...)...)
+	return sk.cache.change(ctx, UnsetOSDFlag("nodown", namesOf(osds)...))
 }
 
 // setMinSize changes the mirrored pools in parallel, because I/O may be waiting.
-func (b *reconciler) setMinSize(ctx context.Context, c *cluster, replicas int) error {
-	b.poolsMu.Lock()
-	defer b.poolsMu.Unlock()
+func (sk *survivorKeeper) setMinSize(ctx context.Context, c *cluster, replicas int) error {
+	sk.poolsMu.Lock()
+	defer sk.poolsMu.Unlock()
 	var group errgroup.Group
 	group.SetLimit(8)
-	for _, p := range c.mirroredPools() {
+	for _, p := range mirroredPools(c) {
 		if p.MinSize != replicas {
 			group.Go(func() error {
-				return b.change(ctx, "osd", "pool", "set", p.Name, "min_size", strconv.Itoa(replicas))
+				return sk.cache.change(ctx, SetPool(p.Name, "min_size", strconv.Itoa(replicas)))
 			})
 		}
 	}
@@ -302,17 +311,17 @@ func (b *reconciler) setMinSize(ctx context.Context, c *cluster, replicas int) e
 }
 
 // isAlone reports whether a host is the survivor, and may accept writes without the other server.
-func (c *cluster) isAlone(host string) bool {
+func isAlone(c *cluster, host string) bool {
 	return slices.ContainsFunc(c.osdsOn(host), placedOSD.hasNodown) &&
-		slices.ContainsFunc(c.mirroredPools(), func(p pool) bool { return p.MinSize < 2 })
+		slices.ContainsFunc(mirroredPools(c), func(p pool) bool { return p.MinSize < 2 })
 }
 
 // survivorFaults adds a condition until both servers have all data.
-func (p plan) survivorFaults(c *cluster, f *component.Faults) {
+func survivorFaults(p plan, c *cluster, f *component.Faults) {
 	if !p.spec.SingleCopyWrites || c.recovered() {
 		return
 	}
-	if pinned := c.pinned(); len(pinned) > 0 && c.isAlone(pinned[0].host) {
+	if pinned := c.pinned(); len(pinned) > 0 && isAlone(c, pinned[0].host) {
 		text := "only " + pinned[0].host + " has all data"
 		if !c.hasDownOSD() {
 			text += fmt.Sprintf("; recovery is at %d %%", c.progress())
@@ -320,10 +329,10 @@ func (p plan) survivorFaults(c *cluster, f *component.Faults) {
 		f.Add("ceph-single-copy", "ceph", nil, text)
 		return
 	}
-	servers := p.servers(c)
+	servers := serversOf(p, c)
 	if i := slices.IndexFunc(servers, func(host string) bool { return !c.isUp(host) }); i >= 0 {
 		reason := "it is neither fenced nor locked"
-		if p.successor(c) == servers[1-i] {
+		if successorOf(p, c) == servers[1-i] {
 			reason = servers[1-i] + " may not have all data"
 		}
 		f.Add("ceph-server-needed", "ceph", component.Names{"HOST": servers[i]},

@@ -15,7 +15,7 @@ import (
 
 // mirror models two servers with one OSD each, whose IDs are the indexes of the arrays.
 type mirror struct {
-	*coordinator
+	*site
 	dead   [2]bool
 	stale  [2]bool // the other has accepted writes without it
 	peered [2]bool // it has the log of those writes, so Ceph would let it serve alone
@@ -24,13 +24,13 @@ type mirror struct {
 func withMirror(t *testing.T, test func(*mirror)) {
 	config := withDisks(spec.CephDisk{Path: "/dev/a"})
 	config.Ceph.Copies, config.Ceph.Pools = 1, []string{"a", "b"}
-	withCoordinator(t, config, func(s *coordinator) {
+	withCoordinator(t, config, func(s *site) {
 		s.config.Ceph.Copies, s.config.Ceph.SingleCopyWrites = 2, true
 		s.grow(1)
 		if data := s.settle().Data; data.MinReplicas != 1 || s.pools[0].MinSize != 2 {
 			t.Fatalf("the report is %+v, and the pools are %+v", data, s.pools)
 		}
-		test(&mirror{coordinator: s})
+		test(&mirror{site: s})
 	})
 }
 
@@ -92,7 +92,7 @@ func (m *mirror) passes(n, commands int) {
 		m.ceph()
 		time.Sleep(time.Minute) // the cached status expires
 		m.left, m.h.Complete = commands, func(api.Isolation) {}
-		_, _ = m.h.pass(m.t.Context(), m.config, 0)
+		m.h.Pass(m.t.Context(), m.config)
 		m.left = -1
 		m.ceph()
 	}

@@ -21,13 +21,23 @@ import (
 // host therefore holds its daemons until the placement has the series of its release, and while it could still fall
 // back. It then starts them up to the placement's stage.
 
+// seriesGuard decides whether the running release may open this host's data.
+type seriesGuard struct {
+	Root      string
+	node      string
+	Keys      component.Files
+	Series    images.Version // major version of the release's Ceph; empty if it is unknown
+	OnTrial   func() bool    // may be nil
+	Placement func() *api.Placement
+}
+
 // holds reports whether this host must not start any daemon, or run any program on Ceph's data.
-func (a *Agent) holds(p *api.Placement) bool {
-	if a.Series == "" {
+func (s seriesGuard) holds(p *api.Placement) bool {
+	if s.Series == "" {
 		return false
 	}
-	return a.Series.Compare(p.CephSeries()) > 0 && a.Series != a.inherited(p) ||
-		a.upgrades(p) && a.OnTrial != nil && a.OnTrial() && a.opened() != a.Series
+	return s.Series.Compare(p.CephSeries()) > 0 && s.Series != s.inherited(p) ||
+		s.upgrades(p) && s.OnTrial != nil && s.OnTrial() && s.opened() != s.Series
 }
 
 // seriesFile, among the keys, has the latest series that may have opened this host's data. It outlasts a restore of the
@@ -35,8 +45,8 @@ func (a *Agent) holds(p *api.Placement) bool {
 const seriesFile = "series"
 
 // opened returns the series in [seriesFile], or [api.FirstCephSeries] if it cannot be read.
-func (a *Agent) opened() images.Version {
-	text, err := a.Keys.Read(seriesFile)
+func (s seriesGuard) opened() images.Version {
+	text, err := s.Keys.Read(seriesFile)
 	if err != nil || len(text) == 0 {
 		return api.FirstCephSeries
 	}
@@ -48,18 +58,18 @@ func (a *Agent) opened() images.Version {
 //
 // It reads Ceph's own markers: the name of the monitor's last version (src/mon/MonmapMonitor.cc), and the number of the
 // oldest that may open an OSD (src/osd/OSD.cc). Either proves that an earlier version cannot return.
-func (a *Agent) inherited(p *api.Placement) images.Version {
-	if p.Ceph.Series != "" || a.Series.Compare(api.FirstCephSeries) <= 0 || a.opened() != api.FirstCephSeries {
+func (s seriesGuard) inherited(p *api.Placement) images.Version {
+	if p.Ceph.Series != "" || s.Series.Compare(api.FirstCephSeries) <= 0 || s.opened() != api.FirstCephSeries {
 		return ""
 	}
-	root, markers := filepath.Join("/", a.Root), map[string]bool{}
+	root, markers := filepath.Join("/", s.Root), map[string]bool{}
 	paths, _ := filepath.Glob(filepath.Join(root, dataDir, "osd/ceph-*/require_osd_release")) // a valid pattern
-	for _, path := range append(paths, filepath.Join(root, monitorDir(a.Node), "min_mon_release")) {
+	for _, path := range append(paths, filepath.Join(root, monitorDir(s.node), "min_mon_release")) {
 		text, _ := os.ReadFile(path) // without a marker, the host holds its daemons
 		markers[strings.TrimSpace(string(text))] = true
 	}
 	delete(markers, "")
-	for major, _ := strconv.Atoi(string(a.Series)); major > 0; major-- {
+	for major, _ := strconv.Atoi(string(s.Series)); major > 0; major-- {
 		series := images.Version(strconv.Itoa(major))
 		if series.Compare(api.FirstCephSeries) > 0 && (markers[string(series)] || markers[images.CephName(series)]) {
 			return series
@@ -69,43 +79,43 @@ func (a *Agent) inherited(p *api.Placement) images.Version {
 }
 
 // recordSeries returns the step that precedes all programs that open the data.
-func (a *Agent) recordSeries() component.Step {
+func (s seriesGuard) recordSeries() component.Step {
 	return component.Step{
 		Name: "version",
 		Check: func(context.Context) error {
-			if a.Series.Compare(a.opened()) > 0 {
-				return fmt.Errorf("version %s is not recorded yet", a.Series)
+			if s.Series.Compare(s.opened()) > 0 {
+				return fmt.Errorf("version %s is not recorded yet", s.Series)
 			}
 			return nil
 		},
-		Apply: func(context.Context) error { return a.Keys.Write(seriesFile, []byte(a.Series)) },
+		Apply: func(context.Context) error { return s.Keys.Write(seriesFile, []byte(s.Series)) },
 	}
 }
 
 // CheckRelease returns why a release cannot open the data that this host has converted. It ignores the placement.
 func (a *Agent) CheckRelease(d *images.Declaration) error {
-	if series := a.opened(); series != api.FirstCephSeries {
+	if series := a.version().opened(); series != api.FirstCephSeries {
 		return d.CheckData(images.Ceph, series)
 	}
 	return nil
 }
 
 // upgrades reports whether an upgrade to this host's series is in progress. Other hosts run their daemons as usual.
-func (a *Agent) upgrades(p *api.Placement) bool {
-	return p.Ceph.Stage != "" && a.Series == p.Ceph.Series
+func (s seriesGuard) upgrades(p *api.Placement) bool {
+	return p.Ceph.Stage != "" && s.Series == p.Ceph.Series
 }
 
 // reached reports whether this host may run the daemons of a stage.
-func (a *Agent) reached(stage api.State) bool {
-	p := a.Placement()
-	return !a.holds(p) && (!a.upgrades(p) || p.Ceph.Reached(stage))
+func (s seriesGuard) reached(stage api.State) bool {
+	p := s.Placement()
+	return !s.holds(p) && (!s.upgrades(p) || p.Ceph.Reached(stage))
 }
 
 // from returns a health check that finds nothing while the daemons of a stage must stay stopped.
 func (a *Agent) from(stage api.State, check component.Check) component.Check {
 	find := check.Find
 	check.Find = func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if !a.reached(stage) {
+		if !a.version().reached(stage) {
 			return nil
 		}
 		return find(ctx, c, f)
@@ -115,39 +125,39 @@ func (a *Agent) from(stage api.State, check component.Check) component.Check {
 
 // programsStart returns nil if the daemons of the release can be loaded. They exit before they open any data. A host
 // that holds them is ready with that, so that it can commit.
-func (b *reconciler) programsStart(ctx context.Context) error {
+func (r *reconciler) programsStart(ctx context.Context) error {
 	for _, program := range []string{"ceph-mon", "ceph-mgr", "ceph-osd"} {
-		if b.seen.remembers(program) {
+		if r.history.remembers(program) {
 			continue
 		}
-		if _, err := b.Machine.Run(ctx, nil, program, "--version"); err != nil {
+		if _, err := r.Machine.Run(ctx, nil, program, "--version"); err != nil {
 			return fmt.Errorf("cannot run %s: %w", program, err)
 		}
-		b.seen.remember(program)
+		r.history.remember(program)
 	}
 	return nil
 }
 
 // upgradeSteps returns the steps that start this host's daemons up to the stage of the upgrade.
-func (b *reconciler) upgradeSteps() []component.Step {
-	version := b.plan.placement.Ceph
+func (r *reconciler) upgradeSteps() []component.Step {
+	version := r.placement.Ceph
 	stages := map[api.State][]component.Step{
-		api.CephMonitors: slices.Concat(b.monitorSteps(), b.moveSteps()),
-		api.CephOSDs:     b.osdSteps(func(s component.Step) component.Step { return s }), // none may be left out
+		api.CephMonitors: slices.Concat(r.daemon.monitorSteps(), r.daemon.moveSteps()),
+		api.CephOSDs:     r.osdSteps(func(s component.Step) component.Step { return s }), // none may be left out
 	}
-	if b.manages { // not only the coordinator, so that a failover cannot skip a change of the cluster
-		stages[api.CephManagers] = append(b.aroundOSDs(nil), b.metricsStep())
+	if r.manages { // not only the coordinator, so that a failover cannot skip a change of the cluster
+		stages[api.CephManagers] = append(r.services.aroundOSDs(nil), r.services.metricsStep())
 		if version.Stage != api.CephCompleting {
-			stages[api.CephMonitors] = append(stages[api.CephMonitors], b.changeMap("noout", b.noout))
+			stages[api.CephMonitors] = append(stages[api.CephMonitors], r.changeMap("noout", r.noout))
 		}
-		if stages[api.CephMDS] = b.poolSteps(); b.spec.Files {
-			stages[api.CephMDS] = append(stages[api.CephMDS], b.cephFSSteps()...)
+		if stages[api.CephMDS] = r.poolSteps(); r.spec.Files {
+			stages[api.CephMDS] = append(stages[api.CephMDS], r.fileSystem.cephFSSteps()...)
 		}
-		if b.spec.Objects {
-			stages[api.CephGateways] = b.gatewaySteps()
+		if r.spec.Objects {
+			stages[api.CephGateways] = r.gateway.gatewaySteps()
 		}
 		stages[api.CephCompleting] = []component.Step{
-			b.changeMap("OSD release", b.requireRelease), b.changeMap("clear noout", clearNoout),
+			r.changeMap("OSD release", r.requireRelease), r.changeMap("clear noout", clearNoout),
 		}
 	}
 	var steps []component.Step
@@ -156,13 +166,13 @@ func (b *reconciler) upgradeSteps() []component.Step {
 			steps = append(steps, stages[stage]...)
 		}
 	}
-	return slices.Concat(steps, b.monitorGates(), []component.Step{b.completes(version.Stage)})
+	return slices.Concat(steps, r.daemon.monitorGates(), []component.Step{r.completes(version.Stage)})
 }
 
 // completes returns the step that records a stage for the site.
-func (b *reconciler) completes(stage api.State) component.Step {
+func (r *reconciler) completes(stage api.State) component.Step {
 	return component.Step{Name: "upgrade", Check: func(context.Context) error {
-		b.update(func() { b.stage = stage })
+		r.history.complete(stage)
 		return nil
 	}}
 }
@@ -171,28 +181,28 @@ func (b *reconciler) completes(stage api.State) component.Step {
 // the placement has lost the upgrade, from which the site learns of it.
 func (a *Agent) reportUpgrade(status *api.ServiceStatus) {
 	p := a.Placement()
-	if status.CephInherited = a.inherited(p); a.upgrades(p) {
-		a.update(func() { status.CephStage = a.stage })
-	} else if a.holds(p) && a.opened() == a.Series && a.Series != api.FirstCephSeries {
+	if status.CephInherited = a.version().inherited(p); a.version().upgrades(p) {
+		status.CephStage = a.history.completedStage()
+	} else if a.version().holds(p) && a.version().opened() == a.Series && a.Series != api.FirstCephSeries {
 		status.CephStage = api.CephMonitors
 	}
 }
 
 // changeMap returns a step that runs the command that the OSD map needs, if any.
-func (b *reconciler) changeMap(name string, needs func(*osdMap) []string) component.Step {
-	step := b.await(name, func(c *cluster) error {
-		if args := needs(&c.osdMap); args != nil {
-			return fmt.Errorf("'ceph %s' has not taken effect yet", strings.Join(args, " "))
+func (r *reconciler) changeMap(name string, needs func(*osdMap) Command) component.Step {
+	step := r.await(name, func(c *cluster) error {
+		if command := needs(&c.osdMap); command != nil {
+			return fmt.Errorf("'ceph %s' has not taken effect yet", command)
 		}
 		return nil
 	})
-	step.Limit, step.Serves = time.Minute, b.available
+	step.Limit, step.Serves = time.Minute, r.cache.available
 	step.Apply = func(ctx context.Context) error {
-		c, err := b.recentStatus(ctx, 0)
+		c, err := r.cache.recentStatus(ctx, 0)
 		if err != nil || needs(&c.osdMap) == nil {
 			return err
 		}
-		return b.change(ctx, needs(&c.osdMap)...)
+		return r.cache.change(ctx, needs(&c.osdMap))
 	}
 	return step
 }
@@ -201,30 +211,30 @@ func (m *osdMap) hasNoout() bool { return slices.Contains(strings.Split(m.Flags,
 
 // noout keeps stopped OSDs in the cluster. A host that boots with an outdated placement must not set it again after
 // the upgrade.
-func (b *reconciler) noout(m *osdMap) []string {
-	if m.hasNoout() || b.requireRelease(m) == nil {
+func (r *reconciler) noout(m *osdMap) Command {
+	if m.hasNoout() || r.requireRelease(m) == nil {
 		return nil
 	}
-	return []string{"osd", "set", "noout"}
+	return SetClusterFlag("noout")
 }
 
 // requireRelease excludes earlier OSDs. Ceph refuses that while one is up, or a monitor has not been upgraded.
-func (b *reconciler) requireRelease(m *osdMap) []string {
-	if name := images.CephName(b.Series); m.Release != name {
-		return []string{"osd", "require-osd-release", name}
+func (r *reconciler) requireRelease(m *osdMap) Command {
+	if name := images.CephName(r.series); m.Release != name {
+		return RequireOSDRelease(name)
 	}
 	return nil
 }
 
-func clearNoout(m *osdMap) []string {
+func clearNoout(m *osdMap) Command {
 	if !m.hasNoout() {
 		return nil
 	}
-	return []string{"osd", "unset", "noout"}
+	return UnsetClusterFlag("noout")
 }
 
 // withoutUpgradeWarnings returns the status without the health checks that follow from the steps of an upgrade.
-func (c *cluster) withoutUpgradeWarnings() *cluster {
+func withoutUpgradeWarnings(c *cluster) *cluster {
 	out := *c
 	out.Health.Checks = maps.Clone(c.Health.Checks)
 	maps.DeleteFunc(out.Health.Checks, func(code string, check healthCheck) bool {

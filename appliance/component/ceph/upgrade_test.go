@@ -120,7 +120,7 @@ func TestKeyTypeIsNoFault(t *testing.T) {
 		"AUTH_INSECURE_SERVICE_KEY_TYPE": {Severity: "HEALTH_ERR"},
 		"AUTH_INSECURE_KEYS_ALLOWED":     {Severity: "HEALTH_WARN"},
 	}
-	if c.faults(faults, true); c.healthy() != nil || !c.available() || len(faults.Conditions()) > 0 {
+	if addHealthChecks(c, faults, true); c.healthy() != nil || !c.available() || len(faults.Conditions()) > 0 {
 		t.Errorf("health %v, available %v, faults %v", c.healthy(), c.available(), faults.Conditions())
 	}
 	if c.Health.Checks["OSD_FULL"] = (healthCheck{Severity: "HEALTH_ERR"}); c.healthy() == nil || c.available() {
@@ -181,8 +181,8 @@ func TestInheritedData(t *testing.T) {
 				}
 			}
 			if version.Series, w.acts = c.reported, nil; c.series == c.reported {
-				if err := w.ensure(h, all()); err != nil || len(w.acts) > 0 || h.opened() != c.series {
-					t.Errorf("%+v, once the site has it: %v, %q, version %s", c, err, w.acts, h.opened())
+				if err := w.ensure(h, all()); err != nil || len(w.acts) > 0 || h.Opened() != c.series {
+					t.Errorf("%+v, once the site has it: %v, %q, version %s", c, err, w.acts, h.Opened())
 				}
 			}
 		})

@@ -2,7 +2,7 @@ package ceph
 
 import (
 	"context"
-	"errors"
+	"log/slog"
 	"time"
 
 	"roost/appliance/spec"
@@ -11,39 +11,31 @@ import (
 
 const upkeepInterval = 10 * time.Second
 
-// upkeep is the state of [Agent.maintain], which is its only user.
+// upkeep is the loop that repairs and adjusts this host's own daemons. It is separate from the steps, which a broken
+// daemon can block, and from [dataLoop], in which a fence must not wait for a broken disk.
 type upkeep struct {
-	cacheSizes map[string]int64    // that running daemons have accepted, by their names
-	backoffs   map[string]*backoff // by the UUID of the OSD
+	config    func() *spec.Config
+	installed func(*spec.Config) *reconciler // see [Agent.installed]
+	Log       *slog.Logger                   // may be nil
 }
 
-// maintain repairs and adjusts this host's own daemons until ctx is canceled. It is separate from the steps, which a
-// broken daemon can block, and from the coordinator's loop, in which a fence must not wait for a broken disk.
-func (a *Agent) maintain(ctx context.Context) {
-	a.upkeep = upkeep{cacheSizes: map[string]int64{}, backoffs: map[string]*backoff{}}
+// run runs the loop until ctx is canceled.
+func (u *upkeep) run(ctx context.Context) {
+	sizes := cacheSizes{}
+	delays := backoffs{}
 	for logged := ""; sleep.Aligned(ctx, upkeepInterval); {
-		var config *spec.Config
-		a.update(func() { config = a.config })
-		b := a.installed(config)
-		if b == nil {
+		r := u.installed(u.config())
+		if r == nil {
 			continue
 		}
-		err := runParts(ctx, b.runRepair, b.reviewBackoffs, b.labelDisks, b.resizeCaches, b.limitCrashDumps)
+		review := func(ctx context.Context) error { return r.supervisor.reviewBackoffs(ctx, delays) }
+		resize := func(ctx context.Context) error { return r.repairer.resizeCaches(ctx, sizes) }
+		err := runParts(ctx, r.repairer.runRepair, review, r.supervisor.labelDisks, resize, r.repairer.limitCrashDumps)
 		if err == nil {
 			logged = ""
-		} else if ctx.Err() == nil && err.Error() != logged && a.Log != nil {
+		} else if ctx.Err() == nil && err.Error() != logged && u.Log != nil {
 			logged = err.Error()
-			a.Log.Warn("cannot maintain the daemons of Ceph", "error", err)
+			u.Log.Warn("cannot maintain the daemons of Ceph", "error", err)
 		}
 	}
-}
-
-// runParts runs all parts of a pass, each with its own timeout.
-func runParts(ctx context.Context, parts ...func(context.Context) error) (err error) {
-	for _, part := range parts {
-		within, cancel := context.WithTimeout(ctx, passTimeout)
-		err = errors.Join(err, part(within))
-		cancel()
-	}
-	return err
 }

@@ -24,7 +24,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 		return nil, nil, err
 	}
 	a := env.assignment
-	h := &ceph.Agent{
+	h := ceph.New(ceph.Config{
 		Root: env.root, Machine: env.machine, Keys: keys, Join: env.join("ceph"), Node: a.Name,
 		ID: a.Host, Placement: env.services.Placement, EpochOf: env.services.EpochOf, Complete: env.services.Complete,
 		Controller: a.Personality.RunsControlPlane(),
@@ -36,7 +36,7 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 			defer cancel()
 			return install.Inspect(ctx, filepath.Join("/", env.root, path))
 		},
-	}
+	})
 	if s := images.Declare(env.image).Of(images.Ceph); s != nil {
 		h.Series = s.Name
 	}
