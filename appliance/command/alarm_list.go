@@ -32,8 +32,8 @@ func alarmListCommand() *cobra.Command {
 	watch := c.Flags().BoolP("watch", "w", false, "print the list again after every change, until interrupted")
 	c.MarkFlagsMutuallyExclusive("watch", cli.AllSites)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		table := func(alarms []api.Alarm) cli.Table { return alarmTable(alarms, time.Now()) }
 		if *everywhere {
+			table := func(alarms []api.Alarm) cli.Table { return alarmTable(alarms, time.Now()) }
 			read := func(ctx context.Context, site *client.Client) ([]api.Alarm, error) {
 				alarms, _, err := site.AlarmsOn(ctx, *entity, *all)
 				return alarms, err
@@ -44,21 +44,25 @@ func alarmListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return listing[[]api.Alarm]{
-			kind: "alarm",
-			read: func(ctx context.Context) ([]api.Alarm, int64, error) { return site.AlarmsOn(ctx, *entity, *all) },
-			print: func(alarms []api.Alarm) error {
-				if len(alarms) == 0 && isTable(*format) {
-					_, err := fmt.Fprintln(c.OutOrStdout(), "No active alarms.")
-					return err
-				}
-				return table(alarms).Print(c.OutOrStdout(), *format)
-			},
-			equal: func(a, b []api.Alarm) bool {
-				now := time.Now() // gives an alarm the same age in both tables
-				return printAlike(alarmTable(a, now), alarmTable(b, now), *format)
-			},
-		}.run(c, site, *watch)
+		return alarmListing(c, site, *entity, *all, *format).run(c, site, *watch)
 	}
 	return c
+}
+
+func alarmListing(c *cobra.Command, site *client.Client, entity string, all bool, format string) listing[[]api.Alarm] {
+	return listing[[]api.Alarm]{
+		kind: "alarm",
+		read: func(ctx context.Context) ([]api.Alarm, int64, error) { return site.AlarmsOn(ctx, entity, all) },
+		print: func(alarms []api.Alarm) error {
+			if len(alarms) == 0 && isTable(format) {
+				_, err := fmt.Fprintln(c.OutOrStdout(), "No active alarms.")
+				return err
+			}
+			return alarmTable(alarms, time.Now()).Print(c.OutOrStdout(), format)
+		},
+		equal: func(a, b []api.Alarm) bool {
+			now := time.Now() // gives an alarm the same age in both tables
+			return printAlike(alarmTable(a, now), alarmTable(b, now), format)
+		},
+	}
 }
