@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -58,18 +56,15 @@ func main() {
 	if status, done := runLabProcess(os.Args); done {
 		os.Exit(status)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	os.Exit(run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
+	os.Exit(run(cli.SignalContext(), os.Args[1:], os.Stdin, os.Stdout, os.Stderr))
 }
 
 // run runs the command and returns its exit status; see [cli.ExitCodes].
 func run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	root := commands(stdout)
-	root.SetArgs(args)
 	root.SetIn(stdin)
 	root.SetErr(stderr)
-	return cli.Report(ctx, root.ExecuteContext(ctx), stderr)
+	return cli.Execute(ctx, root, args)
 }
 
 // commands returns the command tree, which prints to stdout.

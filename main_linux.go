@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/backup/export"
+	"roost/appliance/cli"
 	"roost/appliance/command"
 	"roost/appliance/lab"
 	labcommand "roost/appliance/lab/command"
@@ -15,14 +16,14 @@ const systemNote = ""
 
 func buildCommands() []*cobra.Command {
 	return []*cobra.Command{
-		buildcommand.Keys(command.KeysRotate()), buildcommand.Recipe(), buildcommand.Lock(), buildcommand.Build(),
-		buildcommand.Image(), buildcommand.Cache(),
+		buildcommand.Keys(command.KeysRotate()), buildcommand.Recipe(), cli.CleansUp(buildcommand.Lock()),
+		cli.CleansUp(buildcommand.Build()), cli.CleansUp(buildcommand.Image()), buildcommand.Cache(),
 	}
 }
 
-func pxeCommand() *cobra.Command { return command.PXE(export.Reader{}) }
+func pxeCommand() *cobra.Command { return cli.CleansUp(command.PXE(export.Reader{})) }
 
-func labCommand() *cobra.Command { return labcommand.Lab() }
+func labCommand() *cobra.Command { return cli.CleansUp(labcommand.Lab()) }
 
 // runLabProcess runs this program as a process of a lab, if the arguments request that.
 func runLabProcess(args []string) (status int, done bool) { return lab.Helper(args) }

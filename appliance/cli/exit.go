@@ -19,7 +19,7 @@ const ExitCodes = `Exit status of roost:
     4    with --fail-on: the release has such vulnerabilities; with
          roost site verify: a check has failed; with a restore: it has ended,
          but not everything came back
-    130  interrupted by Ctrl-C or SIGTERM
+    130  interrupted by Ctrl-C or SIGTERM; a second signal skips any cleanup
 
 roost lab exec returns the exit status of the program that it runs, or 128 plus
 the signal's number if a signal ended the program.`
@@ -40,9 +40,13 @@ func Report(ctx context.Context, err error, stderr io.Writer) int {
 		return 2
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		fmt.Fprintln(stderr, "roost: interrupted")
-		return 130
+		return interruptedStatus
 	}
 	fmt.Fprintf(stderr, "roost: %s\n", Printable(err.Error())) // the error may contain text from a remote peer
+	// The error may be an effect of the interruption, such as an unanswered question.
+	if ctx.Err() != nil {
+		return interruptedStatus
+	}
 	if errors.As(err, &partial) {
 		return 3
 	}

@@ -26,6 +26,7 @@ func TestReport(t *testing.T) {
 		{t.Context(), fmt.Errorf("cannot push: %w", context.Canceled), 1, "roost: cannot push: context canceled\n"},
 		{t.Context(), errors.New("it answers \x1b[2J550 no"), 1, "roost: it answers \\x1b[2J550 no\n"},
 		{interrupted, context.Canceled, 130, "roost: interrupted\n"},
+		{interrupted, errors.New("canceled"), 130, "roost: canceled\n"},
 	} {
 		var said strings.Builder
 		if status := Report(c.ctx, c.err, &said); status != c.status || said.String() != c.said {

@@ -136,7 +136,7 @@ func backupRunCommand() *cobra.Command {
 		const question = "This deletes each backup that is incomplete, even the only one of an item, and those that " +
 			"cannot be listed. Files that return to the target later, as in an unfinished copy, do not bring them " +
 			"back. Are the missing files lost for good?"
-		if err := confirm(c, *yes, question); err != nil {
+		if err := cli.Confirm(c, *yes, question); err != nil {
 			return err
 		}
 		return runBackupJob(c, site, true, site.ForgetDamagedDataBackups)

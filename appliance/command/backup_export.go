@@ -62,5 +62,5 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 		}
 		return dataBackupTable(all).Print(c.OutOrStdout(), "table")
 	}
-	return c
+	return cli.CleansUp(c)
 }

@@ -130,7 +130,7 @@ func confirmReplacement(
 	if err := printRestoreCheck(c, site, *in); err != nil && !api.Invalid.In(err) { // the request itself reports that
 		return err
 	}
-	return confirm(c, yes, cli.Printable(fmt.Sprintf("Replace the data of %s/%s with the backup of %s?", b.Kind,
+	return cli.Confirm(c, yes, cli.Printable(fmt.Sprintf("Replace the data of %s/%s with the backup of %s?", b.Kind,
 		cmp.Or(in.Name, b.Name, b.Item), b.Time.Local().Format("2006-01-02 15:04"))))
 }
 

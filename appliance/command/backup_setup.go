@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
@@ -76,7 +75,7 @@ func setUpBackups(c *cobra.Command, site *client.Client, location *spec.BackupTa
 	if places := have.Backup.Abandoned(section); len(places) > 0 {
 		question := "The site sends backups to " + strings.Join(places, " and ") + ". They remain there, but the " +
 			"site will no longer list or delete them. Use the new location instead?"
-		if err := confirm(c, yes, cli.Printable(question)); err != nil {
+		if err := cli.Confirm(c, yes, cli.Printable(question)); err != nil {
 			return err
 		}
 		in.Replace = true
@@ -132,7 +131,7 @@ func (l *locationFlags) location(c *cobra.Command, text string) (*spec.BackupTar
 		return nil, errors.New("cannot use a bucket without --endpoint and --access-key")
 	case to.SMB != nil && l.username == "":
 		return nil, errors.New("cannot use a share without --username")
-	case to.Directory == "" && l.passwordFile == "" && terminal(c) == nil:
+	case to.Directory == "" && l.passwordFile == "" && cli.Terminal(c) == nil:
 		return nil, errors.New("cannot ask for the password without a terminal; add --password-file")
 	case to.SMB != nil:
 		to.SMB.Username, to.SMB.Domain = l.username, l.domain
@@ -155,7 +154,7 @@ func (l *locationFlags) readPassword(c *cobra.Command, to *spec.BackupTarget) (e
 		if l.passwordFile != "" {
 			return readLine(c.InOrStdin(), l.passwordFile)
 		}
-		return askSecret(c, prompt)
+		return cli.AskSecret(c, prompt)
 	}
 	if to.S3 != nil {
 		to.S3.Password, err = read("Secret key of " + to.S3.AccessKey + ":")
@@ -163,30 +162,4 @@ func (l *locationFlags) readPassword(c *cobra.Command, to *spec.BackupTarget) (e
 		to.SMB.Password, err = read("Password of " + to.SMB.Username + ":")
 	}
 	return err
-}
-
-// askSecret reads a line from the terminal without showing it.
-func askSecret(c *cobra.Command, prompt string) (string, error) {
-	fd := int(terminal(c).Fd())
-	state, err := term.GetState(fd)
-	if err != nil {
-		return "", fmt.Errorf("cannot ask for the password: %w; add --password-file", err)
-	}
-	defer term.Restore(fd, state) // an interruption would leave the echo off
-	fmt.Fprint(c.ErrOrStderr(), prompt, " ")
-	defer fmt.Fprintln(c.ErrOrStderr())
-	answers := make(chan []byte, 1)
-	go func() { // a read from a terminal cannot be canceled, so it ends with the process
-		line, _ := term.ReadPassword(fd)
-		answers <- line
-	}()
-	select {
-	case line := <-answers:
-		if len(line) == 0 {
-			return "", errors.New("cannot use an empty password; nothing was changed")
-		}
-		return string(line), nil
-	case <-c.Context().Done():
-		return "", c.Context().Err()
-	}
 }

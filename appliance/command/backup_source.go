@@ -86,11 +86,11 @@ func checkKitSigner(c *cobra.Command, k *kit.Kit, key *ecdsa.PrivateKey) error {
 	}
 	place := cli.Printable(k.Backup.Data.Target().String())
 	accepted, _ := c.Flags().GetBool(acceptUnsigned) // false if the command has no such flag
-	if !accepted && terminal(c) == nil {
+	if !accepted && cli.Terminal(c) == nil {
 		return fmt.Errorf("cannot prove that the recovery kit is the site's: a controller that has left the site has "+
 			"signed it; use a newer one, or add --%s if %s is the site's own target", acceptUnsigned, place)
 	}
-	return confirm(c, accepted, fmt.Sprintf("A controller that has left the site has signed this recovery kit. "+
+	return cli.Confirm(c, accepted, fmt.Sprintf("A controller that has left the site has signed this recovery kit. "+
 		"Is %s the site's own target?", place))
 }
 
@@ -117,10 +117,10 @@ func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataReposit
 
 func confirmUnsigned(c *cobra.Command, from *api.DataRepository, reason string) error {
 	accepted, _ := c.Flags().GetBool(acceptUnsigned) // false if the command has no such flag
-	if !accepted && terminal(c) == nil {
+	if !accepted && cli.Terminal(c) == nil {
 		return fmt.Errorf("cannot prove that the site wrote the backups in %s: they %s; use its recovery kit, or add "+
 			"--%s if only the site could write there", &from.Target, reason, acceptUnsigned)
 	}
-	return confirm(c, accepted, cli.Printable(fmt.Sprintf("The backups in %s %s. Anybody who can write there could "+
+	return cli.Confirm(c, accepted, cli.Printable(fmt.Sprintf("The backups in %s %s. Anybody who can write there could "+
 		"have replaced them. Use them?", &from.Target, reason)))
 }

@@ -70,7 +70,7 @@ func cephRepairCommand(c *cobra.Command, question, done string) *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		if err := confirm(c, yes, question); err != nil {
+		if err := cli.Confirm(c, yes, question); err != nil {
 			return err
 		}
 		repair, err := site.RepairCeph(c.Context(), request)

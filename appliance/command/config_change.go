@@ -145,11 +145,11 @@ func reportDryRun(c *cobra.Command, plan *api.ConfigPlan, format string) error {
 func confirmPlan(c *cobra.Command, yes bool, plan *api.ConfigPlan) error {
 	switch {
 	case plan.Releases != nil && len(plan.Removes) > 0:
-		return confirm(c, yes, "Remove "+plan.DescribeRemovals()+", and let these hosts restart?")
+		return cli.Confirm(c, yes, "Remove "+plan.DescribeRemovals()+", and let these hosts restart?")
 	case plan.Releases != nil:
-		return confirm(c, yes, "Apply the change, and let these hosts restart?")
+		return cli.Confirm(c, yes, "Apply the change, and let these hosts restart?")
 	case len(plan.Removes) > 0:
-		return confirm(c, yes, "Remove "+plan.DescribeRemovals()+"?")
+		return cli.Confirm(c, yes, "Remove "+plan.DescribeRemovals()+"?")
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/spec/document"
 	"roost/images/charset"
 	"roost/images/filesystem"
@@ -95,7 +96,7 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, applyErr er
 	}
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), defaultEditor)
 	run := editorCommand(c.Context(), editor, path)
-	run.Stdin, run.Stdout, run.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
+	run.Stdin, run.Stdout, run.Stderr = cli.RawInput(c), c.OutOrStdout(), c.ErrOrStderr()
 	if err := run.Run(); err != nil {
 		return nil, fmt.Errorf("cannot edit configuration with %s: %w; set EDITOR to an installed editor", editor, err)
 	}

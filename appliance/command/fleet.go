@@ -226,7 +226,7 @@ func fleetRemoveCommand() *cobra.Command {
 		if s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(args[0])); err == nil {
 			warnOfEscrow(c, s.Documents.Admission)
 		}
-		if err := confirm(c, *yes, "The hub will no longer reach site "+args[0]+". Remove it?"); err != nil {
+		if err := cli.Confirm(c, *yes, "The hub will no longer reach site "+args[0]+". Remove it?"); err != nil {
 			return err
 		}
 		return hub.Do(c.Context(), http.MethodDelete, sitePath(args[0]), nil, nil)

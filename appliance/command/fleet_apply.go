@@ -115,7 +115,7 @@ func (a *application) abort(c *cobra.Command, hub *hubclient.Client, ids []strin
 	if err := a.print(w, "table"); err != nil {
 		return err
 	}
-	if err := confirm(c, a.yes, "Abort campaign "+cli.Printable(someNames(ids))+"?"); err != nil {
+	if err := cli.Confirm(c, a.yes, "Abort campaign "+cli.Printable(someNames(ids))+"?"); err != nil {
 		return err
 	}
 	for _, id := range ids {
@@ -145,7 +145,7 @@ func (a *application) run(c *cobra.Command, hub *hubclient.Client, selector stri
 		}
 		return err
 	}
-	if err := confirm(c, a.yes, fmt.Sprintf("Sign orders for %d sites?", len(a.orders))); err != nil {
+	if err := cli.Confirm(c, a.yes, fmt.Sprintf("Sign orders for %d sites?", len(a.orders))); err != nil {
 		return err
 	}
 	request, err := a.sign(hub)

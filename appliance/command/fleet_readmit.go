@@ -73,8 +73,9 @@ func acceptControllers(c *cobra.Command, hub *hubclient.Client, s api.FleetSite,
 		}
 		return err
 	}
-	err := confirm(c, yes, "The hub will accept controllers that were reported as retired, including any stolen one, "+
-		"until the site reports them again. Continue?")
+	err := cli.Confirm(c, yes,
+		"The hub will accept controllers that were reported as retired, including any stolen one, "+
+			"until the site reports them again. Continue?")
 	if err == nil {
 		err = resetRetired(c, hub, s.Name)
 	}

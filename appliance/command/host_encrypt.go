@@ -81,7 +81,7 @@ func hostEncryptCommand() *cobra.Command {
 		if dry {
 			return printEncryption(c, h, *format)
 		}
-		if err := confirm(c, yes || !converts, "Encrypt it?"); err != nil {
+		if err := cli.Confirm(c, yes || !converts, "Encrypt it?"); err != nil {
 			return err
 		}
 		if want.DryRun = false; converts || done != "" {

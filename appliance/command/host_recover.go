@@ -95,7 +95,7 @@ func (r *hostRecovery) approve(h *api.SealedHost, send func() error) error {
 	if fmt.Fprint(r.c.ErrOrStderr(), recoveryWarning); r.dry {
 		return nil
 	}
-	if err := confirm(r.c, r.yes, "Send the recovery key?"); err != nil {
+	if err := cli.Confirm(r.c, r.yes, "Send the recovery key?"); err != nil {
 		return err
 	}
 	if err := send(); err != nil {

@@ -48,7 +48,7 @@ func hostResetCommand() *cobra.Command {
 			return err
 		}
 		verb.printImpact(c.ErrOrStderr(), result)
-		if err := confirm(c, yes, "Erase host "+h.Name+"? This cannot be undone."); err != nil {
+		if err := cli.Confirm(c, yes, "Erase host "+h.Name+"? This cannot be undone."); err != nil {
 			return err
 		}
 		if result, err = site.Reset(c.Context(), h.ID, want); err != nil {

@@ -108,7 +108,7 @@ func (h *charterChange) fromOutside(c *cobra.Command) (done bool, err error) {
 	}
 	if err == nil {
 		announceFleetRetirement(c, hub.Fleet, next, hub.Fleet.People.People)
-		err = confirm(c, h.yes, "Sign this charter?")
+		err = cli.Confirm(c, h.yes, "Sign this charter?")
 	}
 	if err != nil {
 		return false, err
@@ -148,7 +148,7 @@ func (h *charterChange) run(c *cobra.Command, hub *hubclient.Client) (err error)
 	signed.warnOfVoid(c)
 	announceFleetRetirement(c, hub.Fleet, next, signed.people)
 	fmt.Fprintln(c.ErrOrStderr(), "Correct a wrong entry with roost fleet person or roost site join.")
-	if err := confirm(c, h.yes, "Sign all of this?"); err != nil {
+	if err := cli.Confirm(c, h.yes, "Sign all of this?"); err != nil {
 		return err
 	}
 	f := hub.Fleet

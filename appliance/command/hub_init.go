@@ -72,8 +72,9 @@ func hubInitCommand() *cobra.Command {
 		if err := showSigned(c, next, nil, nil); err != nil {
 			return err
 		}
-		if err := confirm(c, *yes || missing != nil, "Other admins lose their access, and the people and admissions "+
-			"that they signed become void. Your login moves to the new hub. Create it?"); err != nil {
+		if err := cli.Confirm(c, *yes || missing != nil,
+			"Other admins lose their access, and the people and admissions "+
+				"that they signed become void. Your login moves to the new hub. Create it?"); err != nil {
 			return err
 		}
 		f, err := createHub(args[0], keyFile, next, login)

@@ -117,7 +117,7 @@ func keysRotateNextCommand() *cobra.Command {
 		if r.Phase == keys.Switch {
 			fmt.Fprintln(c.ErrOrStderr(), "From the next release on, hosts refuse all releases and media of the "+
 				"old keys. The revocation of a Secure Boot certificate cannot be undone.")
-			if err := confirm(c, *yes, "Retire the old keys?"); err != nil {
+			if err := cli.Confirm(c, *yes, "Retire the old keys?"); err != nil {
 				return err
 			}
 		}

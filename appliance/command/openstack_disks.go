@@ -64,7 +64,7 @@ func moveDisks(c *cobra.Command, host string, flags *diskMoveFlags) error {
 			return err
 		}
 		verb.printImpact(c.ErrOrStderr(), plan)
-		if err := confirm(c, flags.yes, "Lock "+h.Name+", and keep these VMs down during the copy?"); err != nil {
+		if err := cli.Confirm(c, flags.yes, "Lock "+h.Name+", and keep these VMs down during the copy?"); err != nil {
 			return err
 		}
 		result, err := site.MoveDisks(c.Context(), h.ID, flags.want)

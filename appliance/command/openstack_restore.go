@@ -54,7 +54,7 @@ func restoreCloud(c *cobra.Command, b *backupUpload, flags *restoreFlags) error 
 	if err := printCloudPlan(c, plan); err != nil || flags.dry {
 		return err
 	}
-	if err := confirm(c, flags.yes, "Stop OpenStack's APIs and replace its databases?"); err != nil {
+	if err := cli.Confirm(c, flags.yes, "Stop OpenStack's APIs and replace its databases?"); err != nil {
 		return err
 	}
 	ordered, err := b.site.RestoreOpenStack(c.Context(), b.content(), b.key, false)

@@ -41,7 +41,7 @@ func confirmRetirement(c *cobra.Command, o *api.Operator, yes bool) error {
 const retirementNotice = api.RetirementEffect + ". That cannot be undone."
 
 func confirmOnTerminal(c *cobra.Command, yes bool) error {
-	return confirm(c, yes || terminal(c) == nil, "Proceed?")
+	return cli.Confirm(c, yes || cli.Terminal(c) == nil, "Proceed?")
 }
 
 // printCredentials describes what has become of an operator's credentials after their access was revoked or reduced.

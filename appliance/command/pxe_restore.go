@@ -96,9 +96,9 @@ func (r *networkRestore) prepare(c *cobra.Command, config *seed.Config) (err err
 	}
 	config.CheckHub = checkNotLinked(c, r.site.users, config.Site)
 	config.TakeOver = r.hostIsOff
-	if !r.hostIsOff && !r.drill && terminal(c) != nil {
+	if !r.hostIsOff && !r.drill && cli.Terminal(c) != nil {
 		const question = "A site without its uplink also looks dead. Has someone turned all its controllers off for good?"
-		if err := confirm(c, false, question); err != nil {
+		if err := cli.Confirm(c, false, question); err != nil {
 			return fmt.Errorf("%w; to test the backup while the site runs, add --drill", err)
 		}
 		config.TakeOver = true

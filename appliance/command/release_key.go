@@ -109,7 +109,7 @@ func releaseKeyRevokeCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := confirm(c, *yes, "No host can install a release of this key afterwards. Revoke it?"); err != nil {
+		if err := cli.Confirm(c, *yes, "No host can install a release of this key afterwards. Revoke it?"); err != nil {
 			return err
 		}
 		key, err := site.RevokeReleaseKey(c.Context(), args[0], want)

@@ -208,15 +208,15 @@ func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	switch {
 	case r.flags.yes && r.flags.fingerprint == "":
 		return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")
-	case !r.hostIsOff && terminal(c) == nil:
+	case !r.hostIsOff && cli.Terminal(c) == nil:
 		return errors.New("cannot ask whether the old host is off: a site without its uplink also looks dead; nothing " +
 			"was changed; have it unplugged, and add --old-host-is-off")
 	}
-	err := confirm(c, r.hostIsOff, "A site without its uplink also looks dead. Has someone turned the old host off?")
+	err := cli.Confirm(c, r.hostIsOff, "A site without its uplink also looks dead. Has someone turned the old host off?")
 	if err != nil {
 		return err
 	}
-	return confirm(c, r.flags.yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
+	return cli.Confirm(c, r.flags.yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
 }
 
 func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {

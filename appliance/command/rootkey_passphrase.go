@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"roost/appliance/cli"
 	"roost/appliance/trust/passphrase"
 	"roost/images/charset"
 )
@@ -51,12 +52,12 @@ func decryptWithPassphrase(c *cobra.Command, path string, file []byte) ([]byte, 
 		}
 		return text, err
 	}
-	if terminal(c) == nil {
+	if cli.Terminal(c) == nil {
 		return nil, errors.New("it has a passphrase, and there is no terminal to ask for it; set " +
 			passphraseVariable + " to the path of a file with the passphrase")
 	}
 	for attempt := 1; ; attempt++ {
-		secret, err := askSecret(c, "Passphrase of "+path+":")
+		secret, err := cli.AskSecret(c, "Passphrase of "+path+":")
 		if err != nil {
 			return nil, err
 		}
@@ -91,15 +92,15 @@ func newPassphrase(c *cobra.Command) (string, error) {
 	if flag := c.Flag(newPassphraseFlag); flag.Changed {
 		return readPassphrase(flag.Value.String())
 	}
-	if terminal(c) == nil {
+	if cli.Terminal(c) == nil {
 		return "", errors.New("cannot ask for the new passphrase without a terminal; add --" + newPassphraseFlag)
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "Nobody can reset this passphrase. Without it, the root key is lost.")
-	secret, err := askSecret(c, "New passphrase:")
+	secret, err := cli.AskSecret(c, "New passphrase:")
 	if err != nil {
 		return "", err
 	}
-	again, err := askSecret(c, "Repeat it:")
+	again, err := cli.AskSecret(c, "Repeat it:")
 	if err != nil {
 		return "", err
 	}
@@ -131,7 +132,7 @@ func offerPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
 	if wanted, _ := c.Flags().GetBool(passphraseFlag); wanted || c.Flags().Changed(newPassphraseFlag) {
 		return encryptRootKey(c, text)
 	}
-	if terminal(c) != nil {
+	if cli.Terminal(c) != nil {
 		fmt.Fprintln(c.ErrOrStderr(), "The root key has no passphrase. Add one with roost site passphrase FILE.")
 	}
 	return text, nil

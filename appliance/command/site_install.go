@@ -126,8 +126,8 @@ func (m *machineFlags) dial(c *cobra.Command, address string, key *ecdsa.Private
 			address, words)
 	}
 	out.Code = m.code
-	if _, err = out.Status(c.Context()); errors.Is(err, setup.ErrCode) && m.code == "" && terminal(c) != nil {
-		out.Code = ask(c, "Code on the machine's screen:")
+	if _, err = out.Status(c.Context()); errors.Is(err, setup.ErrCode) && m.code == "" && cli.Terminal(c) != nil {
+		out.Code = cli.Ask(c, "Code on the machine's screen:")
 		_, err = out.Status(c.Context())
 	}
 	if errors.Is(err, setup.ErrCode) && out.Code == "" {
@@ -321,7 +321,7 @@ func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trus
 		if m.yes && m.fingerprint == "" {
 			return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")
 		}
-		return confirm(c, m.yes, "Is this the fingerprint on its screen, and may the disk be erased?")
+		return cli.Confirm(c, m.yes, "Is this the fingerprint on its screen, and may the disk be erased?")
 	}
 	i.record = func(_ context.Context, machine *setup.Machine, a *api.Assignment) (_ []byte, err error) {
 		grants.Installed = false

@@ -83,7 +83,7 @@ func (m *machineFlags) installPlanned(c *cobra.Command, hub *hubclient.Client, a
 	r.log = &progressLog{w: c.ErrOrStderr()}
 	r.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), describeMachine(machine, r.machine.Key), "\n", describeAssignment(machine, a))
-		return confirm(c, m.yes, "Install it?")
+		return cli.Confirm(c, m.yes, "Install it?")
 	}
 	m.runs = func(ctx context.Context) bool { return s.Plan.Authority != "" && inService(ctx, s.connect, "") == nil }
 	result, err := r.install(c.Context(), func(try func(context.Context) error) error { return m.await(c, try) })
@@ -247,7 +247,7 @@ func (m *machineFlags) installAll(c *cobra.Command, hub *hubclient.Client, _ []s
 	fmt.Fprintf(c.ErrOrStderr(), "Planned: %s.\nEach machine that calls with its site's medium is installed on the "+
 		"planned disk, or its smallest one. A disk with data is erased only if its site was added with wipe.\n",
 		someNames(slices.Sorted(maps.Keys(pending))))
-	if err := confirm(c, m.yes, "Install them?"); err != nil {
+	if err := cli.Confirm(c, m.yes, "Install them?"); err != nil {
 		return err
 	}
 	out := &syncWriter{w: c.OutOrStdout()}

@@ -317,7 +317,7 @@ func siteLeaveCommand() *cobra.Command {
 			warnOfEscrow(c, m.Documents.Admission)
 		}
 		announceRetirement(c, site, nil)
-		err = confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
+		err = cli.Confirm(c, *yes, "Site "+own.Site+" will no longer be reachable through the hub. Leave the fleet?")
 		if err != nil {
 			return err
 		}

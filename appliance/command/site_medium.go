@@ -62,7 +62,7 @@ func siteMediumCommand() *cobra.Command {
 	}
 	c.Flags().StringVar(&rootKey, "root-key", "",
 		"file with the root key that opens KIT (default: root.key next to it)")
-	return c
+	return cli.CleansUp(c)
 }
 
 func writeSpareMedium(c *cobra.Command, args []string, rootKey string) error {
@@ -149,7 +149,7 @@ func fleetMediumCommand() *cobra.Command {
 		}
 		return writeMedium(c, settings, args[0], args[1], nil, "roost fleet machines")
 	})
-	return c
+	return cli.CleansUp(c)
 }
 
 // writeMedium copies an image with settings to a new file. commit is called before the file appears, and may be nil.

@@ -40,7 +40,7 @@ func (j *joining) move(c *cobra.Command) (*api.FleetMembership, error) {
 	from, to := charter.Content[api.Charter](have.Documents.Charter).Name, next.Fleet.Charter.Name
 	group := charter.Content[api.Admission](want.Documents.Admission).Group
 	announceRetirement(c, site, peopleAt(next.Fleet, want, group))
-	err = confirm(c, j.yes, fmt.Sprintf("The people of fleet %s will lose access to site %s, and those of fleet %s "+
+	err = cli.Confirm(c, j.yes, fmt.Sprintf("The people of fleet %s will lose access to site %s, and those of fleet %s "+
 		"will get it. Move the site?", cli.Printable(from), own.Site, to))
 	if err != nil {
 		return nil, err

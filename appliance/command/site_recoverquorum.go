@@ -80,7 +80,7 @@ func (r *quorumRecovery) run(c *cobra.Command) error {
 	}
 	question := fmt.Sprintf("If another member still runs, the site splits in two. Is each of these powered off: %s?",
 		strings.Join(r.lost, ", "))
-	if err := confirm(c, r.yes, question); err != nil {
+	if err := cli.Confirm(c, r.yes, question); err != nil {
 		return err
 	}
 	request := api.QuorumRecovery{Host: state.Host, Challenge: state.Challenge, PoweredOff: r.lost}

@@ -185,7 +185,8 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 		return fmt.Errorf("cannot undo the replacement of site %s: the spare is connected; turn it off, and wait until "+
 			"roost fleet sites lists the site as silent", s.Name)
 	}
-	err := confirm(c, r.flags.yes, "Changes since the replacement will be lost. Is the spare off, and will it be erased?")
+	err := cli.Confirm(c, r.flags.yes,
+		"Changes since the replacement will be lost. Is the spare off, and will it be erased?")
 	if err != nil {
 		return err
 	}

@@ -115,7 +115,7 @@ func restoreSite(c *cobra.Command, b *backupUpload, flags *restoreFlags) error {
 		return err
 	}
 	question := fmt.Sprintf("Restore site %s, and lose its changes since %s?", b.Site, at)
-	if err := confirm(c, flags.yes, question); err != nil {
+	if err := cli.Confirm(c, flags.yes, question); err != nil {
 		return err
 	}
 	restored, err := b.site.Restore(c.Context(), b.content(), b.key)

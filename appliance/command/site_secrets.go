@@ -52,7 +52,7 @@ func siteRotateSecretsCommand() *cobra.Command {
 			return fmt.Errorf("cannot rotate secrets: %s", strings.Join(status.Blockers, "\n"))
 		}
 		describeRotationPlan(c.ErrOrStderr(), status)
-		if err := confirm(c, *yes, "The rotation cannot be canceled. Start it?"); err != nil {
+		if err := cli.Confirm(c, *yes, "The rotation cannot be canceled. Start it?"); err != nil {
 			return err
 		}
 		if status, err = site.RotateSecrets(c.Context(), want); err != nil {

@@ -76,7 +76,7 @@ func confirmShutdown(c *cobra.Command, site *client.Client, yes bool) error {
 	}
 	blockers := shutdownBlockers(plan)
 	if len(blockers) == 0 || plan.ID != "" { // those of a shutdown in progress were overridden
-		return confirm(c, yes, "Power all hosts off? The site cannot power them on again.")
+		return cli.Confirm(c, yes, "Power all hosts off? The site cannot power them on again.")
 	}
 	problem := api.Conflict.Errorf("cannot shut down the site: %s", api.Reasons(blockers))
 	problem.Hint = "resolve that, or override it with --force"

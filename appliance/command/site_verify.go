@@ -59,7 +59,7 @@ func siteVerifyCommand() *cobra.Command {
 		}
 		return errors.Join(printVerification(c.OutOrStdout(), v, *format), err)
 	}
-	return c
+	return cli.CleansUp(c)
 }
 
 // runVerification starts a verification, and returns it with its own results once it has ended.
@@ -106,8 +106,8 @@ func drillHost(
 	if err := api.Refusal("drill", plan.Drill.Name, plan.Blockers, want.Force); err != nil {
 		return nil, err
 	}
-	if !yes && terminal(c) == nil {
-		return nil, confirm(c, false, "") // refuses before the drain
+	if !yes && cli.Terminal(c) == nil {
+		return nil, cli.Confirm(c, false, "") // refuses before the drain
 	}
 	lock, err := site.Lock(ctx, plan.Drill.Host, api.AdminRequest{DryRun: true})
 	if err != nil {
@@ -126,7 +126,7 @@ func drillHost(
 		question = "Warning: " + api.Reasons(plan.Blockers) + ". " + question
 	}
 	var v *api.Verification
-	if err = confirm(c, yes, question); err != nil {
+	if err = cli.Confirm(c, yes, question); err != nil {
 		err = errors.New("canceled; the host was drained, but not reset")
 	} else if v, err = runVerification(c, site, want); err != nil || countChecks(v, api.CheckFailed) > 0 {
 		return v, errors.Join(err, remains)

@@ -46,7 +46,7 @@ func updateFinishCommand() *cobra.Command {
 			if dry {
 				return nil
 			}
-			if err := confirm(c, yes, "Upgrade to Ceph "+cli.Printable(string(version.Series))+"?"); err != nil {
+			if err := cli.Confirm(c, yes, "Upgrade to Ceph "+cli.Printable(string(version.Series))+"?"); err != nil {
 				return err
 			}
 			if _, err := site.UpgradeCeph(c.Context(), api.CephUpgradeRequest{Schema: 1}); err != nil {

@@ -49,7 +49,7 @@ func updateUndoCommand() *cobra.Command {
 		if err := hosts.Print(c.ErrOrStderr(), "table"); err != nil {
 			return err
 		}
-		if err := confirm(c, yes, "Undo update "+plan.Update.Undoes+"?"); err != nil {
+		if err := cli.Confirm(c, yes, "Undo update "+plan.Update.Undoes+"?"); err != nil {
 			return err
 		}
 		want.AcceptLoss = plan.Loses

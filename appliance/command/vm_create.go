@@ -71,7 +71,7 @@ func vmCreateCommand() *cobra.Command {
 		}
 		return createVM(c, site, in, !*noWait)
 	}
-	return c
+	return cli.CleansUp(c)
 }
 
 // importVMImages imports the files, URLs and catalog entries of a request, and replaces them with their names.

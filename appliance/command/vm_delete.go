@@ -29,7 +29,8 @@ func vmDeleteCommand() *cobra.Command {
 		for _, snapshot := range vm.Snapshots {
 			fmt.Fprintln(c.ErrOrStderr(), cli.Printable("Snapshot "+snapshot.Name))
 		}
-		if err := confirm(c, *yes, cli.Printable("Delete VM "+vm.Name+" with its disks and snapshots?")); err != nil {
+		question := cli.Printable("Delete VM " + vm.Name + " with its disks and snapshots?")
+		if err := cli.Confirm(c, *yes, question); err != nil {
 			return nil, err
 		}
 		if op := vm.Operation; op != nil && op.Action == api.VMCreation {

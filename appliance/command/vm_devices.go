@@ -39,7 +39,7 @@ func vmDiskRemoveCommand() *cobra.Command {
 		vm, err := site.VM(c.Context(), args[0])
 		for _, d := range vm.Disks {
 			if (d.Name == args[1] || d.Volume == args[1]) && d.ISO == "" && !d.Keep && !d.Root {
-				err = confirm(c, *yes, cli.Printable("Delete disk "+describeDisk(d)+", with its data?"))
+				err = cli.Confirm(c, *yes, cli.Printable("Delete disk "+describeDisk(d)+", with its data?"))
 			}
 		}
 		if err != nil {

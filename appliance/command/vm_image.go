@@ -167,5 +167,5 @@ func confirmLastSnapshot(c *cobra.Command, site *client.Client, image *api.VMIma
 		return err
 	}
 	question := image.Name + " is a snapshot of a deleted VM, and cannot be added again. Delete it?"
-	return confirm(c, yes, cli.Printable(question))
+	return cli.Confirm(c, yes, cli.Printable(question))
 }

@@ -57,7 +57,7 @@ func vmImportCommand() *cobra.Command {
 		defer source.Close()
 		return importVM(c, site, source, &o)
 	}
-	return c
+	return cli.CleansUp(c)
 }
 
 func (o *vmImportOptions) define(c *cobra.Command) {

@@ -29,7 +29,7 @@ func vmResizeCommand() *cobra.Command {
 	return changeVM(c, "VM %s is resized.", func(site *client.Client, args []string) (*api.VMOperation, error) {
 		vm, err := site.VM(c.Context(), args[0])
 		if err == nil && vm.State == api.VMRunning && in.Validate() == nil && needsRestart(vm, in) {
-			err = confirm(c, *yes, cli.Printable("This restarts VM "+vm.Name+". Resize it?"))
+			err = cli.Confirm(c, *yes, cli.Printable("This restarts VM "+vm.Name+". Resize it?"))
 		}
 		if err != nil {
 			return nil, err

@@ -31,12 +31,12 @@ func vmSnapshotCommand() *cobra.Command {
 		vm, name := args[0], append(args, "")[1]
 		switch {
 		case *revert:
-			if err := confirm(c, *yes, "Discard all changes on the disks of "+vm+" since "+name+"?"); err != nil {
+			if err := cli.Confirm(c, *yes, "Discard all changes on the disks of "+vm+" since "+name+"?"); err != nil {
 				return nil, err
 			}
 			return site.RevertVM(c.Context(), vm, name)
 		case *remove:
-			if err := confirm(c, *yes, "Delete snapshot "+name+" of "+vm+"?"); err != nil {
+			if err := cli.Confirm(c, *yes, "Delete snapshot "+name+" of "+vm+"?"); err != nil {
 				return nil, err
 			}
 			return site.DeleteVMSnapshot(c.Context(), vm, name)

@@ -44,7 +44,7 @@ func volumeRepairCommand() *cobra.Command {
 		}
 		defer site.Close()
 		question := "Damaged files may be deleted. Take a snapshot, and repair " + args[0] + "?"
-		if err := confirm(c, *yes, question); err != nil {
+		if err := cli.Confirm(c, *yes, question); err != nil {
 			return err
 		}
 		repair, err := site.RepairVolume(c.Context(), pool, image)

@@ -20,7 +20,9 @@ import (
 
 // Verbs returns the verbs serve, backup and restore of roost hub.
 func Verbs() []*cobra.Command {
-	return []*cobra.Command{serveCommand(), backupCommand(), restoreCommand()}
+	return []*cobra.Command{
+		cli.CleansUp(serveCommand()), cli.CleansUp(backupCommand()), cli.CleansUp(restoreCommand()),
+	}
 }
 
 func databaseFlag(c *cobra.Command) func(dir string) database.Location {

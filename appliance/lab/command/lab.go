@@ -158,7 +158,7 @@ func console(open opener) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return m.Console(c.Context(), c.InOrStdin(), c.OutOrStdout())
+			return m.Console(c.Context(), cli.RawInput(c), c.OutOrStdout())
 		},
 	}
 }
@@ -194,7 +194,7 @@ func execCommand(open opener) *cobra.Command {
 					return err
 				}
 			}
-			cmd.Stdin, cmd.Stdout, cmd.Stderr = c.InOrStdin(), c.OutOrStdout(), c.ErrOrStderr()
+			cmd.Stdin, cmd.Stdout, cmd.Stderr = cli.RawInput(c), c.OutOrStdout(), c.ErrOrStderr()
 			if err := l.Start(cmd); err != nil {
 				return fmt.Errorf("cannot run %s: %v", args[0], err)
 			}
