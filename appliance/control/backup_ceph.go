@@ -9,7 +9,7 @@ import (
 )
 
 // cephUsers returns the access to the users of Ceph, for their backups.
-func (c *Control) cephUsers(ctx context.Context) (data.CephUsers, error) {
+func (c *core) cephUsers(ctx context.Context) (data.CephUsers, error) {
 	secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
 	if err != nil {
 		return nil, err

@@ -16,12 +16,22 @@ import (
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/component/kubernetes"
+	"roost/appliance/server"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
-// addDataBackups creates the manager of roost backup.
-func (c *Control) addDataBackups() {
+// dataBackupModule creates the manager of roost backup.
+func (c *Control) dataBackupModule() module {
+	config := c.dataConfig()
+	config.BackUpSite = c.backUpSite
+	config.Check = c.checkBackups
+	config.Registry = c.images
+	c.data = data.New(config)
+	return module{routes: server.DataBackupRoutes(c.data), topic: c.data.Topic(), run: c.data.Run}
+}
+
+func (c *core) dataConfig() data.Config {
 	claims := kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
 		return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
 	}}
@@ -34,15 +44,10 @@ func (c *Control) addDataBackups() {
 		}
 		return c.startBackupWorker(ctx, config)
 	}
-	c.data = data.New(data.Config{
+	return data.Config{
 		Store: c.store, Site: c.configs.Site, Cloud: c.vms, Start: start, Dir: c.config.Dir,
-		Log: c.config.Log, Name: c.config.Authority.Site(), BackUpSite: c.backUpSite,
-		Cluster: claims, LocalCluster: claims, Check: c.checkBackups, Workloads: c.workloads.List,
-		Registry: c.images, CephUsers: c.cephUsers,
-	})
-	if c.config.ownsDepot {
-		c.topics[data.Topic] = c.data.Polls
-		c.RunWhileActive(c.data.Run)
+		Log: c.config.Log, Name: c.config.Authority.Site(),
+		Cluster: claims, LocalCluster: claims, Workloads: c.workloads.List, CephUsers: c.cephUsers,
 	}
 }
 
@@ -60,7 +65,7 @@ func (c *Control) backUpSite(ctx context.Context) (string, error) {
 }
 
 // addCephAccess adds the access to Ceph to a configuration. It does not connect to Ceph, which may be down.
-func (c *Control) addCephAccess(ctx context.Context, config *worker.Config, creator *ceph.BackupUserCreator) error {
+func (c *core) addCephAccess(ctx context.Context, config *worker.Config, creator *ceph.BackupUserCreator) error {
 	secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
 	if err != nil {
 		return err
@@ -83,7 +88,7 @@ func (c *Control) addCephAccess(ctx context.Context, config *worker.Config, crea
 }
 
 // startBackupWorker adds the site's secrets to a configuration, and starts backupd with it.
-func (c *Control) startBackupWorker(ctx context.Context, config worker.Config) (_ data.Worker, err error) {
+func (c *core) startBackupWorker(ctx context.Context, config worker.Config) (_ data.Worker, err error) {
 	config.Site = c.config.Authority.Site()
 	if config.Password == "" {
 		if config.Password, err = c.backupPassword(ctx); err != nil {

@@ -10,12 +10,12 @@ import (
 	"roost/appliance/store"
 )
 
-// watchKit adds the manager that reports an outdated recovery kit.
-func (c *Control) watchKit() {
-	c.managers = append(c.managers, manager{
+// kitModule reports an outdated recovery kit.
+func (c *Control) kitModule() module {
+	return module{loops: []loop{{
 		name: "recovery kit", reconcile: c.reportKit, watches: []string{"siteconfig", backup.KitKind},
 		every: time.Minute,
-	})
+	}}}
 }
 
 func (c *Control) reportKit(ctx context.Context) error {

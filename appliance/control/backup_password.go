@@ -33,7 +33,7 @@ func (backupAuthority) Issue(
 }
 
 // backupPassword returns the password of the site's backups of data. It remains when the site gets Ceph.
-func (c *Control) backupPassword(ctx context.Context) (string, error) {
+func (c *core) backupPassword(ctx context.Context) (string, error) {
 	own, derived := backupAuthority{}.Name(), false
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		derived = component.HasSecrets(tx, ceph.Authority{}.Name()) && !component.HasSecrets(tx, own)

@@ -17,7 +17,7 @@ func TestBackupPasswordOutlastsTheArrivalOfCeph(t *testing.T) {
 		}
 		t.Cleanup(s.Close)
 		s.Update(t.Context(), func(tx *store.Tx) error { store.Sites().PutAs(tx, "site", &api.Site{}); return nil })
-		c := &Control{store: s, components: component.New(component.Config{Store: s, Authorities: authorities(nil)})}
+		c := &core{store: s, components: component.New(component.Config{Store: s, Authorities: authorities(nil)})}
 		if cephFirst {
 			c.components.Secrets(t.Context(), "ceph")
 		}

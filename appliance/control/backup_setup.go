@@ -10,21 +10,12 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup/data"
-	"roost/appliance/server"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
 // backupSetup implements [server.BackupSetup]. It joins the site's configuration and both kinds of backups.
 type backupSetup struct{ *Control }
-
-// backupSetup returns nil on a seed.
-func (c *Control) backupSetup() server.BackupSetup {
-	if c.backups == nil {
-		return nil
-	}
-	return backupSetup{c}
-}
 
 // SetUp tests a location from this controller, and only then stores both targets below it.
 func (c backupSetup) SetUp(ctx context.Context, by store.Actor, in *api.BackupSetup) (*api.BackupTargets, error) {

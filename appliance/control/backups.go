@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"errors"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/backup"
@@ -12,6 +13,7 @@ import (
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/quorum"
 	"roost/appliance/manager/software"
+	"roost/appliance/server"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/appliance/trust"
@@ -22,6 +24,19 @@ var ErrRestored = errors.New("the site is restored")
 
 // memberName is the etcd member name of a site's only controller. It must never change.
 const memberName = "controller"
+
+// backupModule creates backups of the site on every controller, and sends them from the active one.
+func (c *Control) backupModule() module {
+	send := func(ctx context.Context) error { // not a loop, because it has no time limit
+		c.store.Follow(ctx, nil, 0, time.Minute, c.sendBackup)
+		return nil
+	}
+	return module{
+		routes:     server.BackupSetupRoutes(backupSetup{c}),
+		run:        send,
+		localLoops: []loop{{name: "backups", reconcile: c.backups.Ensure, every: time.Minute}},
+	}
+}
 
 // backups returns the backup manager. Without a store, it can only restore.
 func (c *Config) backups(

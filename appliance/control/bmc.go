@@ -8,7 +8,7 @@ import (
 	"roost/appliance/manager/host/bmc"
 )
 
-func (c *Control) newBMCs() *bmc.Manager {
+func (c *core) newBMCs() *bmc.Manager {
 	config := bmc.Config{
 		Store: c.store, Self: c.config.hostID(), Allow: c.config.Allow, Blockers: host.PowerBlockers,
 		Event: c.faults.AppendMessage, Log: c.config.Log,
@@ -16,9 +16,8 @@ func (c *Control) newBMCs() *bmc.Manager {
 	return bmc.New(config)
 }
 
-// watchBMCs registers the polls of the active controller, and the daily checks of the others.
-func (c *Control) watchBMCs() {
-	c.RunWhileActive(c.bmcs.Run)
+// bmcModule polls the BMCs from the active controller, and checks them daily from the others.
+func (c *Control) bmcModule() module {
 	check := func(ctx context.Context) error { return c.bmcs.CheckStandby(ctx, c.store.IsLeader()) }
-	c.local = append(c.local, manager{name: "BMC checks", reconcile: check, every: time.Minute})
+	return module{run: c.bmcs.Run, localLoops: []loop{{name: "BMC checks", reconcile: check, every: time.Minute}}}
 }

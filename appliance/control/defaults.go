@@ -8,17 +8,14 @@ import (
 	"roost/appliance/store"
 )
 
-// addMigration creates the manager that gives an older site the defaults of this release. A seed has none.
-func (c *Control) addMigration() {
-	if !c.config.ownsDepot {
-		return
-	}
+// migrationModule creates the manager that gives an older site the defaults of this release.
+func (c *Control) migrationModule() module {
 	migration := &config.Migration{
 		Configs: c.configs, Firewalls: c.firewall, TriesOrder: triesOrder, Monotonic: time.Now,
 	}
-	c.managers = append(c.managers, manager{
+	return module{loops: []loop{{
 		name: "defaults", reconcile: migration.Ensure, every: 10 * time.Second, takeOver: migration.TakeOver,
-	})
+	}}}
 }
 
 func triesOrder(tx *store.Tx) bool {

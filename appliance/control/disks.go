@@ -12,16 +12,17 @@ import (
 	"roost/appliance/fleet"
 	"roost/appliance/linux"
 	"roost/appliance/manager/host/encryption"
+	"roost/appliance/server"
 	"roost/appliance/setup"
 	"roost/images/durable"
 )
 
-// addDiskEncryption creates the manager of the hosts' recovery keys.
-func (c *Control) addDiskEncryption() {
-	c.disks = &encryption.Manager{Store: c.store, Dial: dialSealed}
-	if c.config.ownsDepot {
-		c.managers = append(c.managers,
-			manager{name: "disk encryption", reconcile: c.disks.Ensure, every: 15 * time.Second})
+// diskEncryptionModule creates the manager of the hosts' recovery keys.
+func (c *core) diskEncryptionModule() module {
+	m := &encryption.Manager{Store: c.store, Dial: dialSealed}
+	return module{
+		routes: server.EncryptionRoutes(m, c.host, c.enroll),
+		loops:  []loop{{name: "disk encryption", reconcile: m.Ensure, every: 15 * time.Second}},
 	}
 }
 

@@ -8,19 +8,21 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/manager/service"
+	"roost/appliance/server"
 )
 
 func (c *Config) dumpDir() string { return filepath.Join(c.Dir, "openstack") }
 
 // newDumps returns the manager of the dumps of OpenStack's databases.
 func (c *Control) newDumps() *dump.Manager {
-	m := dump.New(dump.Config{
+	return dump.New(dump.Config{
 		Dir: c.config.dumpDir(), Store: c.store, Site: c.configs.Components, Order: service.OrderRestore,
 		Backup: func(ctx context.Context) error { return c.backups.Create(ctx, "before OpenStack was restored") },
 	})
-	c.topics[dump.Topic] = m
-	c.RunWhileActive(m.Run)
-	return m
+}
+
+func (c *Control) dumpModule() module {
+	return module{routes: server.DumpRoutes(c.dumps, c.backups), topic: c.dumps.Topic(), run: c.dumps.Run}
 }
 
 // stageSeedDump stages the dump in a seed's backup, and returns the ID of its restore, or "" if there is none.

@@ -36,8 +36,8 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 	}
 	c, err := Open(t.Context(), Config{
 		Dir: places[0].Dir, Authority: root, Registry: member.APIURL(place.URL), Site: api.Site{Name: "lab"},
-		Self:      &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"},
-		ownsDepot: true, hostKey: key, membership: place,
+		Self:    &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"},
+		hostKey: key, membership: place,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -10,30 +10,30 @@ import (
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/notify"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/store"
 	"roost/images/durable"
 )
 
-func (c *Control) newFaults() *fault.Manager {
-	config := fault.Config{Store: c.store, Log: c.config.Log, BMC: bmc.Of, FirewallAudit: config.FirewallAudit,
-		Delivered: func(tx *store.Tx) string { return c.messages.Delivered(tx) }}
-	if c.config.ownsDepot {
-		config.Votes = func(ctx context.Context) (*api.StoreStatus, error) { return c.quorum.Status(ctx) }
-		config.Backups = func(ctx context.Context) (*api.SiteStatus, error) { return c.backups.Status(ctx) }
-		config.Operations = c.operations
-		config.Collect = (&factCollector{control: c, lastRun: map[string]time.Time{}}).collect
+func (c *core) faultConfig() fault.Config {
+	return fault.Config{
+		Store: c.store, Log: c.config.Log, BMC: bmc.Of, FirewallAudit: config.FirewallAudit,
+		Delivered: c.messages.Delivered,
 	}
+}
+
+func (c *Control) newFaults() *fault.Manager {
+	config := c.faultConfig()
+	config.Votes = c.quorum.Status
+	config.Backups = c.backups.Status
+	config.Operations = c.operations
+	config.Collect = (&factCollector{control: c, lastRun: map[string]time.Time{}}).collect
 	return fault.New(config)
 }
 
-// watchFaults returns the fault manager's two loops: one reconciles alarms with the records, and the other applies
-// timed transitions. It also registers the notification of receivers.
-func (c *Control) watchFaults() []manager {
-	c.RunWhileActive(c.messages.Run)
-	if c.config.membership != nil {
-		c.local = append(c.local, c.watchQuorum(false))
-	}
-	return []manager{
+// faultModule notifies receivers, and runs the fault manager's two loops: one reconciles alarms with the records, and
+// the other applies timed transitions.
+func (c *Control) faultModule() module {
+	m := module{run: c.messages.Run}
+	m.loops = []loop{
 		{
 			name: "alarms", reconcile: c.faults.Ensure,
 			watches: []string{"host", "site", "update", "operator", "config", "service"},
@@ -44,11 +44,15 @@ func (c *Control) watchFaults() []manager {
 			pause: 20 * time.Millisecond, every: time.Second, takeOver: c.faults.TakeOver,
 		},
 	}
+	if c.config.membership != nil {
+		m.localLoops = []loop{c.watchQuorum(false)}
+	}
+	return m
 }
 
 // watchQuorum returns the loop that notifies receivers while this controller has no quorum. starting means that it has
 // not had quorum since it started.
-func (c *Control) watchQuorum(starting bool) manager {
+func (c *Control) watchQuorum(starting bool) loop {
 	var files notify.Files
 	if dir, err := durable.Open(filepath.Join(c.config.Dir, "notifications"), 0o600); err == nil {
 		files = dir
@@ -58,11 +62,11 @@ func (c *Control) watchQuorum(starting bool) manager {
 	outage := c.messages.Outage(c.config.Self.Name, files)
 	outage.Starting = starting
 	ensure := func(ctx context.Context) error { return outage.Ensure(ctx, c.faults.Outage(time.Now())) }
-	return manager{name: "quorum notifications", reconcile: ensure, every: checkInterval}
+	return loop{name: "quorum notifications", reconcile: ensure, every: checkInterval}
 }
 
 // watchStore returns the loop that checks the health of this controller's store.
-func (c *Control) watchStore() manager {
+func (c *Control) watchStore() loop {
 	health := &storeHealth{control: c, severities: map[string]api.Severity{}}
-	return manager{name: "own store", reconcile: health.Ensure, every: checkInterval}
+	return loop{name: "own store", reconcile: health.Ensure, every: checkInterval}
 }

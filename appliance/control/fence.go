@@ -1,26 +1,25 @@
 package control
 
 import (
-	"roost/appliance/api"
 	"roost/appliance/linux"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/verify"
+	"roost/appliance/server"
 	"roost/appliance/store"
 )
 
-// addFencing creates the fence manager. A seed does not run it.
-func (c *Control) addFencing() {
-	c.fences = fence.New(fence.Config{
+func (c *core) fenceConfig() fence.Config {
+	return fence.Config{
 		Store: c.store, Host: c.config.hostID(), URL: c.config.Registry, Power: c.bmcs, BMCs: c.bmcs,
 		Services: guarded, Applied: service.FenceApplied, Undone: service.FenceUndone, Lock: c.host.Lock,
-		Handover: c.handover, Unlinked: linux.Unlinked, Log: c.config.Log,
-	})
-	if c.config.ownsDepot {
-		c.topics[api.GuardTopic] = c.fences.Polls
-		c.RunWhileActive(c.fences.Run)
+		Unlinked: linux.Unlinked, Log: c.config.Log,
 	}
+}
+
+func (c *core) fenceModule() module {
+	return module{routes: server.FenceRoutes(c.fences), topic: c.fences.Topic(), run: c.fences.Run}
 }
 
 // guarded returns, by host ID, the service groups and VMs that another host could take over.

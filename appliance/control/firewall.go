@@ -2,9 +2,8 @@ package control
 
 import "roost/appliance/manager/config/firewall"
 
-// addFirewall creates the manager of the hosts' firewalls.
-func (c *Control) addFirewall() {
+// firewallModule creates the manager of the hosts' firewalls.
+func (c *core) firewallModule() module {
 	c.firewall = firewall.New(c.store, firewall.ReleasePorts("/"))
-	c.topics[firewall.Topic] = c.firewall
-	c.RunWhileActive(c.firewall.Run)
+	return module{topic: c.firewall.Topic(), run: c.firewall.Run}
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +20,7 @@ import (
 	"roost/appliance/linux/egress"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/software"
+	"roost/appliance/server"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"
@@ -35,15 +35,22 @@ const (
 
 func memberships() store.Table[fleet.Record] { return store.TableOf[fleet.Record](membershipKind) }
 
-// addFleet connects the site to its hub, if it has or gets a membership. A seed has none.
-func (c *Control) addFleet(registry http.Handler) {
-	if !c.config.ownsDepot {
-		return
-	}
+// hubLink is the part of the link to the hub that other modules use.
+type hubLink struct {
+	calls   net.Listener // connections from the hub to the API
+	manager *fleet.Manager
+	started time.Time
+}
+
+// isAwaited reports whether backups wait for the first link to the hub.
+func (l hubLink) isAwaited() bool { return !l.manager.HasLinked() && time.Since(l.started) < linkWait }
+
+// fleetModule connects the site to its hub, if it has or gets a membership.
+func (c *Control) fleetModule() module {
 	calls := link.NewListener(api.HubSource)
 	m := fleet.New(fleet.Config{
 		Site:    images.DigestOf(c.config.Authority.Root().Raw).Hex(),
-		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, registry},
+		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, c.registry},
 		Configs: fleetConfigs{c}, Paths: fleetPaths{c}, Observe: c.observe, Raise: c.raiseFleetAlarms,
 		Backup: c.backupForHub, Sign: c.config.Authority.Sign,
 		Certificate: func() (*tls.Certificate, error) { return c.config.Authority.Link(time.Now()) },
@@ -53,19 +60,19 @@ func (c *Control) addFleet(registry http.Handler) {
 		Route:  func() link.Route { return hubRoute(c.config.egress) },
 		Timing: c.config.Fleet, Log: c.config.Log,
 	})
-	c.fleet, c.calls = fleetAPI{m, c}, calls
-	c.linkState = m.LinkState
-	c.RunWhileActive(m.Run)
-	started := time.Now()
-	c.awaitsLink = func() bool { return !m.HasLinked() && time.Since(started) < linkWait }
-	c.managers = append(c.managers, manager{
-		name: "replacement", reconcile: c.ensureReplacement, pause: time.Second, every: time.Minute,
-		watches: []string{membershipKind, "config", "update", store.DataBackupKind},
-	})
-	c.local = append(c.local, manager{
-		name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind, "update"},
-		pause: 100 * time.Millisecond, every: time.Minute,
-	})
+	c.hub = hubLink{calls: calls, manager: m, started: time.Now()}
+	return module{
+		routes: server.FleetRoutes(fleetAPI{m, c}),
+		run:    m.Run,
+		loops: []loop{{
+			name: "replacement", reconcile: c.ensureReplacement, pause: time.Second, every: time.Minute,
+			watches: []string{membershipKind, "config", "update", store.DataBackupKind},
+		}},
+		localLoops: []loop{{
+			name: "uplink", reconcile: c.storeUplink, watches: []string{membershipKind, "update"},
+			pause: 100 * time.Millisecond, every: time.Minute,
+		}},
+	}
 }
 
 // joinFleet stores the membership that the installation has brought, before the API opens. The people of a backup may

@@ -24,7 +24,7 @@ func TestPasswordsInOrders(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	configs := fleetConfigs{&Control{configs: config.New(config.Config{Store: db})}}
+	configs := fleetConfigs{&Control{core: core{configs: config.New(config.Config{Store: db})}}}
 	const proxy = `{"proxy": {"url": "http://proxy.example:3128", "username": "u", "password": `
 	for _, order := range []struct {
 		role, patch string

@@ -61,8 +61,8 @@ func beController(dir string) error {
 	url := member.APIURL(place.URL)
 	c, err := Open(context.Background(), Config{
 		Dir: dir, Authority: authority, Registry: url, Site: api.Site{Name: "lab"}, existing: true, Heartbeat: testBeat,
-		Self:      &api.Host{Schema: 1, ID: place.Member, Name: place.Member, Personality: "controller"},
-		ownsDepot: true, hostKey: key, membership: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		Self:    &api.Host{Schema: 1, ID: place.Member, Name: place.Member, Personality: "controller"},
+		hostKey: key, membership: place, Log: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	})
 	if err != nil {
 		return err

@@ -31,7 +31,7 @@ func only(t *testing.T, log *slog.Logger) *Control {
 	url := "https://localhost:" + strconv.Itoa(api.Port)
 	c, err := Open(t.Context(), Config{
 		Dir: t.TempDir(), Authority: root, Registry: url, Site: api.Site{Name: "lab", Controllers: []string{url}},
-		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, ownsDepot: true, hostKey: key,
+		Self: &api.Host{Schema: 1, ID: "a", Name: "a", Personality: "controller"}, hostKey: key,
 		Log: log,
 	})
 	if err != nil {

@@ -54,7 +54,7 @@ func (c *Control) handover(ctx context.Context, by store.Actor, want *api.Handov
 }
 
 // removable returns an error if removing a host would break quorum.
-func (c *Control) removable(ctx context.Context, host string) error {
+func (c *core) removable(ctx context.Context, host string) error {
 	members := c.store.Members(ctx)
 	return c.store.View(ctx, func(tx *store.Tx) error { return checkRemoval(host, members, store.Hosts().Scan(tx)) })
 }

@@ -38,6 +38,6 @@ func Installed(id *trust.Identity) (Config, error) {
 	}
 	return Config{
 		Authority: authority, Site: site, Self: self, Config: &a.Config, Registry: a.Controllers[0],
-		ownsDepot: true, retired: a.Retired, hostKey: id.Node, fleet: a.Fleet,
+		retired: a.Retired, hostKey: id.Node, fleet: a.Fleet,
 	}, nil
 }

@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"testing"
 
@@ -16,7 +17,8 @@ import (
 type firstPoller struct{ *restoreRig }
 
 func (p firstPoller) Poll(ctx context.Context, topic string, in *api.Poll) (*api.PollResponse, error) {
-	return p.topics[topic].Serve(ctx, "first", in)
+	i := slices.IndexFunc(p.modules, func(m module) bool { return m.topic.Name == topic })
+	return p.modules[i].topic.Serve(ctx, "first", in)
 }
 
 // TestIsolationTopic applies and undoes a fence without any report.

@@ -38,7 +38,7 @@ func TestTrialWithOutdatedHost(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &Control{store: s, config: Config{trial: test.trial}}
+		c := &Control{core: core{store: s, config: Config{trial: test.trial}}}
 		err = NewUnit(root, slog.New(slog.DiscardHandler)).checkTrial(t.Context(), c)
 		if errors.Is(err, images.ErrSkippedRelease) != test.fails || SkipsRelease(root) != test.fails {
 			t.Errorf("%s: got %v, and the daemon reads %v", name, err, SkipsRelease(root))

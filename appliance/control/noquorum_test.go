@@ -73,9 +73,9 @@ func TestWhoIsMissing(t *testing.T) {
 	s.Close()
 	c, err := Open(t.Context(), Config{
 		Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", Site: api.Site{Name: "lab"},
-		existing:  true,
-		Self:      &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"},
-		ownsDepot: true, hostKey: key,
+		existing:   true,
+		Self:       &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"},
+		hostKey:    key,
 		membership: place, Allow: func(netip.Addr) error { return nil },
 	})
 	if err != nil {

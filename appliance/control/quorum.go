@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -25,6 +26,13 @@ func (c *Control) newQuorum() *quorum.Manager {
 		Encrypt: c.enableEncryption, Share: c.share,
 		Now: c.config.Now, Log: c.config.Log,
 	})
+}
+
+func (c *Control) quorumModule() module {
+	return module{loops: []loop{{
+		name: "controllers", reconcile: c.ensureControllers, watches: []string{"vote", "host"}, pause: time.Second,
+		every: 5 * time.Second,
+	}}}
 }
 
 // ensureControllers reconciles the cluster's membership, and lists each controller's URL in the site record.
@@ -68,7 +76,7 @@ func moveController(tx *store.Tx, host, from, to string) {
 }
 
 // controllers returns the voters and their health, from which the update manager decides which may restart.
-func (c *Control) controllers(ctx context.Context) software.Controllers {
+func (c *core) controllers(ctx context.Context) software.Controllers {
 	members := c.store.Members(ctx)
 	if len(members) < 2 {
 		return software.Controllers{}

@@ -9,20 +9,18 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/control/member"
 	"roost/appliance/manager/service/recovery"
+	"roost/appliance/server"
 	"roost/appliance/store"
 )
 
 // errRecovers stops a control plane whose next start makes it the only one.
 var errRecovers = errors.New("this controller becomes the only one")
 
-// addRecovery lets the holder of the root key recover a lost quorum. A seed has no quorum to lose.
-func (c *Control) addRecovery() {
-	if !c.config.ownsDepot {
-		return
-	}
+// recoveryModule lets the holder of the root key recover a lost quorum.
+func (c *Control) recoveryModule() module {
 	config := recovery.Config{
 		Host: c.config.Self.ID, Name: c.config.Self.Name, Root: c.config.Authority.Root(),
-		Others: c.otherMembers, Power: c.bmcs.ReadPower, Link: c.linkState,
+		Others: c.otherMembers, Power: c.bmcs.ReadPower, Link: c.hub.manager.LinkState,
 		Precheck: func(ctx context.Context) error { return c.store.CheckNewCluster(ctx, c.config.store()) },
 		Begin:    c.beginRecovery, Failure: c.config.recoveryFailure, Now: c.config.Now,
 	}
@@ -30,6 +28,7 @@ func (c *Control) addRecovery() {
 		config.Now = time.Now
 	}
 	c.recovery = recovery.New(config)
+	return module{routes: server.QuorumRecoveryRoutes(c.recovery, c.store)}
 }
 
 // otherMembers returns the other members of the store, with the names from this controller's copy of the records.

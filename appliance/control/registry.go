@@ -10,11 +10,8 @@ import (
 	"roost/appliance/component/registry"
 )
 
-// addRegistry creates this controller's part of the registry of container images.
-func (c *Control) addRegistry() {
-	if !c.config.ownsDepot {
-		return
-	}
+// registryModule creates this controller's part of the registry of container images.
+func (c *Control) registryModule() module {
 	config := registry.Config{
 		Store: c.store, Dir: filepath.Join(c.config.Dir, "registry"), Host: c.config.hostID(), Egress: c.config.egress,
 		Now: c.config.Now, Log: c.config.Log,
@@ -32,6 +29,7 @@ func (c *Control) addRegistry() {
 		}
 	}
 	c.images = registry.New(config)
+	return module{runLocal: c.images.Run}
 }
 
 func (c *Control) podImages(ctx context.Context) ([]string, error) {

@@ -5,7 +5,20 @@ import (
 	"crypto/x509"
 	"net/http"
 	"time"
+
+	"roost/appliance/trust"
 )
+
+// authorityModule records the controllers' CAs, and loads this controller's after a renewal.
+func (c *Control) authorityModule() module {
+	return module{
+		loops: []loop{{name: "authorities", reconcile: c.recordAuthorities, every: time.Minute}},
+		localLoops: []loop{{
+			name: "own authority", reconcile: c.trust.LoadAuthority, watches: []string{trust.AuthorityCertificateKind},
+			every: time.Hour,
+		}},
+	}
+}
 
 // recordAuthorities stores the certificates of the controllers' authorities, for the expiry alarm and for renewal.
 // Standby controllers cannot write to the store, so their certificates are read from a TLS handshake.

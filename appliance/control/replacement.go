@@ -32,7 +32,7 @@ func Replaced(root string) bool {
 	return linux.Exists(filepath.Join(root, linux.ControlDir, replacedFile))
 }
 
-func (c *Control) isReplaced(tx *store.Tx) bool {
+func (c *core) isReplaced(tx *store.Tx) bool {
 	return memberships().Peek(tx, membershipKind).Retires(c.config.Authority.Fingerprint())
 }
 
@@ -41,7 +41,7 @@ func (c *Control) checkBackups(tx *store.Tx) error {
 	switch r := memberships().Peek(tx, membershipKind); {
 	case c.isReplaced(tx):
 		return api.Conflict.Errorf("cannot use the backups: another machine has replaced this host")
-	case r != nil && !r.Offline && c.awaitsLink != nil && c.awaitsLink():
+	case r != nil && !r.Offline && c.hub.isAwaited():
 		return api.Conflict.Errorf("cannot use the backups: the controller has just started, and has not reached its " +
 			"hub; try again in 5 minutes")
 	}

@@ -12,7 +12,7 @@ import (
 // rerouteActor requests the switchover from a controller that has lost the first network.
 const rerouteActor = "manager/network"
 
-func (c *Control) addReroute() {
+func (c *Control) rerouteModule() module {
 	m := &reroute.Manager{
 		Polls: poll.NewServer[reroute.Status, reroute.Orders](), Store: c.store, Host: c.config.hostID(),
 		Log: c.config.Log,
@@ -21,8 +21,5 @@ func (c *Control) addReroute() {
 			return err
 		},
 	}
-	if m.Host != "" {
-		c.topics[reroute.Topic] = m.Polls
-		c.RunWhileActive(m.Run)
-	}
+	return module{topic: m.Topic(), run: m.Run}
 }

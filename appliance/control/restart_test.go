@@ -29,7 +29,7 @@ func TestRestartKeepsCertificate(t *testing.T) {
 	shown := func() images.Digest {
 		t.Helper()
 		url := "https://localhost:" + strconv.Itoa(api.Port)
-		c, err := Open(t.Context(), Config{
+		c, err := OpenSeed(t.Context(), SeedConfig{
 			Dir: dir, Authority: root, Registry: url, Site: api.Site{Name: "lab", Controllers: []string{url}},
 			Addresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		})

@@ -39,11 +39,11 @@ type revocations struct {
 	ReleaseKeys software.RevokedKeys `json:"releaseKeys,omitempty"`
 }
 
-// watchRevocations returns the manager that keeps revocationsFile current. It rewrites the file at each start, because
+// watchRevocations returns the loop that keeps revocationsFile current. It rewrites the file at each start, because
 // release 0.4 may have run meanwhile.
-func (c *Control) watchRevocations() manager {
+func (c *Control) watchRevocations() loop {
 	var saved *revocations
-	return manager{
+	return loop{
 		name: "revocations", pause: 100 * time.Millisecond, every: time.Minute,
 		watches: []string{
 			"site", "operator", enroll.RemovalKind, "vote", "siteconfig", "config", "signing-key", membershipKind,

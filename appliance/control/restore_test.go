@@ -68,7 +68,7 @@ func (r *restoreRig) controller(id string, later bool) Config {
 	r.check(err)
 	url := "https://localhost:" + strconv.Itoa(api.Port)
 	return Config{
-		Dir: r.t.TempDir(), Authority: authority, Registry: url, ownsDepot: true, hostKey: r.key(),
+		Dir: r.t.TempDir(), Authority: authority, Registry: url, hostKey: r.key(),
 		Log: slog.New(slog.DiscardHandler), Now: func() time.Time { return r.now },
 		Site: api.Site{Name: "lab", Root: r.root.RootPEM(), Controllers: []string{url},
 			Operators: map[images.Digest]string{

@@ -121,7 +121,7 @@ func (m *testMember) start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.store, m.end, m.ended = s, end, make(chan struct{})
-	control := &Control{store: s}
+	control := &Control{core: core{store: s}}
 	updates := software.New(software.Config{
 		Store: s,
 		Controllers: func(ctx context.Context) software.Controllers {

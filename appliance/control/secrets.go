@@ -18,11 +18,8 @@ import (
 	"roost/appliance/trust"
 )
 
-// addSecretRotations creates the manager of roost site rotate-secrets. A seed has none.
-func (c *Control) addSecretRotations() {
-	if c.services == nil {
-		return
-	}
+// secretModule creates the manager of roost site rotate-secrets.
+func (c *Control) secretModule() module {
 	c.secrets = &service.Rotations{
 		Manager: c.services, Generate: c.components.Generate, Remaining: c.remainingSecrets,
 		Backup: func(ctx context.Context, reason string) error {
@@ -35,16 +32,9 @@ func (c *Control) addSecretRotations() {
 			return err
 		},
 	}
-	c.managers = append(c.managers, manager{
+	return module{routes: server.SecretRoutes(c.secrets), loops: []loop{{
 		name: "secrets", reconcile: c.secrets.Ensure, watches: []string{"host"}, pause: time.Second, every: time.Minute,
-	})
-}
-
-func (c *Control) secretRotations() server.Secrets {
-	if c.secrets == nil {
-		return nil // a nil pointer would not be a nil interface
-	}
-	return c.secrets
+	}}}
 }
 
 // remainingSecrets lists the secrets in the site's records that only an admin can replace.

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -10,6 +11,7 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
+	"roost/appliance/server"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -31,16 +33,21 @@ func offeredMemory(h *api.Host, p *api.Placement, c *spec.Config) int {
 	return openstack.Offered(h, p, c, ceph.Memory(c, p, h.Name, h.Personality.RunsControlPlane(), h.Memory))
 }
 
-// serveIsolations connects the service manager's topic.
-func (c *Control) serveIsolations() {
-	c.topics[service.Topic] = c.services
-	c.RunWhileActive(func(ctx context.Context) error { return c.services.RunTopic(ctx, c.config.Log) })
+// placementModule places the components on hosts, and isolates fenced hosts from them.
+func (c *Control) placementModule() module {
+	return module{
+		routes: server.CephRoutes(c.services),
+		topic:  c.services.Topic(),
+		run:    func(ctx context.Context) error { return c.services.RunTopic(ctx, c.config.Log) },
+		loops: []loop{{
+			name: "placement", reconcile: c.services.Ensure,
+			watches: []string{"placement", "vote", "host", "config", "fence", "service", "site", "operator", "update"},
+			pause:   200 * time.Millisecond, every: 5 * time.Second,
+		}},
+	}
 }
 
-// operations returns the changes of components that are in progress. A seed has none.
+// operations returns the changes of components that are in progress.
 func (c *Control) operations(tx *store.Tx) []api.Operation {
-	if c.services == nil {
-		return nil
-	}
 	return append(c.services.Operations(tx), config.PendingDefaults(tx)...)
 }

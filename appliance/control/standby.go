@@ -24,7 +24,7 @@ func (c *Config) openStore(ctx context.Context) (*store.Store, error) {
 // standBy serves reads from the local copy of the store and notifies receivers of the missing quorum, until ctx ends.
 // Nothing else of a control plane runs: no manager of the site, boot server, virtual IP, backup or gateway.
 func (c *Config) standBy(ctx context.Context, local *store.Store) error {
-	control, stale := &Control{config: *c, store: local}, new(atomic.Bool)
+	control, stale := &Control{core: core{config: *c, store: local}}, new(atomic.Bool)
 	defer func() {
 		control.store = nil // store.Open owns it
 		control.Close()
@@ -40,8 +40,8 @@ func (c *Config) standBy(ctx context.Context, local *store.Store) error {
 	c.Log.Warn("no quorum yet: serving reads from the local copy of the store")
 	var group sync.WaitGroup
 	defer group.Wait() // receivers are notified even if the API fails
-	for _, m := range []manager{control.watchStore(), control.watchQuorum(true)} {
-		group.Go(func() { m.run(ctx, local, c.watchdog, c.Log) })
+	for _, l := range []loop{control.watchStore(), control.watchQuorum(true)} {
+		group.Go(func() { control.runLoop(ctx, l) })
 	}
 	listener, err := c.listen()
 	if err == nil {

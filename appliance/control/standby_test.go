@@ -56,7 +56,7 @@ func TestStartWithoutQuorum(t *testing.T) {
 	urls, opened := make(chan string, 1), make(chan *Control, 1)
 	go func() {
 		c, err := Open(t.Context(), Config{
-			Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", existing: true, ownsDepot: true,
+			Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", existing: true,
 			Self: &api.Host{Schema: 1, ID: "a", Name: "controller-a", Personality: "controller"}, hostKey: key,
 			Site: api.Site{Name: "lab"}, Allow: func(netip.Addr) error { return nil },
 			listen: func() (net.Listener, error) {

@@ -35,7 +35,7 @@ func TestSlowest(t *testing.T) {
 // TestSelf holds what a controller says of its store, also while a value is close to its limit.
 func TestSelf(t *testing.T) {
 	s := &storeHealth{
-		control:    &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
+		control:    &Control{core: core{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}}},
 		severities: map[string]api.Severity{},
 	}
 	for _, step := range []struct {
@@ -70,7 +70,7 @@ func TestOwnLimits(t *testing.T) {
 	}
 	defer db.Close()
 	s := &storeHealth{
-		control:    &Control{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}},
+		control:    &Control{core: core{config: Config{Self: &api.Host{ID: "a", Name: "controller-0"}}}},
 		severities: map[string]api.Severity{},
 	}
 	limit := 60.0

@@ -17,8 +17,9 @@ type storeShare struct {
 	severity api.Severity // of the alarm in the previous round
 }
 
-func (c *Control) watchStoreShare() manager {
-	return manager{name: "store share", reconcile: (&storeShare{control: c}).Ensure, every: 5 * time.Second}
+func (c *Control) storeShareModule() module {
+	share := &storeShare{control: c}
+	return module{loops: []loop{{name: "store share", reconcile: share.Ensure, every: 5 * time.Second}}}
 }
 
 // Ensure runs one round. A share that cannot be applied yet, such as one from a restored configuration, waits.

@@ -24,7 +24,7 @@ func TestStoreShare(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer db.Close()
-	s := &storeShare{control: &Control{store: db, configs: config.New(config.Config{Store: db})}}
+	s := &storeShare{control: &Control{core: core{store: db, configs: config.New(config.Config{Store: db})}}}
 	round := func(share string, change func(*store.Tx)) (alarm *api.Alarm, u store.Usage) {
 		t.Helper()
 		_, err := db.Update(t.Context(), func(tx *store.Tx) error {

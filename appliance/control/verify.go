@@ -2,14 +2,16 @@ package control
 
 import (
 	"roost/appliance/api"
+	"roost/appliance/api/poll"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/service/verify"
+	"roost/appliance/server"
 	"roost/appliance/store"
 )
 
-// addVerification creates the manager of roost site verify.
-func (c *Control) addVerification() {
-	c.verifier = verify.New(verify.Config{
+// verificationModule creates the manager of roost site verify.
+func (c *core) verificationModule() module {
+	m := verify.New(verify.Config{
 		Store: c.store, Host: c.config.hostID(), CheckBMC: c.bmcs.Check, Fence: c.fences.Fence, Log: c.config.Log,
 		Blockers: func(tx *store.Tx, h *api.Host) []api.Blocker {
 			return host.PowerBlockers(tx, h, func(other *api.Host) bool {
@@ -17,6 +19,6 @@ func (c *Control) addVerification() {
 			})
 		},
 	})
-	c.topics[verify.Topic] = c.verifier
-	c.RunWhileActive(c.verifier.Run)
+	topic := poll.Topic{Name: verify.Topic, Serve: m.Serve, Reset: func(int64) {}} // its Run resets it
+	return module{routes: server.VerificationRoutes(m), topic: topic, run: m.Run}
 }

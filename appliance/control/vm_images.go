@@ -7,11 +7,12 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/server"
 	"roost/appliance/store"
 )
 
-// addVMImages creates the manager of the images of VMs.
-func (c *Control) addVMImages(sessions *openstack.Sessions) {
+// vmImageModule creates the manager of the images of VMs.
+func (c *core) vmImageModule(sessions *openstack.Sessions) module {
 	config := vmimage.Config{
 		Importer: &vmimage.Importer{
 			Dir: filepath.Join(c.config.Dir, "vm-images"), Egress: c.config.egress, Allow: c.config.Allow,
@@ -21,11 +22,11 @@ func (c *Control) addVMImages(sessions *openstack.Sessions) {
 	if config.Connect == nil {
 		config.Connect = func(ctx context.Context) (*vmimage.Cloud, error) { return c.connectGlance(ctx, sessions) }
 	}
-	c.vmImages = vmimage.New(config)
-	c.RunWhileActive(c.vmImages.Run)
+	m := vmimage.New(config)
+	return module{routes: server.VMImageRoutes(m, c.vms), run: m.Run, runLocal: m.Prune}
 }
 
-func (c *Control) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*vmimage.Cloud, error) {
+func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*vmimage.Cloud, error) {
 	var address string
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		config, p := c.configs.Components(tx), store.Placement(tx)
@@ -45,7 +46,7 @@ func (c *Control) connectGlance(ctx context.Context, sessions *openstack.Session
 	return &vmimage.Cloud{Glance: s.Service("image"), Cinder: s.Service("volumev3"), Project: s.Project()}, nil
 }
 
-func (c *Control) declaresImage(ctx context.Context, name string) (declared bool, err error) {
+func (c *core) declaresImage(ctx context.Context, name string) (declared bool, err error) {
 	err = c.store.View(ctx, func(tx *store.Tx) error {
 		if config := c.configs.Components(tx); config != nil && config.OpenStack != nil {
 			_, declared = config.OpenStack.Images[name]
@@ -55,7 +56,7 @@ func (c *Control) declaresImage(ctx context.Context, name string) (declared bool
 	return declared, err
 }
 
-func (c *Control) auditImage(ctx context.Context, by store.Actor, action, name, result, detail string) error {
+func (c *core) auditImage(ctx context.Context, by store.Actor, action, name, result, detail string) error {
 	_, err := c.store.Update(ctx, func(tx *store.Tx) error {
 		tx.AuditResult(by, action, "vm-images/"+name, result, detail)
 		return nil

@@ -10,20 +10,19 @@ import (
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/server"
 	"roost/appliance/store"
 )
 
-// addVMs creates the managers of roost vm.
-func (c *Control) addVMs() {
-	sessions := &openstack.Sessions{Secrets: c.cloudSecrets, Signer: c.config.Authority}
+// vmModule creates the manager of roost vm.
+func (c *core) vmModule(sessions *openstack.Sessions) module {
 	staging := &vmimage.Importer{Dir: filepath.Join(c.config.Dir, "vm-imports")}
 	staging.Retain(nil) // no import survives a restart
 	c.vms = vm.New(vm.Config{Store: c.store, SignIn: sessions.SignIn, Staging: staging, OpenVolume: c.openVolume})
-	c.RunWhileActive(c.vms.Run)
-	c.addVMImages(sessions)
+	return module{routes: server.VMRoutes(c.vms, c.usage), run: c.vms.Run}
 }
 
-func (c *Control) openVolume(ctx context.Context, id string) (vm.Volume, error) {
+func (c *core) openVolume(ctx context.Context, id string) (vm.Volume, error) {
 	var monitors string
 	err := c.store.View(ctx, func(tx *store.Tx) error { monitors = store.Placement(tx).MonHost(); return nil })
 	if err != nil {
@@ -37,7 +36,7 @@ func (c *Control) openVolume(ctx context.Context, id string) (vm.Volume, error) 
 	return vmimage.OpenVolume(ctx, monitors, user, key, id)
 }
 
-func (c *Control) cloudSecrets(ctx context.Context) (secrets component.Secrets, accounts *api.Accounts, err error) {
+func (c *core) cloudSecrets(ctx context.Context) (secrets component.Secrets, accounts *api.Accounts, err error) {
 	err = c.store.View(ctx, func(tx *store.Tx) error { accounts = store.Placement(tx).Accounts; return nil })
 	if err == nil {
 		secrets, err = c.components.Secrets(ctx, openstack.Name)

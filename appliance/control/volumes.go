@@ -1,10 +1,14 @@
 package control
 
-import "roost/appliance/component/volume/repair"
+import (
+	"roost/appliance/api/poll"
+	"roost/appliance/component/volume/repair"
+	"roost/appliance/server"
+)
 
-// addRepairs creates the manager of the repairs of volumes.
-func (c *Control) addRepairs() {
-	c.repairs = repair.New(c.store)
-	c.topics[repair.Topic] = c.repairs
-	c.RunWhileActive(c.repairs.Run)
+// repairModule creates the manager of the repairs of volumes.
+func (c *core) repairModule() module {
+	m := repair.New(c.store)
+	topic := poll.Topic{Name: repair.Topic, Serve: m.Serve, Reset: func(int64) {}} // its Run resets it
+	return module{routes: server.VolumeRoutes(m), topic: topic, run: m.Run}
 }

@@ -1,10 +1,12 @@
 package control
 
-import "roost/appliance/component/workload"
+import (
+	"roost/appliance/component/workload"
+	"roost/appliance/server"
+)
 
-// addWorkloads creates the inventory of VMs and pods.
-func (c *Control) addWorkloads() {
+// workloadModule creates the inventory of VMs and pods.
+func (c *core) workloadModule() module {
 	c.workloads = workload.New(c.store)
-	c.topics[workload.Topic] = c.workloads
-	c.RunWhileActive(c.workloads.Run)
+	return module{routes: server.WorkloadRoutes(c.workloads), topic: c.workloads.Topic(), run: c.workloads.Run}
 }

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net/http"
 	"reflect"
-	"slices"
 	"strconv"
 	"time"
 
@@ -23,33 +22,31 @@ func startDownload(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", rest.Zip)
 }
 
-var errNoBackups error = api.Conflict.Errorf("cannot do this: the site has no controller yet, only a seed")
-
 func (s *Server) backupRoutes() []route {
 	get := http.MethodGet
-	return slices.Concat(s.recoveryRoutes(), s.backupSetupRoutes(), []route{
+	restore := onStream(http.MethodPost, "/v1/site/restore", admin, "restoreSite", s.restore).
+		audited("restore site").consuming(rest.Zip).onController()
+	restore.Header = api.BackupKeyHeader
+	restore.Out = reflect.TypeFor[api.Restoration]()
+	return []route{
 		onStream(get, "/v1/site/backup", admin, "backUpSite", s.backUp).
-			auditedByHandler("back up site").producing(rest.Zip).activeOnly(),
-		onBackup[api.Restoration]("/v1/site/restore", "restoreSite", s.restore).audited("restore site"),
+			auditedByHandler("back up site").producing(rest.Zip).activeOnly().onController(),
+		restore,
 		onStream(get, "/v1/node/backup", node, "fetchBackupToBeginWith", s.sendSeedBackup).producing(rest.Zip),
-	})
+	}
 }
 
-// onBackup returns a route to which an admin uploads a backup of the site. Out is the type of its response.
-func onBackup[Out any](path, id string, f func(*call, http.ResponseWriter) error) route {
-	r := onStream(http.MethodPost, path, admin, id, f).consuming(rest.Zip)
+// onBackup returns a route to which an admin uploads a backup of the site.
+func onBackup[Out any](path, id string, f func(*call) (Out, error)) route {
+	r := onUpload(http.MethodPost, path, admin, id, rest.Zip, f)
 	r.Header = api.BackupKeyHeader
-	r.Out = reflect.TypeFor[Out]()
 	return r
 }
 
 // backUp sends a new backup.
 func (s *Server) backUp(c *call, w http.ResponseWriter) error {
-	if s.config.Backups == nil {
-		return errNoBackups
-	}
 	at := s.config.Now().UTC()
-	backup, err := s.config.Backups.Fetch(c.ctx, "fetched by "+c.by.Name)
+	backup, err := s.config.Controller.Backups.Fetch(c.ctx, "fetched by "+c.by.Name)
 	if err != nil {
 		return err
 	}
@@ -65,7 +62,7 @@ func (s *Server) backUp(c *call, w http.ResponseWriter) error {
 		s.config.Log.Warn("cannot send backup", "caller", c.by.Name, "error", err)
 		return nil // the client detects this by Content-Length
 	}
-	if err := s.config.Backups.RecordDownload(c.ctx, c.by, at); err != nil {
+	if err := s.config.Controller.Backups.RecordDownload(c.ctx, c.by, at); err != nil {
 		s.config.Log.Warn("cannot record the download of a backup", "error", err)
 	}
 	return nil
@@ -89,29 +86,26 @@ func (s *Server) restore(c *call, w http.ResponseWriter) error {
 		return err
 	}
 	rest.WriteJSON(w, out)
-	s.config.Restored()
+	s.config.Controller.Restored()
 	return nil
 }
 
 func (s *Server) restoration(c *call) (*api.Restoration, error) {
-	if s.config.Backups == nil {
-		return nil, errNoBackups
-	}
 	if s.config.Store.Held() {
 		return nil, api.Conflict.Errorf(
 			"cannot restore site: the controller's release is on trial; wait until the update is committed",
 		)
 	}
-	backup, upload, err := s.config.Backups.Upload(c.request.Body)
+	backup, upload, err := s.config.Controller.Backups.Upload(c.request.Body)
 	if err != nil {
 		return nil, err
 	}
 	defer upload.Close()
-	if err := s.config.Backups.Create(c.ctx, "before the site was restored"); err != nil {
+	if err := s.config.Controller.Backups.Create(c.ctx, "before the site was restored"); err != nil {
 		return nil, err
 	}
 	ctx, thaw := s.config.Store.Freeze(c.ctx)
-	out, err := s.config.Backups.Restore(ctx, backup, c.request.Header.Get(api.BackupKeyHeader), c.by, "")
+	out, err := s.config.Controller.Backups.Restore(ctx, backup, c.request.Header.Get(api.BackupKeyHeader), c.by, "")
 	if err != nil { // on success, the store stays frozen until it is replaced
 		thaw()
 	}

@@ -8,14 +8,17 @@ import (
 	"roost/appliance/backup/data"
 )
 
-func (s *Server) dataBackupRoutes() []route {
+type dataAPI struct{ manager *data.Manager }
+
+// DataBackupRoutes returns the routes that back up and restore data.
+func DataBackupRoutes(m *data.Manager) Routes {
 	const get, post, all = http.MethodGet, http.MethodPost, "/v1/backups"
-	m := s.config.Data
+	a := dataAPI{m}
 	run := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Start(c.ctx, c.by) }
 	forget := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.ForgetDamaged(c.ctx, c.by) }
 	cancel := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Cancel(c.ctx, c.by) }
-	return []route{
-		on(get, all, reader, "listDataBackups", s.dataBackups).
+	routes := Routes{
+		on(get, all, reader, "listDataBackups", a.dataBackups).
 			reads("item", "newest", "after", "limit").activeOnly(),
 		on(get, all+"/status", reader, "showStatusOfDataBackups", list(m.Status)),
 		on(post, all, operator, "backUpData", run).audited(data.ActionRun).anySession(),
@@ -27,11 +30,12 @@ func (s *Server) dataBackupRoutes() []route {
 		on(post, all+"/restores", admin, "restoreData", submit(m.Restore)).audited(data.ActionRestore).withDryRun(),
 		on(post, all+"/cancel", admin, "cancelBackupJob", cancel).audited(data.ActionCancel),
 	}
+	return append(routes, a.transferRoutes()...)
 }
 
 const backupPageLimit = 20000
 
-func (s *Server) dataBackups(c *call, _ *nothing) (*api.DataBackups, error) {
+func (a dataAPI) dataBackups(c *call, _ *nothing) (*api.DataBackups, error) {
 	query := c.request.URL.Query()
 	page := data.Page{After: query.Get("after")}
 	page.Item = query.Get("item")
@@ -46,5 +50,5 @@ func (s *Server) dataBackups(c *call, _ *nothing) (*api.DataBackups, error) {
 			return nil, api.Invalid.Errorf("cannot list: limit %q is not between 1 and %d", text, backupPageLimit)
 		}
 	}
-	return s.config.Data.List(c.ctx, page)
+	return a.manager.List(c.ctx, page)
 }

@@ -15,20 +15,11 @@ type BackupSetup interface {
 	CreateKit(context.Context, store.Actor) (*api.RecoveryKit, error)
 }
 
-func (s *Server) backupSetupRoutes() []route {
-	setUp := func(c *call, in *api.BackupSetup) (*api.BackupTargets, error) {
-		if s.config.Setup == nil {
-			return nil, errNoBackups
-		}
-		return s.config.Setup.SetUp(c.ctx, c.by, in)
-	}
-	createKit := func(c *call, _ *nothing) (*api.RecoveryKit, error) {
-		if s.config.Setup == nil {
-			return nil, errNoBackups
-		}
-		return s.config.Setup.CreateKit(c.ctx, c.by)
-	}
-	return []route{
+// BackupSetupRoutes returns the routes that set up backups.
+func BackupSetupRoutes(m BackupSetup) Routes {
+	setUp := func(c *call, in *api.BackupSetup) (*api.BackupTargets, error) { return m.SetUp(c.ctx, c.by, in) }
+	createKit := func(c *call, _ *nothing) (*api.RecoveryKit, error) { return m.CreateKit(c.ctx, c.by) }
+	return Routes{
 		on(http.MethodPost, "/v1/backups/setup", admin, "setUpBackups", setUp).audited("set up backups"),
 		on(http.MethodPost, "/v1/backups/kit", admin, "createRecoveryKit", createKit).audited(backup.ActionKit),
 	}

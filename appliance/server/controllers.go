@@ -13,26 +13,23 @@ import (
 func (s *Server) controllerRoutes() []route {
 	get, post := http.MethodGet, http.MethodPost
 	return []route{
-		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale(),
+		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale().onController(),
 		on(get, "/v1/site/services", reader, "showServicesOfSite", s.siteServices),
 		on(post, "/v1/node/vote", node, "askForAPlaceAmongTheSite'sControllers", s.joinStore).
 			audited("ask for a place among the site's controllers").
-			orPending("The membership is not ready yet; repeat the request.").forAllHosts(),
+			orPending("The membership is not ready yet; repeat the request.").forAllHosts().onController(),
 		on(post, "/v1/site/handover", operator, "handOverSite", s.activate).
-			audited("hand over site").optionalBody().anySession().
+			audited("hand over site").optionalBody().anySession().onController().
 			dryRunIf(ifBody(func(in *api.Handover) bool { return in.Check })),
 	}
 }
 
 func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
-	if s.config.Backups == nil {
-		return nil, errNoBackups
-	}
-	out, err := s.config.Backups.Status(c.ctx)
+	out, err := s.config.Controller.Backups.Status(c.ctx)
 	if err != nil {
 		return nil, err
 	}
-	if out.Store, err = s.config.Quorum.Status(c.ctx); err != nil {
+	if out.Store, err = s.config.Controller.Quorum.Status(c.ctx); err != nil {
 		return nil, err
 	}
 	if out.Receivers, err = s.config.Messages.Status(c.ctx); err != nil {
@@ -48,7 +45,7 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 				controllers++
 			}
 		}
-		out.Fencing = s.config.Fences.List(tx)
+		out.Fencing = s.config.Controller.Fences.List(tx)
 		model := modelOf(tx, out.Store)
 		out.SiteServices = s.servicesOf(tx, model)
 		out.Unreplicated = unreplicated(store.Releases().List(tx), controllers)
@@ -70,15 +67,9 @@ func unreplicated(releases []*store.Release, controllers int) (out []string) {
 }
 
 func (s *Server) activate(c *call, in *api.Handover) (*api.Handover, error) {
-	if s.config.Quorum == nil {
-		return nil, errNoBackups
-	}
-	return s.config.Activate(c.ctx, c.by, in)
+	return s.config.Controller.Activate(c.ctx, c.by, in)
 }
 
 func (s *Server) joinStore(c *call, in *api.MemberRequest) (*api.Membership, error) {
-	if s.config.Quorum == nil {
-		return nil, errNoBackups
-	}
-	return s.config.Quorum.Join(c.ctx, c.caller.ID, in, c.by.Source)
+	return s.config.Controller.Quorum.Join(c.ctx, c.caller.ID, in, c.by.Source)
 }

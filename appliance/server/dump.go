@@ -6,79 +6,60 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
+	"roost/appliance/backup"
 	"roost/appliance/backup/dump"
 	"roost/appliance/rest"
 )
 
-// dumpRoutes restore OpenStack's databases, and move their dumps between hosts and the active controller.
-func (s *Server) dumpRoutes() []route {
-	const dumps = "/v1/node/openstack/dump"
-	restore := onBackup[api.CloudRestoration]("/v1/openstack/restore", "restoreOpenStack", nil).
-		audited("restore openstack")
-	restore.Stream = s.restoreCloud(restore)
-	plan := onBackup[api.CloudRestoration](restore.Path+"/plan", "planOpenStackRestore", nil).
-		audited("plan restore of openstack").plan()
-	plan.Stream = s.restoreCloud(plan)
-	return []route{
-		restore, plan,
-		onStream(http.MethodPut, dumps, node, "uploadOpenStackDump", s.receiveDump).
+type dumpAPI struct {
+	dumps   *dump.Manager
+	backups *backup.Manager
+}
+
+// DumpRoutes restore OpenStack's databases, and move their dumps between hosts and the active controller.
+func DumpRoutes(dumps *dump.Manager, backups *backup.Manager) Routes {
+	a := dumpAPI{dumps, backups}
+	const path = "/v1/node/openstack/dump"
+	return Routes{
+		onBackup("/v1/openstack/restore", "restoreOpenStack", a.cloudRestoration).audited("restore openstack"),
+		onBackup("/v1/openstack/restore/plan", "planOpenStackRestore", a.cloudRestoration).
+			audited("plan restore of openstack").plan(),
+		onStream(http.MethodPut, path, node, "uploadOpenStackDump", a.receiveDump).
 			audited("upload dump").reads("id").consuming(rest.Gzip),
-		onStream(http.MethodGet, dumps, node, "downloadOpenStackDump", s.sendDump).
+		onStream(http.MethodGet, path, node, "downloadOpenStackDump", a.sendDump).
 			reads("id").producing(rest.Gzip).activeOnly(),
 	}
 }
 
-// restoreCloud returns the handler of a restore or of its plan.
-func (s *Server) restoreCloud(r route) func(*call, http.ResponseWriter) error {
-	return func(c *call, w http.ResponseWriter) error {
-		out, err := s.cloudRestoration(c)
-		if err != nil {
-			s.refuse(c, r, w, err)
-			return nil
-		}
-		rest.WriteJSON(w, out)
-		return nil
-	}
-}
-
-func (s *Server) cloudRestoration(c *call) (*api.CloudRestoration, error) {
-	if s.config.Dumps == nil {
-		return nil, errNoBackups
-	}
-	backup, upload, err := s.config.Backups.Upload(c.request.Body)
+func (a dumpAPI) cloudRestoration(c *call) (*api.CloudRestoration, error) {
+	backup, upload, err := a.backups.Upload(c.request.Body)
 	if err != nil {
 		return nil, err
 	}
 	defer upload.Close()
-	content, err := s.config.Backups.Dump(backup, c.request.Header.Get(api.BackupKeyHeader))
+	content, err := a.backups.Dump(backup, c.request.Header.Get(api.BackupKeyHeader))
 	if err != nil {
 		return nil, api.Conflict.Wrap(err)
 	}
 	if c.dryRun {
-		return s.config.Dumps.Plan(c.ctx, *backup.OpenStack, content)
+		return a.dumps.Plan(c.ctx, *backup.OpenStack, content)
 	}
-	return s.config.Dumps.Restore(c.ctx, c.by, *backup.OpenStack, content)
+	return a.dumps.Restore(c.ctx, c.by, *backup.OpenStack, content)
 }
 
-func (s *Server) receiveDump(c *call, w http.ResponseWriter) error {
-	if s.config.Dumps == nil {
-		return errNoBackups
-	}
+func (a dumpAPI) receiveDump(c *call, w http.ResponseWriter) error {
 	if c.request.ContentLength > dump.MaxSize {
 		return api.Invalid.Errorf("cannot accept dump: it is larger than %d MiB", dump.MaxSize>>20)
 	}
-	if err := s.config.Dumps.Receive(c.ctx, c.caller.ID, c.request.URL.Query().Get("id"), c.request.Body); err != nil {
+	if err := a.dumps.Receive(c.ctx, c.caller.ID, c.request.URL.Query().Get("id"), c.request.Body); err != nil {
 		return err
 	}
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-func (s *Server) sendDump(c *call, w http.ResponseWriter) error {
-	if s.config.Dumps == nil {
-		return errNoBackups
-	}
-	file, err := s.config.Dumps.Staged(c.ctx, c.caller.ID, c.request.URL.Query().Get("id"))
+func (a dumpAPI) sendDump(c *call, w http.ResponseWriter) error {
+	file, err := a.dumps.Staged(c.ctx, c.caller.ID, c.request.URL.Query().Get("id"))
 	if err != nil {
 		return err
 	}

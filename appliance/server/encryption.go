@@ -4,35 +4,46 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/host"
+	"roost/appliance/manager/host/encryption"
+	"roost/appliance/manager/host/enroll"
 	"roost/appliance/store"
 )
 
-func (s *Server) encryptionRoutes() []route {
+type encryptionAPI struct {
+	disks  *encryption.Manager
+	hosts  *host.Manager
+	enroll *enroll.Manager
+}
+
+// EncryptionRoutes returns the routes that encrypt, recover and reset hosts.
+func EncryptionRoutes(disks *encryption.Manager, hosts *host.Manager, enroll *enroll.Manager) Routes {
+	a := encryptionAPI{disks, hosts, enroll}
 	post := http.MethodPost
-	return []route{
+	return Routes{
 		on(post, "/v1/hosts/{host}/encryption", admin, "changeEncryptionOfHost",
-			change("host", s.config.Host.ChangeEncryption)).audited("change encryption of host").withDryRun(),
-		on(post, "/v1/hosts/{host}/recover", admin, "recoverHost", change("host", s.config.Encryption.Recover)).
+			change("host", a.hosts.ChangeEncryption)).audited("change encryption of host").withDryRun(),
+		on(post, "/v1/hosts/{host}/recover", admin, "recoverHost", change("host", a.disks.Recover)).
 			audited("recover host").optionalBody().withDryRun(),
-		on(post, "/v1/hosts/{host}/recovery-keys", admin, "readRecoveryKeysOfHost", s.recoveryKeys).
+		on(post, "/v1/hosts/{host}/recovery-keys", admin, "readRecoveryKeysOfHost", a.recoveryKeys).
 			audited("read recovery key of host"),
-		on(post, "/v1/hosts/{host}/reset", admin, "resetHost", s.resetHost).audited("reset host").optionalBody().
+		on(post, "/v1/hosts/{host}/reset", admin, "resetHost", a.resetHost).audited("reset host").optionalBody().
 			withDryRun(),
-		on(http.MethodPut, "/v1/node/recovery-keys", node, "storeRecoveryKeys", s.storeRecoveryKeys).
+		on(http.MethodPut, "/v1/node/recovery-keys", node, "storeRecoveryKeys", a.storeRecoveryKeys).
 			audited("store recovery key of host").forAllHosts(),
 	}
 }
 
-func (s *Server) recoveryKeys(c *call, _ *nothing) (*api.RecoveryKeys, error) {
-	return s.config.Encryption.Keys(c.ctx, c.by, c.path("host"))
+func (a encryptionAPI) recoveryKeys(c *call, _ *nothing) (*api.RecoveryKeys, error) {
+	return a.disks.Keys(c.ctx, c.by, c.path("host"))
 }
 
-func (s *Server) storeRecoveryKeys(c *call, in *api.RecoveryKeys) (nothing, error) {
-	return nothing{}, s.config.Encryption.StoreKeys(c.ctx, c.by, c.caller.ID, in)
+func (a encryptionAPI) storeRecoveryKeys(c *call, in *api.RecoveryKeys) (nothing, error) {
+	return nothing{}, a.disks.StoreKeys(c.ctx, c.by, c.caller.ID, in)
 }
 
-func (s *Server) resetHost(c *call, in *api.AdminRequest) (*api.AdminResult, error) {
-	return s.config.Host.Reset(c.ctx, c.by, c.path("host"), in, func(tx *store.Tx, h *api.Host) []api.Blocker {
-		return s.config.Enroll.Blockers(tx, h, &api.ForgetRequest{Drain: true, Force: in.Force})
+func (a encryptionAPI) resetHost(c *call, in *api.AdminRequest) (*api.AdminResult, error) {
+	return a.hosts.Reset(c.ctx, c.by, c.path("host"), in, func(tx *store.Tx, h *api.Host) []api.Blocker {
+		return a.enroll.Blockers(tx, h, &api.ForgetRequest{Drain: true, Force: in.Force})
 	})
 }

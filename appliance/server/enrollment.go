@@ -88,10 +88,10 @@ func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 	if gone.Reset, err = s.config.Enroll.ResetOf(c.ctx, c.caller.ID); err != nil {
 		return nil, err
 	}
-	if s.config.Backups == nil || gone.Reset != "" {
+	if s.config.Controller == nil || gone.Reset != "" {
 		return nil, gone
 	}
-	restored, err := s.config.Backups.Restored(c.ctx)
+	restored, err := s.config.Controller.Backups.Restored(c.ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -1,11 +1,16 @@
 package server
 
-import "net/http"
+import (
+	"net/http"
 
-func (s *Server) fenceRoutes() []route {
+	"roost/appliance/manager/service/fence"
+)
+
+// FenceRoutes returns the routes that fence hosts.
+func FenceRoutes(m *fence.Manager) Routes {
 	const path = "/v1/hosts/{host}/fence"
-	return []route{
-		on(http.MethodGet, path, reader, "showFencingOfHost", show("host", s.config.Fences.Show)),
-		on(http.MethodPost, path, operator, "fenceHost", change("host", s.config.Fences.Fence)).audited("fence host"),
+	return Routes{
+		on(http.MethodGet, path, reader, "showFencingOfHost", show("host", m.Show)),
+		on(http.MethodPost, path, operator, "fenceHost", change("host", m.Fence)).audited("fence host"),
 	}
 }

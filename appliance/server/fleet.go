@@ -23,11 +23,13 @@ type Fleet interface {
 
 const documentsLimit = 2 << 20 // bytes
 
-func (s *Server) fleetRoutes() []route {
+// FleetRoutes returns the routes of the site's membership in a fleet.
+func FleetRoutes(f Fleet) Routes {
 	const path = "/v1/site/membership"
-	f := s.config.Fleet
-	if f == nil {
-		f = noFleet{}
+	membership := func(c *call, _ *nothing) (*api.FleetMembership, error) { return f.Membership(c.ctx) }
+	report := func(c *call, _ *nothing) (*api.SignedReport, error) { return f.SignedReport(c.ctx) }
+	order := func(c *call, in *api.FleetDocuments) (*api.FleetMembership, error) {
+		return f.ApplyOrder(c.ctx, c.by, in)
 	}
 	leave := func(c *call, _ *nothing) (*api.FleetMembership, error) { return f.SetMembership(c.ctx, c.by, nil) }
 	join := func(c *call, want *api.FleetMembership) (*api.FleetMembership, error) {
@@ -42,17 +44,21 @@ func (s *Server) fleetRoutes() []route {
 		}
 		return f.Move(c.ctx, c.by, want)
 	}
-	return []route{
-		on(http.MethodGet, path, reader, "showMembership", list(f.Membership)).activeOnly(),
+	routes := Routes{
+		on(http.MethodGet, path, reader, "showMembership", membership).activeOnly(),
 		on(http.MethodPut, path, admin, "joinFleet", join).
 			audited("join fleet").reads("force").maxBody(documentsLimit),
 		on(http.MethodPost, path+"/move", admin, "moveToFleet", move).
 			audited("move to fleet").reads("force").maxBody(documentsLimit),
 		on(http.MethodDelete, path, admin, "leaveFleet", leave).audited("leave fleet"),
-		on(http.MethodPost, path+"/order", operator, "applyOrder", submit(f.ApplyOrder)).
+		on(http.MethodPost, path+"/order", operator, "applyOrder", order).
 			audited("apply order").maxBody(documentsLimit),
-		on(http.MethodGet, path+"/report", reader, "showSignedReport", list(f.SignedReport)).activeOnly(),
+		on(http.MethodGet, path+"/report", reader, "showSignedReport", report).activeOnly(),
 	}
+	for i, r := range routes {
+		routes[i] = r.seedCannot("use a fleet")
+	}
+	return routes
 }
 
 // checkKeepsPath refuses a change that closes the path by which it has arrived, unless it is forced.
@@ -80,36 +86,16 @@ func isFromFleet(site *api.Site, c *call) bool {
 
 // serveCalls serves the connections that arrive through the hub, until the returned function is called.
 func (s *Server) serveCalls(server *http.Server) (stop func()) {
-	if s.config.Calls == nil {
+	if s.config.Controller == nil {
 		return func() {}
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		server.ServeTLS(s.config.Calls, "", "") // fails only when the listener or the server is closed
+		server.ServeTLS(s.config.Controller.Calls, "", "") // fails only when the listener or the server is closed
 	}()
 	return func() {
-		s.config.Calls.Close()
+		s.config.Controller.Calls.Close()
 		<-done
 	}
-}
-
-// noFleet is the Fleet of a seed.
-type noFleet struct{}
-
-var errNoFleet = api.Conflict.Errorf("cannot use a fleet: the site has no controller yet")
-
-func (noFleet) Membership(context.Context) (*api.FleetMembership, error) { return nil, errNoFleet }
-func (noFleet) SignedReport(context.Context) (*api.SignedReport, error)  { return nil, errNoFleet }
-
-func (noFleet) SetMembership(context.Context, store.Actor, *api.FleetMembership) (*api.FleetMembership, error) {
-	return nil, errNoFleet
-}
-
-func (noFleet) Move(context.Context, store.Actor, *api.FleetMembership) (*api.FleetMembership, error) {
-	return nil, errNoFleet
-}
-
-func (noFleet) ApplyOrder(context.Context, store.Actor, *api.FleetDocuments) (*api.FleetMembership, error) {
-	return nil, errNoFleet
 }

@@ -8,12 +8,9 @@ import (
 	"roost/appliance/store"
 )
 
-func (s *Server) groupRoutes() []route {
-	groups := s.config.Groups
-	if groups == nil {
-		groups = group.New(group.Config{Store: s.config.Store}) // it only reads
-	}
-	routes := []route{
+// GroupRoutes returns the routes of service groups.
+func GroupRoutes(groups *group.Manager) Routes {
+	routes := Routes{
 		on(http.MethodGet, "/v1/services", reader, "listServiceGroups", list(groups.List)).watched("service"),
 		on(http.MethodGet, "/v1/services/{service}", reader, "showServiceGroup", show("service", groups.Show)),
 	}

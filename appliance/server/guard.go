@@ -84,7 +84,7 @@ func (r route) readInput(w http.ResponseWriter, request *http.Request) (any, err
 	return in, nil
 }
 
-// invokeStream runs the handler of a stream, which audits its own failures.
+// invokeStream runs the handler of a stream.
 func (s *Server) invokeStream(c *call, r route, w http.ResponseWriter, handler func(in any) error) error {
 	r.WarnUnknownParameters(w, c.request)
 	s.markStale(c, w)
@@ -95,9 +95,11 @@ func (s *Server) invokeStream(c *call, r route, w http.ResponseWriter, handler f
 	if err := s.auditRead(c, r); err != nil {
 		return err
 	}
-	if err := handler(nil); err != nil {
-		rest.Fail(w, err)
+	err := handler(nil)
+	if err == nil || r.auditsErrors {
+		return err
 	}
+	rest.Fail(w, err)
 	return nil
 }
 

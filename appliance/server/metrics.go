@@ -121,7 +121,7 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 			g.add("roost_receiver_last_delivery_timestamp_seconds", float64(r.Delivered.Unix()), r.Name, r.Type)
 		}
 	}
-	if s.config.Backups != nil && s.config.Quorum != nil {
+	if s.config.Controller != nil {
 		if err := s.collectStore(c, g); err != nil {
 			return err
 		}
@@ -156,7 +156,7 @@ func (s *Server) collectRecords(g gauges, tx *store.Tx) {
 
 // collectStore adds the metrics of the store's members, the services and the backups.
 func (s *Server) collectStore(c *call, g gauges) error {
-	status, err := s.config.Quorum.Status(c.ctx)
+	status, err := s.config.Controller.Quorum.Status(c.ctx)
 	if err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (s *Server) collectStore(c *call, g gauges) error {
 	if err != nil {
 		return err
 	}
-	backups, err := s.config.Backups.Status(c.ctx)
+	backups, err := s.config.Controller.Backups.Status(c.ctx)
 	if err != nil {
 		return err
 	}

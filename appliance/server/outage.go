@@ -52,7 +52,7 @@ func hasActive(err error) bool {
 func (s *Server) requireActive(c *call) error {
 	err := s.config.Store.CheckLeader(c.ctx)
 	var p *api.Problem
-	if !s.outage.observe(hasActive(err), s.config.Now()) || s.config.Quorum == nil || !errors.As(err, &p) {
+	if !s.outage.observe(hasActive(err), s.config.Now()) || s.config.Controller == nil || !errors.As(err, &p) {
 		return err
 	}
 	denied := s.config.Store.LocalView(c.ctx, func(tx *store.Tx) error {
@@ -62,7 +62,7 @@ func (s *Server) requireActive(c *call) error {
 	if denied != nil {
 		return err
 	}
-	missing, failure := s.config.Quorum.Missing(c.ctx)
+	missing, failure := s.config.Controller.Quorum.Missing(c.ctx)
 	if failure != nil || len(missing) == 0 {
 		return err
 	}

@@ -1,10 +1,11 @@
 package server
 
 import (
-	"context"
 	"net/http"
+	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/api/poll"
 	"roost/appliance/component/workload"
 )
 
@@ -14,23 +15,18 @@ const (
 	statusLimit = 1 << 20 // of all other topics
 )
 
-// Topic serves the long-poll requests of one manager; see package poll.
-type Topic interface {
-	Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error)
-}
-
 func (s *Server) pollRoute() route {
 	return on(http.MethodPost, "/v1/node/poll/{topic}", node, "pollOrders", s.poll).
 		audited("poll orders").maxBody(pollLimit).leniently().forAllHosts()
 }
 
 func (s *Server) poll(c *call, in *api.Poll) (*api.PollResponse, error) {
-	topic := s.config.Topics[c.path("topic")]
-	if topic == nil {
+	i := slices.IndexFunc(s.config.Topics, func(t poll.Topic) bool { return t.Name == c.path("topic") })
+	if i < 0 {
 		return nil, api.NotFound.Errorf("cannot poll %q: this controller has no such topic", c.path("topic"))
 	}
 	if len(in.Status) > statusLimit && c.path("topic") != workload.Topic {
 		return nil, api.Invalid.Errorf("cannot poll %q: the status exceeds %d bytes", c.path("topic"), statusLimit)
 	}
-	return topic.Serve(c.ctx, c.caller.ID, in)
+	return s.config.Topics[i].Serve(c.ctx, c.caller.ID, in)
 }

@@ -4,45 +4,43 @@ import (
 	"net/http"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/recovery"
 	"roost/appliance/store"
 )
 
-// quorumRecoveryRoutes let the holder of the root key continue a site with one controller.
-func (s *Server) quorumRecoveryRoutes() []route {
+type recoveryAPI struct {
+	manager *recovery.Manager
+	store   *store.Store
+}
+
+// QuorumRecoveryRoutes let the holder of the root key continue a site with one controller.
+func QuorumRecoveryRoutes(m *recovery.Manager, s *store.Store) Routes {
+	a := recoveryAPI{m, s}
 	get, post := http.MethodGet, http.MethodPost
-	return []route{
-		on(get, "/v1/site/quorum", rootHolder, "showQuorum", s.quorumState).allowStale(),
-		on(post, "/v1/site/quorum/recover", rootHolder, "recoverQuorum", s.recoverQuorum).
+	routes := Routes{
+		on(get, "/v1/site/quorum", rootHolder, "showQuorum", a.quorumState).allowStale(),
+		on(post, "/v1/site/quorum/recover", rootHolder, "recoverQuorum", a.recoverQuorum).
 			audited("make controller the only one").withDryRun().allowStale(),
-		on(post, "/v1/node/sightings", node, "reportSightings", s.reportSightings).
+		on(post, "/v1/node/sightings", node, "reportSightings", a.reportSightings).
 			audited("report sightings").leniently().allowStale().forAllHosts(),
 	}
-}
-
-func errNoRecovery() error {
-	return api.Conflict.Errorf("cannot do this: this server is not an installed controller")
-}
-
-func (s *Server) quorumState(c *call, _ *nothing) (*api.QuorumState, error) {
-	if s.config.Recovery == nil {
-		return nil, errNoRecovery()
+	for i := range routes {
+		routes[i].seedError = api.Conflict.Errorf("cannot do this: this server is not an installed controller")
 	}
-	return s.config.Recovery.State(c.ctx)
+	return routes
 }
 
-func (s *Server) recoverQuorum(c *call, in *api.QuorumRecovery) (*api.QuorumChecks, error) {
-	if s.config.Recovery == nil {
-		return nil, errNoRecovery()
-	}
-	return s.config.Recovery.Recover(c.ctx, c.by, in)
+func (a recoveryAPI) quorumState(c *call, _ *nothing) (*api.QuorumState, error) {
+	return a.manager.State(c.ctx)
 }
 
-func (s *Server) reportSightings(c *call, in *api.Sightings) (*api.WantedSightings, error) {
-	if s.config.Recovery == nil {
-		return nil, errNoRecovery()
-	}
+func (a recoveryAPI) recoverQuorum(c *call, in *api.QuorumRecovery) (*api.QuorumChecks, error) {
+	return a.manager.Recover(c.ctx, c.by, in)
+}
+
+func (a recoveryAPI) reportSightings(c *call, in *api.Sightings) (*api.WantedSightings, error) {
 	from := &api.Host{ID: c.caller.ID, Name: c.caller.ID}
-	err := s.config.Store.LocalView(c.ctx, func(tx *store.Tx) error {
+	err := a.store.LocalView(c.ctx, func(tx *store.Tx) error {
 		if h := store.Hosts().Peek(tx, from.ID); h != nil {
 			from.Name = h.Name
 		}
@@ -51,5 +49,5 @@ func (s *Server) reportSightings(c *call, in *api.Sightings) (*api.WantedSightin
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Recovery.Report(c.ctx, from, in)
+	return a.manager.Report(c.ctx, from, in)
 }

@@ -11,28 +11,23 @@ import (
 
 func (s *Server) registryRoutes() []route {
 	return []route{
-		on(http.MethodGet, "/v1/registry/images", reader, "listRegistryImages", s.registryImages).activeOnly(),
+		on(http.MethodGet, "/v1/registry/images", reader, "listRegistryImages", s.registryImages).activeOnly().
+			onController(),
 		on(http.MethodDelete, "/v1/registry/images/{image}", operator, "deleteRegistryImage", s.deleteRegistryImage).
-			audited("delete image"),
+			audited("delete image").onController(),
 	}
 }
 
 func (s *Server) registryImages(c *call, _ *nothing) (*api.RegistryImages, error) {
-	if s.config.Images == nil {
-		return nil, errNoBackups
-	}
-	return s.config.Images.List(c.ctx)
+	return s.config.Controller.Images.List(c.ctx)
 }
 
 func (s *Server) deleteRegistryImage(c *call, _ *nothing) (nothing, error) {
-	if s.config.Images == nil {
-		return nothing{}, errNoBackups
-	}
-	return nothing{}, s.config.Images.Delete(c.ctx, c.by, c.path("image"))
+	return nothing{}, s.config.Controller.Images.Delete(c.ctx, c.by, c.path("image"))
 }
 
 func (s *Server) servesImages(r *http.Request) bool {
-	return s.config.Images != nil && registry.Serves(r.URL.Path)
+	return s.config.Controller != nil && registry.Serves(r.URL.Path)
 }
 
 // serveImages protects the registry of container images: hosts pull, controllers replicate, and admins push. A push
@@ -63,11 +58,11 @@ func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 		s.recordDenial(c, err)
 		rest.Fail(recorder, err)
 	case isReplica:
-		s.config.Images.ServeReplica(w, c.request)
+		s.config.Controller.Images.ServeReplica(w, c.request)
 	case need == node:
-		s.config.Images.ServePull(w, c.request)
+		s.config.Controller.Images.ServePull(w, c.request)
 	default:
-		s.config.Images.ServePush(recorder, c.request, c.by)
+		s.config.Controller.Images.ServePush(recorder, c.request, c.by)
 	}
 	if recorder.status >= 400 && c.caller.Kind == "operator" && !isRead {
 		if _, record := s.refusals.detail(c.by.Name, "", s.config.Now()); record {

@@ -3,7 +3,7 @@ package server
 import (
 	"context"
 	"net/http"
-	"slices"
+	"reflect"
 
 	"roost/appliance/rest"
 	"roost/appliance/store"
@@ -19,24 +19,12 @@ type route struct {
 	stale  bool   // it is also served without quorum
 	active bool   // only the active controller serves it, although it changes nothing
 	kind   string // kind of the records that it returns, if they can be watched
-}
 
-// table returns all routes. Each resource defines its routes in its own file.
-func (s *Server) table() []route {
-	routes := slices.Concat(
-		s.siteRoutes(), s.controllerRoutes(), s.backupRoutes(), s.groupRoutes(),
-		s.siteConfigRoutes(), s.operatorRoutes(), s.certificateRoutes(), s.sessionRoutes(), s.secretRoutes(),
-		s.enrollmentRoutes(), s.hostRoutes(), s.encryptionRoutes(), s.fenceRoutes(), s.bmcRoutes(), s.journalRoutes(),
-		s.alarmRoutes(), s.receiverRoutes(), s.metricRoutes(), s.componentRoutes(), s.releaseRoutes(), s.updateRoutes(),
-		s.recordRoutes(), s.usageRoutes(), s.dumpRoutes(), s.fleetRoutes(), s.volumeRoutes(), s.verificationRoutes(),
-		s.registryRoutes(), s.vmImageRoutes(), s.vmRoutes(), s.vmImportRoutes(), s.dataBackupRoutes(),
-		s.transferRoutes(), s.quorumRecoveryRoutes(),
-		[]route{s.workloadRoute(), s.firewallRoute(), s.pollRoute(), s.openAPIRoute()},
-	)
-	for i, r := range routes {
-		routes[i] = r.withDefaults()
-	}
-	return routes
+	auditsErrors bool // the errors of its stream are audited like those of a typed handler
+
+	needsController bool  // its handler uses [Config.Controller]
+	seedError       error // response of a seed, if it does not have the route's manager; nil: errSeed
+	seedResult      any   // replaces that error; may be nil
 }
 
 // nothing is the type of an absent body.
@@ -50,6 +38,21 @@ func on[In, Out any](method, path string, need access, id string, f func(c *call
 // onStream returns a route whose handler reads the request and writes the response itself.
 func onStream(method, path string, need access, id string, f func(*call, http.ResponseWriter) error) route {
 	return route{Route: rest.OnStream(method, path, id, f), access: need}
+}
+
+// onUpload returns a route whose handler reads a body of the given content type itself, and returns JSON.
+func onUpload[Out any](method, path string, need access, id, media string, f func(*call) (Out, error)) route {
+	r := onStream(method, path, need, id, func(c *call, w http.ResponseWriter) error {
+		out, err := f(c)
+		if err == nil {
+			rest.WriteJSON(w, out)
+		}
+		return err
+	})
+	r.Consumes = media
+	r.Out = reflect.TypeFor[Out]()
+	r.auditsErrors = true
+	return r
 }
 
 // The next five functions adapt methods of managers to handlers; name is the path parameter that identifies the

@@ -18,35 +18,20 @@ type Secrets interface {
 	Dismiss(context.Context, store.Actor) (*api.SecretsStatus, error)
 }
 
-var errNoSecrets error = api.Conflict.Errorf("cannot manage secrets: the site has no controller yet")
-
-func (s *Server) secretRoutes() []route {
-	return []route{
-		on(http.MethodGet, "/v1/site/secrets", reader, "getSecretsStatus", s.secretsStatus),
-		on(http.MethodPost, "/v1/site/secrets/rotate", admin, "rotateSecrets", s.rotateSecrets).
-			audited("rotate secrets").withDryRun(),
-		on(http.MethodPost, "/v1/site/secrets/dismiss", admin, "dismissSecretExposures", s.dismissExposures).
-			audited("dismiss exposure of secrets"),
+// SecretRoutes returns the routes that rotate secrets.
+func SecretRoutes(m Secrets) Routes {
+	status := func(c *call, _ *nothing) (*api.SecretsStatus, error) { return m.Status(c.ctx) }
+	rotate := func(c *call, in *api.SecretRotationRequest) (*api.SecretsStatus, error) {
+		return m.Start(c.ctx, c.by, in)
 	}
-}
-
-func (s *Server) secretsStatus(c *call, _ *nothing) (*api.SecretsStatus, error) {
-	if s.config.Secrets == nil {
-		return &api.SecretsStatus{}, nil
+	dismiss := func(c *call, _ *nothing) (*api.SecretsStatus, error) { return m.Dismiss(c.ctx, c.by) }
+	read := on(http.MethodGet, "/v1/site/secrets", reader, "getSecretsStatus", status)
+	read.seedResult = &api.SecretsStatus{}
+	return Routes{
+		read,
+		on(http.MethodPost, "/v1/site/secrets/rotate", admin, "rotateSecrets", rotate).
+			audited("rotate secrets").withDryRun().seedCannot("manage secrets"),
+		on(http.MethodPost, "/v1/site/secrets/dismiss", admin, "dismissSecretExposures", dismiss).
+			audited("dismiss exposure of secrets").seedCannot("manage secrets"),
 	}
-	return s.config.Secrets.Status(c.ctx)
-}
-
-func (s *Server) rotateSecrets(c *call, in *api.SecretRotationRequest) (*api.SecretsStatus, error) {
-	if s.config.Secrets == nil {
-		return nil, errNoSecrets
-	}
-	return s.config.Secrets.Start(c.ctx, c.by, in)
-}
-
-func (s *Server) dismissExposures(c *call, _ *nothing) (*api.SecretsStatus, error) {
-	if s.config.Secrets == nil {
-		return nil, errNoSecrets
-	}
-	return s.config.Secrets.Dismiss(c.ctx, c.by)
 }

@@ -42,15 +42,10 @@ import (
 	"golang.org/x/net/netutil"
 
 	"roost/appliance/api"
+	"roost/appliance/api/poll"
 	"roost/appliance/backup"
-	"roost/appliance/backup/data"
-	"roost/appliance/backup/dump"
 	"roost/appliance/component"
-	"roost/appliance/component/openstack/vm"
-	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/registry"
-	"roost/appliance/component/volume/repair"
-	"roost/appliance/component/workload"
 	"roost/appliance/console"
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/config/firewall"
@@ -60,13 +55,9 @@ import (
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
-	"roost/appliance/manager/host/encryption"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
-	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/quorum"
-	"roost/appliance/manager/service/recovery"
-	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/rest"
 	"roost/appliance/store"
@@ -79,7 +70,8 @@ const (
 	clientTimeout  = 10 * time.Second // for a slow client to send its headers or read one part of a response
 )
 
-// Config configures a server. Registry, Backups, Restored, SeedBackup, CertDir, Now and Log are optional.
+// Config configures a server. It names only the managers that several resources share. Any other manager supplies its
+// [Routes] and its topic.
 type Config struct {
 	Store      *store.Store
 	Authority  *trust.Authority
@@ -89,47 +81,41 @@ type Config struct {
 	Host       *host.Manager
 	Software   *software.Manager
 	Components *component.Manager
-	Fences     *fence.Manager
 	Journal    *journal.Manager
 	BMCs       *bmc.Manager
-	Groups     *group.Manager // nil: service groups are read-only
 	Firewall   *firewall.Manager
-	Workloads  *workload.Manager
-	VMs        *vm.Manager
-	Repairs    *repair.Manager
-	Encryption *encryption.Manager
-	Images     *registry.Registry // nil on a seed
-	VMImages   *vmimage.Manager
-	Data       *data.Manager
-	Verifier   *verify.Manager
 	Usage      *usage.Manager
 	Faults     *fault.Manager
 	Messages   *notify.Manager
 	Depot      software.Depot
-	Backups    *backup.Manager   // nil on a seed
-	Dumps      *dump.Manager     // nil on a seed
-	Quorum     *quorum.Manager   // nil on a seed
-	Recovery   *recovery.Manager // nil on a seed
-	Topics     map[string]Topic  // by name
-	Ceph       Ceph              // nil on a seed
-	Secrets    Secrets           // nil on a seed
-	Fleet      Fleet             // nil on a seed
-	Setup      BackupSetup       // nil on a seed
-	Calls      net.Listener      // connections that arrive through the hub; may be nil
+
+	Routes     Routes // of the other managers; the server refuses the missing ones, as on a seed
+	Topics     []poll.Topic
+	Controller *Controller // nil on a seed
+
 	// Packages returns the packages of a release in this controller's depot. It may be nil.
 	Packages func(context.Context, images.Digest) ([]api.ReleasePackage, error)
-	// Operations returns the changes of components that are in progress. It is nil on a seed.
+	// SeedBackup writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
+	SeedBackup func(w io.Writer, to crypto.PublicKey) error
+	Registry   http.Handler     // OCI distribution API at /v2/; nil: none
+	Addresses  []net.IP         // added to the server's certificate, besides its fixed name
+	CertDir    trust.Dir        // stores that certificate; nil: each start issues a new one
+	Now        func() time.Time // may be nil
+	Log        *slog.Logger     // may be nil
+}
+
+// Controller has the shared parts that only an installed controller has. All are required.
+type Controller struct {
+	Backups *backup.Manager
+	Quorum  *quorum.Manager
+	Fences  *fence.Manager
+	Images  *registry.Registry
+	Calls   net.Listener // connections that arrive through the hub
+	// Operations returns the changes of components that are in progress.
 	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.
 	Activate func(context.Context, store.Actor, *api.Handover) (*api.Handover, error)
 	Restored func() // called when a restored store is ready
-	// SeedBackup writes the backup from which a seed's new controller starts, encrypted for a key; nil: none.
-	SeedBackup func(w io.Writer, to crypto.PublicKey) error
-	Registry   http.Handler // OCI distribution API at /v2/; nil: none
-	Addresses  []net.IP     // added to the server's certificate, besides its fixed name
-	CertDir    trust.Dir    // stores that certificate; nil: each start issues a new one
-	Now        func() time.Time
-	Log        *slog.Logger
 }
 
 // Server serves the API.

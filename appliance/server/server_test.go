@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -31,6 +32,7 @@ import (
 	"roost/appliance/manager/host/encryption"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service/fence"
+	"roost/appliance/manager/service/group"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/manager/software"
 	"roost/appliance/rest"
@@ -55,6 +57,9 @@ type office struct {
 	handler http.Handler
 	store   *store.Store
 	callers map[string]*tls.ConnectionState
+
+	repairs   *repair.Manager
+	workloads *workload.Manager
 }
 
 func newOffice(t *testing.T) *office {
@@ -112,30 +117,40 @@ func newOffice(t *testing.T) *office {
 		t.Fatal(err)
 	}
 	registry := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.WriteHeader(http.StatusOK) })
+	configs := config.New(config.Config{Store: s})
+	hostManager := host.New(host.Config{Store: s})
+	enrollment := enroll.New(enroll.Config{Store: s, Authority: root, Depot: emptyDepot{}})
+	graphs := usage.New(usage.Config{Store: s})
+	vms := vm.New(vm.Config{Store: s})
+	vmImages := vmimage.New(vmimage.Config{
+		Importer: &vmimage.Importer{Dir: t.TempDir()},
+		Connect: func(context.Context) (*vmimage.Cloud, error) {
+			return nil, api.Conflict.Errorf("the site does not run OpenStack")
+		},
+	})
+	o.repairs = repair.New(s)
+	o.workloads = workload.New(s)
 	o.server = New(Config{
 		Store: s, Authority: root, Depot: emptyDepot{}, Registry: registry,
-		Configs:  config.New(config.Config{Store: s}),
+		Configs: configs, Enroll: enrollment, Host: hostManager, Usage: graphs,
 		BMCs:     bmc.New(bmc.Config{Store: s}),
-		Fences:   fence.New(fence.Config{Store: s}),
 		Trust:    trust.New(s, root),
-		Enroll:   enroll.New(enroll.Config{Store: s, Authority: root, Depot: emptyDepot{}}),
-		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: emptyDepot{}}),
 		Faults:   fault.New(fault.Config{Store: s}),
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
-
-		Firewall:   firewall.New(s, nil),
-		Encryption: &encryption.Manager{Store: s},
-		Workloads:  workload.New(s), Repairs: repair.New(s), VMs: vm.New(vm.Config{Store: s}),
-		VMImages: vmimage.New(vmimage.Config{
-			Importer: &vmimage.Importer{Dir: t.TempDir()},
-			Connect: func(context.Context) (*vmimage.Cloud, error) {
-				return nil, api.Conflict.Errorf("the site does not run OpenStack")
-			},
-		}),
-		Usage: usage.New(usage.Config{Store: s}), Verifier: verify.New(verify.Config{Store: s}),
-		Data: data.New(data.Config{Store: s, Site: config.New(config.Config{Store: s}).Site}),
+		Firewall: firewall.New(s, nil),
+		Routes: slices.Concat(
+			GroupRoutes(group.New(group.Config{Store: s})),
+			FenceRoutes(fence.New(fence.Config{Store: s})),
+			EncryptionRoutes(&encryption.Manager{Store: s}, hostManager, enrollment),
+			WorkloadRoutes(o.workloads),
+			VolumeRoutes(o.repairs),
+			VMRoutes(vms, graphs),
+			VMImageRoutes(vmImages, vms),
+			VerificationRoutes(verify.New(verify.Config{Store: s})),
+			DataBackupRoutes(data.New(data.Config{Store: s, Site: configs.Site})),
+		),
 	})
 	o.handler = o.server.Handler()
 	return o

@@ -9,8 +9,8 @@ import (
 // siteServices probes the store's members only without quorum, because that takes a second while one is unreachable.
 func (s *Server) siteServices(c *call, _ *nothing) (out *api.SiteServices, err error) {
 	var status *api.StoreStatus
-	if s.config.Quorum != nil && s.lostQuorum(c.ctx) {
-		if status, err = s.config.Quorum.Status(c.ctx); err != nil {
+	if s.config.Controller != nil && s.lostQuorum(c.ctx) {
+		if status, err = s.config.Controller.Quorum.Status(c.ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -23,8 +23,8 @@ func (s *Server) siteServices(c *call, _ *nothing) (out *api.SiteServices, err e
 
 func (s *Server) servicesOf(tx *store.Tx, model *redundancy.Model) api.SiteServices {
 	out := api.SiteServices{Services: model.Services(), Addresses: model.Addresses(), Placement: store.Placement(tx)}
-	if s.config.Operations != nil {
-		out.Operations = s.config.Operations(tx)
+	if s.config.Controller != nil {
+		out.Operations = s.config.Controller.Operations(tx)
 	}
 	return out
 }

@@ -11,28 +11,28 @@ import (
 
 // transferRoutes move disks between hosts and the active controller, for backups of data. Each transfer is bound to an
 // order for the calling host.
-func (s *Server) transferRoutes() []route {
+func (a dataAPI) transferRoutes() []route {
 	const path = "/v1/node/disks"
 	return []route{
-		onStream(http.MethodPut, path, node, "uploadDisks", s.receiveDisks).
+		onStream(http.MethodPut, path, node, "uploadDisks", a.receiveDisks).
 			audited("upload disks").reads("id").consuming(rest.Bytes).forAllHosts(),
-		onStream(http.MethodGet, path, node, "downloadDisks", s.sendDisks).
+		onStream(http.MethodGet, path, node, "downloadDisks", a.sendDisks).
 			reads("id").producing(rest.Bytes).activeOnly().forAllHosts(),
 	}
 }
 
-func (s *Server) receiveDisks(c *call, w http.ResponseWriter) error {
-	err := s.config.Data.Receive(c.caller.ID, c.request.URL.Query().Get("id"), &peer{w: w, body: c.request.Body})
+func (a dataAPI) receiveDisks(c *call, w http.ResponseWriter) error {
+	err := a.manager.Receive(c.caller.ID, c.request.URL.Query().Get("id"), &peer{w: w, body: c.request.Body})
 	if err == nil {
 		w.WriteHeader(http.StatusNoContent)
 	}
 	return err
 }
 
-func (s *Server) sendDisks(c *call, w http.ResponseWriter) error {
+func (a dataAPI) sendDisks(c *call, w http.ResponseWriter) error {
 	w.Header().Set("Content-Type", rest.Bytes)
 	host := &peer{w: w}
-	if err := s.config.Data.Send(c.caller.ID, c.request.URL.Query().Get("id"), host); !host.written {
+	if err := a.manager.Send(c.caller.ID, c.request.URL.Query().Get("id"), host); !host.written {
 		return err
 	}
 	return nil // after a failure, the stream has no trailer

@@ -3,54 +3,50 @@ package server
 import (
 	"context"
 	"net/http"
-	"reflect"
 	"strconv"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack/vm"
+	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/rest"
 )
 
-func (s *Server) vmImageRoutes() []route {
+type vmImageAPI struct {
+	images *vmimage.Manager
+	vms    *vm.Manager
+}
+
+// VMImageRoutes returns the routes of the images of VMs.
+func VMImageRoutes(m *vmimage.Manager, vms *vm.Manager) Routes {
+	a := vmImageAPI{m, vms}
 	const all, one = "/v1/vm-images", "/v1/vm-images/{image}"
-	m := s.config.VMImages
-	write := onStream(http.MethodPut, one+"/file", operator, "writeVMImage", nil).
-		audited("write vm image").reads("offset").consuming(rest.Bytes)
-	write.Out = reflect.TypeFor[api.VMImage]()
-	write.Stream = func(c *call, w http.ResponseWriter) error {
-		image, err := s.writeVMImage(c)
-		if err != nil {
-			s.refuse(c, write, w, err)
-			return nil
-		}
-		rest.WriteJSON(w, image)
-		return nil
-	}
-	return []route{
+	return Routes{
 		on(http.MethodGet, all, reader, "listVMImages", list(m.List)).activeOnly(),
 		on(http.MethodPost, all, operator, "addVMImage", submit(m.Add)).audited("add vm image"),
 		on(http.MethodGet, one, reader, "showVMImage", show("image", m.Get)).activeOnly(),
-		on(http.MethodDelete, one, operator, "removeVMImage", s.removeVMImage).audited("remove vm image"),
-		write,
+		on(http.MethodDelete, one, operator, "removeVMImage", a.removeVMImage).audited("remove vm image"),
+		onUpload(http.MethodPut, one+"/file", operator, "writeVMImage", rest.Bytes, a.writeVMImage).
+			audited("write vm image").reads("offset"),
 	}
 }
 
-func (s *Server) writeVMImage(c *call) (*api.VMImage, error) {
+func (a vmImageAPI) writeVMImage(c *call) (*api.VMImage, error) {
 	offset, err := strconv.ParseInt(c.request.URL.Query().Get("offset"), 10, 64)
 	if err != nil {
 		return nil, api.Invalid.Errorf("cannot read request: the query parameter offset must be a number of bytes")
 	}
-	return s.config.VMImages.Write(c.path("image"), offset, c.request.Body)
+	return a.images.Write(c.path("image"), offset, c.request.Body)
 }
 
-func (s *Server) removeVMImage(c *call, _ *nothing) (nothing, error) {
-	image, err := s.config.VMImages.Get(c.ctx, c.path("image"))
+func (a vmImageAPI) removeVMImage(c *call, _ *nothing) (nothing, error) {
+	image, err := a.images.Get(c.ctx, c.path("image"))
 	if err == nil {
-		err = refuseSnapshot(c.ctx, image, s.config.VMs.Show)
+		err = refuseSnapshot(c.ctx, image, a.vms.Show)
 	}
 	if err != nil {
 		return nothing{}, err
 	}
-	return nothing{}, s.config.VMImages.Remove(c.ctx, c.by, image.ID)
+	return nothing{}, a.images.Remove(c.ctx, c.by, image.ID)
 }
 
 // refuseSnapshot returns an error if an image is a snapshot of a VM that may still exist. Only the VM's own operation

@@ -2,7 +2,6 @@ package server
 
 import (
 	"net/http"
-	"reflect"
 	"strconv"
 
 	"roost/appliance/api"
@@ -10,24 +9,15 @@ import (
 	"roost/appliance/rest"
 )
 
-func (s *Server) vmImportRoutes() []route {
+func vmImportRoutes(m *vm.Manager) []route {
 	const all, one = "/v1/vm-imports", "/v1/vm-imports/{operation}"
-	m := s.config.VMs
-	write := onStream(http.MethodPut, one+"/disks/{disk}", operator, "writeChunkOfImportedDisk", nil).
-		audited(vm.ActionWriteDisk).reads("chunk").consuming(rest.Bytes)
-	write.Out = reflect.TypeFor[api.VMChunks]()
-	write.Stream = func(c *call, w http.ResponseWriter) error {
-		var out *api.VMChunks
+	const disk = one + "/disks/{disk}"
+	write := func(c *call) (*api.VMChunks, error) {
 		at, err := chunkOf(c)
-		if err == nil {
-			out, err = m.WriteChunk(c.ctx, at, c.request.Body)
-		}
 		if err != nil {
-			s.refuse(c, write, w, err)
-			return nil
+			return nil, err
 		}
-		rest.WriteJSON(w, out)
-		return nil
+		return m.WriteChunk(c.ctx, at, c.request.Body)
 	}
 	digests := func(c *call, _ *nothing) (*api.VMChunks, error) {
 		at, err := chunkOf(c)
@@ -39,9 +29,10 @@ func (s *Server) vmImportRoutes() []route {
 	return []route{
 		on(http.MethodPost, all, operator, "importVM", submit(m.Import)).audited(vm.ActionCreate).withDryRun(),
 		// Digests reveal a disk's content to those who can guess it.
-		on(http.MethodGet, write.Path, operator, "listChunksOfImportedDisk", digests).reads("chunk").activeOnly().
+		on(http.MethodGet, disk, operator, "listChunksOfImportedDisk", digests).reads("chunk").activeOnly().
 			audited("read digests of imported disk"),
-		write,
+		onUpload(http.MethodPut, disk, operator, "writeChunkOfImportedDisk", rest.Bytes, write).
+			audited(vm.ActionWriteDisk).reads("chunk"),
 		on(http.MethodPost, one+"/commit", operator, "commitVMImport", change("operation", m.Commit)).
 			audited(vm.ActionCommit),
 	}

@@ -19,13 +19,13 @@ import (
 const screenPing = 30 * time.Second
 
 // vmScreen relays between a WebSocket and the VNC server of a VM.
-func (s *Server) vmScreen(c *call, w http.ResponseWriter) error {
+func (a vmAPI) vmScreen(c *call, w http.ResponseWriter) error {
 	if err := checkUpgrade(c.request); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	screen, err := s.config.VMs.Screen(ctx, c.by, c.path("vm"))
+	screen, err := a.vms.Screen(ctx, c.by, c.path("vm"))
 	if err != nil {
 		return err
 	}

@@ -6,27 +6,34 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/manager/fault/usage"
 	"roost/appliance/rest"
 	"roost/appliance/store"
 )
 
-func (s *Server) vmRoutes() []route {
+type vmAPI struct {
+	vms   *vm.Manager
+	usage *usage.Manager
+}
+
+// VMRoutes returns the routes of VMs, their operations and their imports.
+func VMRoutes(m *vm.Manager, usage *usage.Manager) Routes {
 	const (
 		get, post, remove = http.MethodGet, http.MethodPost, http.MethodDelete
 		one, operations   = "/v1/vms/{vm}", "/v1/vm-operations"
 	)
-	m := s.config.VMs
+	a := vmAPI{m, usage}
 	history := func(c *call, _ *nothing) (*api.VMOperations, error) {
 		return m.Operations(c.ctx, c.request.URL.Query().Get("vm"))
 	}
-	return []route{
+	routes := Routes{
 		// A standby controller could not generate the secrets of OpenStack.
 		on(get, "/v1/vms", reader, "listVMs", list(m.List)).activeOnly(),
 		on(get, one, reader, "showVM", show("vm", m.Show)).activeOnly(),
 		// Guests print passwords.
 		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).audited("read serial log of VM").activeOnly(),
-		on(get, one+"/graphs", reader, "showGraphsOfVM", s.vmGraphs).reads("period").activeOnly(),
-		onStream(get, one+"/screen", operator, "openScreenOfVM", s.vmScreen).
+		on(get, one+"/graphs", reader, "showGraphsOfVM", a.vmGraphs).reads("period").activeOnly(),
+		onStream(get, one+"/screen", operator, "openScreenOfVM", a.vmScreen).
 			auditedByHandler(vm.ActionConsole).producing(rest.WebSocket).activeOnly(),
 
 		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * rest.BodyLimit),
@@ -58,14 +65,15 @@ func (s *Server) vmRoutes() []route {
 		on(post, operations+"/{operation}/cancel", operator, "cancelVMOperation", act("operation", m.Cancel)).
 			audited(vm.ActionCancel),
 	}
+	return append(routes, vmImportRoutes(m)...)
 }
 
-func (s *Server) vmGraphs(c *call, _ *nothing) (*api.Graphs, error) {
-	id, err := s.config.VMs.ID(c.ctx, c.path("vm"))
+func (a vmAPI) vmGraphs(c *call, _ *nothing) (*api.Graphs, error) {
+	id, err := a.vms.ID(c.ctx, c.path("vm"))
 	if err != nil {
 		return nil, err
 	}
-	return s.config.Usage.VMGraphs(id, c.request.URL.Query().Get("period"))
+	return a.usage.VMGraphs(id, c.request.URL.Query().Get("period"))
 }
 
 // onPartOfVM adapts a method that takes a VM and the path parameter of one of its parts.

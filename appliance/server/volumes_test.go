@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/poll"
 	"roost/appliance/component/volume/health"
 	"roost/appliance/component/volume/repair"
 	"roost/appliance/spec"
@@ -55,7 +56,7 @@ func (h *repairHost) start(t *testing.T) (stop func()) {
 func TestRepairOfVolume(t *testing.T) {
 	const path, list = "/v1/volumes/kubernetes/pvc-1/repair", "/v1/volumes/repairs"
 	o := newOffice(t)
-	o.server.config.Topics = map[string]Topic{repair.Topic: o.server.config.Repairs}
+	o.server.config.Topics = []poll.Topic{{Name: repair.Topic, Serve: o.repairs.Serve}}
 	want := func(method, path, text string) string {
 		t.Helper()
 		got := o.call("operator", method, path, "").Body.String()
@@ -86,7 +87,7 @@ func TestRepairOfVolume(t *testing.T) {
 	err = errors.Join(err, json.Unmarshal([]byte(first), &result))
 	result.State, result.Output = api.Done, "corrected"
 	status, _ := json.Marshal(result)
-	_, foreign := o.server.config.Repairs.Serve(t.Context(), "another", &api.Poll{Status: status})
+	_, foreign := o.repairs.Serve(t.Context(), "another", &api.Poll{Status: status})
 	if err := errors.Join(err, foreign, h.files.SetRepair(result)); err != nil {
 		t.Fatal(err)
 	}

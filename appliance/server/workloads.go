@@ -7,11 +7,11 @@ import (
 	"roost/appliance/component/workload"
 )
 
-func (s *Server) workloadRoute() route {
-	return on(http.MethodGet, "/v1/workloads", reader, "listWorkloads", s.workloads).reads("host", "kind").activeOnly()
-}
-
-func (s *Server) workloads(c *call, _ *nothing) (*api.Workloads, error) {
-	query := c.request.URL.Query()
-	return s.config.Workloads.List(c.ctx, workload.Filter{Host: query.Get("host"), Kind: query.Get("kind")})
+// WorkloadRoutes returns the route of the inventory of VMs and pods.
+func WorkloadRoutes(m *workload.Manager) Routes {
+	find := func(c *call, _ *nothing) (*api.Workloads, error) {
+		query := c.request.URL.Query()
+		return m.List(c.ctx, workload.Filter{Host: query.Get("host"), Kind: query.Get("kind")})
+	}
+	return Routes{on(http.MethodGet, "/v1/workloads", reader, "listWorkloads", find).reads("host", "kind").activeOnly()}
 }

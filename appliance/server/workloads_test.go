@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/poll"
 	"roost/appliance/component/workload"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -47,8 +48,8 @@ func TestWorkloads(t *testing.T) {
 	if err := errors.Join(err, o.server.config.Faults.Advance(t.Context())); err != nil {
 		t.Fatal(err)
 	}
-	m := o.server.config.Workloads
-	o.server.config.Topics = map[string]Topic{workload.Topic: m}
+	m := o.workloads
+	o.server.config.Topics = []poll.Topic{m.Topic()}
 	agent := &workload.Agent{
 		Site: podHost{o}, Config: func() *spec.Config { return &spec.Config{} },
 		Sources: map[string]workload.Source{api.Kubernetes: podHost{o}},

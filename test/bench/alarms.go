@@ -54,14 +54,16 @@ func (b *bench) alarms(ctx context.Context) ([]Row, error) {
 
 // storm returns a store in which each host has some alarms, and their manager. The store is that of a site, unless this
 // is nil.
-func (b *bench) storm(ctx context.Context, alarms int, site *control.Config) (*store.Store, *fault.Manager, error) {
+func (b *bench) storm(
+	ctx context.Context, alarms int, site *control.SeedConfig,
+) (*store.Store, *fault.Manager, error) {
 	dir := filepath.Join(b.dir, "alarms")
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, nil, err
 	}
 	if site != nil {
 		site.Dir = dir
-		c, err := control.Open(ctx, *site) // which records the site
+		c, err := control.OpenSeed(ctx, *site) // which records the site
 		if err != nil {
 			return nil, nil, err
 		}

@@ -57,7 +57,7 @@ func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*co
 		return nil, err
 	}
 	anna := images.DigestOf([]byte("anna"))
-	s, faults, err := b.storm(ctx, alarms, &control.Config{
+	s, faults, err := b.storm(ctx, alarms, &control.SeedConfig{
 		Authority: root, Site: api.Site{
 			Name: "bench", Operators: map[images.Digest]string{anna: "anna admin"}, Controllers: controllerURLs(),
 		},
@@ -78,12 +78,14 @@ func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*co
 		Host:     host.New(host.Config{Store: s}),
 		Software: software.New(software.Config{Store: s, Depot: noReleases{}}),
 		Faults:   faults,
-		Fences:   fence.New(fence.Config{Store: s, BMCs: bmcs}),
 		BMCs:     bmcs,
-		Groups:   group.New(group.Config{Store: s}),
 		Messages: notify.New(notify.Config{Store: s}),
 		Journal:  journal.New(s, journal.Limits{}),
 		Usage:    usage.New(usage.Config{Store: s, Dir: graphs}),
+		Routes: slices.Concat(
+			server.FenceRoutes(fence.New(fence.Config{Store: s, BMCs: bmcs})),
+			server.GroupRoutes(group.New(group.Config{Store: s})),
+		),
 	})
 	return &consoleSite{s, site, secret}, nil
 }

@@ -197,7 +197,9 @@ func (m *member) startAgent(log *slog.Logger) error {
 	return nil
 }
 
-func (m *member) runManager(ctx context.Context, _ store.Active) {
+func (m *member) runManager(ctx context.Context, active store.Active) {
+	m.hub.Reset(active.Epoch)
+	defer m.hub.Reset(0)
 	(&reroute.Manager{
 		Polls: m.hub, Store: m.store, Host: m.Name, Handover: m.store.Handover, Log: slog.Default(),
 	}).Run(ctx)

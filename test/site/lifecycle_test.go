@@ -357,7 +357,7 @@ func (l *lab) settled(want api.State) *api.Update {
 }
 
 // assigned asks as a boot server would, after the records have settled.
-func assigned(c *control.Control, n int) pxe.Verdict {
+func assigned(c controlPlane, n int) pxe.Verdict {
 	if err := c.Ensure(context.Background()); err != nil {
 		return pxe.Verdict{Refuse: err.Error()}
 	}

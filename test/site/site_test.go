@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -36,6 +37,7 @@ import (
 	"roost/images/imagestest"
 	"roost/images/release/releasetest"
 	"roost/images/sleep"
+	"roost/pxe"
 	"roost/updater"
 	"roost/updater/slot"
 )
@@ -111,8 +113,15 @@ func (l *lab) advance(d time.Duration) { l.ahead.Add(int64(d)) }
 
 func mac(n int) string { return fmt.Sprintf("52:54:00:00:%02x:%02x", n>>8, n&0xff) }
 
+// controlPlane is that of a seed or of a controller.
+type controlPlane interface {
+	Run(context.Context, net.Listener) error
+	Ensure(context.Context) error
+	Assigner() pxe.Assigner
+}
+
 // serve runs a control plane until stop is called.
-func (l *lab) serve(c *control.Control, address string) (stop func()) {
+func (l *lab) serve(c controlPlane, address string) (stop func()) {
 	l.t.Helper()
 	listener, err := linuxtest.Listen(address)
 	if err != nil {

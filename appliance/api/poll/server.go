@@ -59,8 +59,7 @@ func NewServer[S, O any]() *Server[S, O] {
 	return s
 }
 
-// Reset drops all status and orders, and ends the open requests. A manager calls it with its epoch when its controller
-// becomes active, and with 0 when that ends.
+// Reset drops all status and orders, and ends the open requests. See [Topic].
 func (s *Server[S, O]) Reset(epoch int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -124,3 +124,8 @@ func (m *Manager) whileFrozen(ctx context.Context, name, volume string, do func(
 	}
 	return failure == nil, err
 }
+
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.Polls.Serve, Reset: m.Polls.Reset}
+}

@@ -30,8 +30,6 @@ func (m *Manager) Run(ctx context.Context) error {
 		return nil // another controller is active already
 	}
 	m.activated = time.Now()
-	m.Polls.Reset(epoch)
-	defer m.Polls.Reset(0)
 	var group sync.WaitGroup
 	defer group.Wait()
 	var current *run

@@ -74,17 +74,16 @@ func New(config Config) *Manager {
 
 // Run runs while this controller is active.
 func (m *Manager) Run(ctx context.Context) error {
-	epoch, err := m.config.Store.Epoch(ctx)
-	if err != nil {
-		return nil // another controller is active already
-	}
-	m.polls.Reset(epoch)
 	<-ctx.Done()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.finish(m.last, errors.New("this controller is no longer active"))
-	m.polls.Reset(0)
 	return nil
+}
+
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.Serve, Reset: m.polls.Reset}
 }
 
 // Serve serves a request of [Topic].

@@ -48,6 +48,11 @@ func New(s *store.Store) *Manager {
 	}
 }
 
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.Serve, Reset: m.polls.Reset}
+}
+
 // Serve serves a request of [Topic]. Only a host that was queried may send lists, which can be large.
 func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
 	if _, queried := m.queried.Load(host); !queried {
@@ -58,15 +63,9 @@ func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.Po
 
 // Run runs while this controller is active.
 func (m *Manager) Run(ctx context.Context) error {
-	epoch, err := m.store.Epoch(ctx)
-	if err != nil {
-		return nil // another controller is active already
-	}
-	m.polls.Reset(epoch)
 	m.active.Store(true)
 	<-ctx.Done()
 	m.active.Store(false)
-	m.polls.Reset(0)
 	return nil
 }
 

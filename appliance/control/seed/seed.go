@@ -57,10 +57,10 @@ type Config struct {
 
 // Open opens the control plane that bootstraps a site's first controller. It enrolls any machine and approves the one
 // that the site file selects. Operators can query it like a controller.
-func Open(ctx context.Context, config Config) (*control.Control, error) { return open(ctx, &config) }
+func Open(ctx context.Context, config Config) (*control.Seed, error) { return open(ctx, &config) }
 
 // open is [Open], and sets config.Dir to the directory that the control plane uses.
-func open(ctx context.Context, config *Config) (*control.Control, error) {
+func open(ctx context.Context, config *Config) (*control.Seed, error) {
 	root, err := trust.OpenAuthority([]byte(config.Site.Root), config.RootKey)
 	if err != nil {
 		return nil, err
@@ -81,10 +81,10 @@ func open(ctx context.Context, config *Config) (*control.Control, error) {
 			return nil, err
 		}
 	}
-	return control.Open(ctx, control.Config{
+	return control.OpenSeed(ctx, control.SeedConfig{
 		Dir: config.Dir, Depot: config.Depot, Authority: root, Site: site, Registry: "https://" + config.Address,
 		Addresses: []net.IP{net.ParseIP(address)}, Now: config.Now, Log: config.Log,
-		SeedBackup: handover,
+		Backup: handover,
 		Enroll: enroll.Config{
 			Limits: config.Limits, Restore: handover != nil, Auto: config.approve,
 			Configure: func(tx *store.Tx, host string) *spec.Config {
@@ -97,7 +97,7 @@ func open(ctx context.Context, config *Config) (*control.Control, error) {
 
 // run runs the control plane that [open] has returned. It then deletes its server's key, with which anybody could
 // impersonate the site: the root has signed the certificate, so it cannot be retired.
-func (c *Config) run(ctx context.Context, plane *control.Control, listener net.Listener) error {
+func (c *Config) run(ctx context.Context, plane *control.Seed, listener net.Listener) error {
 	err := plane.Run(ctx, listener)
 	if removeErr := os.Remove(filepath.Join(c.Dir, "tls", "server.pem")); !errors.Is(removeErr, os.ErrNotExist) {
 		return errors.Join(err, removeErr)

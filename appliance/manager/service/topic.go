@@ -28,9 +28,9 @@ type push struct {
 	Placement *api.Placement `json:"placement,omitempty"` // absent if it has no isolation
 }
 
-// Serve serves a request of [Topic].
-func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
-	return m.polls.Serve(ctx, host, in)
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.polls.Serve, Reset: m.polls.Reset}
 }
 
 // RunTopic publishes placements, and reconciles when a stage is complete. It runs on the active controller.
@@ -40,18 +40,13 @@ func (m *Manager) RunTopic(ctx context.Context, log *slog.Logger) error {
 			log.Warn("cannot exchange the isolations of fenced hosts; retrying", "error", err)
 		}
 	}
-	defer m.polls.Reset(0)
 	var publisher sync.WaitGroup
 	defer publisher.Wait()
 	publisher.Go(func() {
-		var last int64
 		m.config.Store.Follow(ctx, []string{"placement"}, 0, time.Minute, func(ctx context.Context) {
 			epoch, err := m.config.Store.Epoch(ctx)
 			if err == nil {
-				if epoch != last {
-					m.polls.Reset(epoch)
-				}
-				last, err = epoch, m.publish(ctx, epoch)
+				err = m.publish(ctx, epoch)
 			}
 			check(err)
 		})

@@ -52,7 +52,7 @@ func TestMembership(t *testing.T) {
 	defer s.Close()
 	m, applied := New(s, nil), make(chan []string, 99)
 	a.Site = siteFunc(func(ctx context.Context, in *api.Poll) (*api.PollResponse, error) {
-		return m.Serve(ctx, "a", in)
+		return m.Topic().Serve(ctx, "a", in)
 	})
 	a.Reconcile = func(string, []api.Condition) {
 		var loaded api.FirewallStatus

@@ -36,19 +36,13 @@ func New(s *store.Store, ports []images.Port) *Manager {
 	}
 }
 
-// Serve serves a request of [Topic].
-func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
-	return m.polls.Serve(ctx, host, in)
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.polls.Serve, Reset: m.polls.Reset}
 }
 
 // Run runs while this controller is active.
 func (m *Manager) Run(ctx context.Context) error {
-	epoch, err := m.store.Epoch(ctx)
-	if err != nil {
-		return nil // another controller is active already
-	}
-	m.polls.Reset(epoch)
-	defer m.polls.Reset(0)
 	defer m.publish(Members{}, nil)
 	kinds := []string{"host", "config", "vote", "siteconfig"}
 	m.store.Follow(ctx, kinds, time.Second, time.Minute, func(ctx context.Context) {

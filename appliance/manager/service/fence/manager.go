@@ -60,19 +60,16 @@ func New(config Config) *Manager {
 	}
 }
 
+// Topic returns the site's end of [api.GuardTopic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: api.GuardTopic, Serve: m.Polls.Serve, Reset: m.Polls.Reset}
+}
+
 // Run reconciles until ctx ends, which it must when this controller is no longer active.
 func (m *Manager) Run(ctx context.Context) error {
-	epoch, err := m.config.Store.Epoch(ctx)
-	for ; err != nil; epoch, err = m.config.Store.Epoch(ctx) {
-		if !sleep.For(ctx, time.Second) {
-			return nil
-		}
-	}
 	m.mu.Lock()
 	clear(m.tracker.hosts)
 	m.mu.Unlock()
-	m.Polls.Reset(epoch)
-	defer m.Polls.Reset(0)
 	defer m.actions.Wait()
 	for sleep.For(ctx, busyInterval) {
 		busy, err := m.ensure(ctx)

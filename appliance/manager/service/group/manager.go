@@ -54,9 +54,9 @@ func New(config Config) *Manager {
 	return &Manager{config: config, polls: poll.NewServer[hostStatus, hostOrders](), changed: make(chan struct{}, 1)}
 }
 
-// Serve serves a host's request for [Topic].
-func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.PollResponse, error) {
-	return m.polls.Serve(ctx, host, in)
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.polls.Serve, Reset: m.polls.Reset}
 }
 
 // Guarded returns, by host ID, the groups with an exclusive instance there that another host could take over.
@@ -76,7 +76,6 @@ func Guarded(tx *store.Tx) map[string][]string {
 func (m *Manager) Run(ctx context.Context) error {
 	var watches sync.WaitGroup
 	defer watches.Wait()
-	defer m.polls.Reset(0)
 	defer m.term.Store(nil)
 	watch := func(every time.Duration, kinds ...string) {
 		watches.Go(func() {
@@ -112,7 +111,6 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 			return false, err
 		}
 		epoch := cmp.Or(active, &store.Active{}).Epoch
-		m.polls.Reset(epoch)
 		m.term.Store(&term{epoch, time.Now()})
 	}
 	var f *facts

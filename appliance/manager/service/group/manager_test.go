@@ -20,7 +20,7 @@ func TestManager(t *testing.T) {
 	t.Cleanup(s.Close)
 	m := New(Config{Store: s, Log: slog.New(slog.DiscardHandler)})
 	b.background(m.Run)
-	b.run(m.Serve)
+	b.run(m.Topic().Serve)
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
 		for _, n := range newWorld("a", "b").nodes {
 			n.BootID = "boot"

@@ -26,14 +26,13 @@ type Manager struct {
 	Log      *slog.Logger
 }
 
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.Polls.Serve, Reset: m.Polls.Reset}
+}
+
 // Run runs while this controller is active.
 func (m *Manager) Run(ctx context.Context) error {
-	epoch, err := m.Store.Epoch(ctx)
-	if err != nil {
-		return nil // another controller is active already
-	}
-	m.Polls.Reset(epoch)
-	defer m.Polls.Reset(0)
 	var wait sync.WaitGroup
 	defer wait.Wait()
 	wait.Go(func() { m.followFirstNetwork(ctx) })

@@ -15,7 +15,7 @@ func TestIdleManagerIsNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
 		watchdog, rounds := linux.NewWatchdog(time.Now, log), 0
-		m := manager{name: "hourly", every: time.Hour, reconcile: func(ctx context.Context) error {
+		m := loop{name: "hourly", every: time.Hour, reconcile: func(ctx context.Context) error {
 			if rounds++; rounds == 2 {
 				<-ctx.Done()
 			}
