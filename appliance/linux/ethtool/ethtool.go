@@ -1,6 +1,8 @@
 // Package ethtool reads and changes the offloads and Wake-on-LAN of NICs, with the ioctls of linux/ethtool.h.
 //
-// Rejected: the program ethtool, which a recipe may omit, and whose output would have to be parsed with each heartbeat.
+// Rejected: the program ethtool, which a recipe may omit, and whose output would have to be parsed with each heartbeat;
+// github.com/safchain/ethtool 0.7, which clears a buffer of 1 MiB for each read of a feature, and passes its buffers to
+// the kernel as integers, which the runtime does not update if it moves them.
 package ethtool
 
 import (
