@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"roost/images/bytesize"
 )
 
 // Usage has the values of gauges by name. A gauge that was not measured is absent.
@@ -55,14 +57,7 @@ func (u Unit) Format(value float64) string {
 	case BytesPerSecond:
 		return Bytes.Format(value) + "/s"
 	}
-	units := []string{"B", "kB", "MB", "GB", "TB", "PB"}
-	for value >= 999.5 && len(units) > 1 {
-		value, units = value/1000, units[1:]
-	}
-	if value < 9.95 {
-		return fmt.Sprintf("%g %s", math.Round(10*value)/10, units[0])
-	}
-	return fmt.Sprintf("%.0f %s", value, units[0])
+	return bytesize.Decimal(int64(math.Round(value)))
 }
 
 // Gauge describes one value of a [Usage].
