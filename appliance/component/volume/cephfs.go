@@ -17,6 +17,8 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"roost/images/subprocess"
 )
 
 // Volumes in the CephFS data pool are subvolumes: directories with a quota. Pods on any host may write to one at the
@@ -116,11 +118,8 @@ func (c *Cluster) mountShared(ctx context.Context, i image, point string, option
 			return err
 		}
 	}
-	var output bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &output, &output
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("cannot mount volume %s: %w: %s", i, errors.Join(err, ctx.Err()),
-			strings.TrimSpace(output.String()))
+	if err := subprocess.Run(cmd); err != nil {
+		return fmt.Errorf("cannot mount volume %s: %w", i, errors.Join(err, ctx.Err()))
 	}
 	return nil
 }
