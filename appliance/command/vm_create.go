@@ -109,7 +109,8 @@ func readGuestFiles(in *api.VMRequest, key, userData string) (err error) {
 	}
 	if key != "" {
 		text, err := os.ReadFile(key)
-		if in.SSHKey = string(charset.Decode(text)); err == nil && !api.IsSSHKey(in.SSHKey) { // never send a private key
+		in.SSHKey = string(charset.Decode(text))
+		if err == nil && !api.IsSSHKey(in.SSHKey) { // never send a private key
 			err = fmt.Errorf("%s is not one public SSH key; use a file such as id_ed25519.pub, or convert "+
 				"that of PuTTY with ssh-keygen -i", key)
 		}

@@ -101,7 +101,8 @@ const maxRetryAfter = 60 // seconds
 
 func statusError(response *http.Response) error {
 	seconds, _ := strconv.Atoi(response.Header.Get("Retry-After")) // the backoff applies without a number
-	e := &StatusError{Code: response.StatusCode, after: time.Duration(min(max(seconds, 0), maxRetryAfter)) * time.Second}
+	seconds = min(max(seconds, 0), maxRetryAfter)
+	e := &StatusError{Code: response.StatusCode, after: time.Duration(seconds) * time.Second}
 	if e.Code >= 500 || e.Code == http.StatusTooManyRequests || e.Code == http.StatusRequestTimeout {
 		return e
 	}
