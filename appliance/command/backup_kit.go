@@ -21,8 +21,6 @@ import (
 	"roost/images/output"
 )
 
-const kitSuffix = ".kit"
-
 func backupKitCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "kit [FILE]", Short: "Write the recovery kit, which a restore needs besides the root key",
@@ -39,7 +37,7 @@ func backupKitCommand() *cobra.Command {
 				return err
 			}
 			defer site.Close()
-			return needsKitRelease(saveKit(c, own, site, append(args, own.Site+kitSuffix)[0]))
+			return needsKitRelease(saveKit(c, own, site, append(args, own.Site+kit.Suffix)[0]))
 		},
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/backupjob"
 )
 
 func backupRestoreCommand(reader BackupReader) *cobra.Command {
@@ -64,7 +65,7 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return awaitBackupJob(c, site, job)
+		return backupjob.Await(c, site, job)
 	})
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/kit"
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/spec"
@@ -44,7 +45,7 @@ func backupSetupCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		path := cmp.Or(*kitFile, own.Site+kitSuffix)
+		path := cmp.Or(*kitFile, own.Site+kit.Suffix)
 		if err := checkKitPath(path, own); err != nil {
 			return err
 		}

@@ -13,6 +13,8 @@ import (
 	"roost/appliance/backup/kit"
 	"roost/appliance/backup/provenance"
 	"roost/appliance/cli"
+	"roost/appliance/command/configfile"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/spec"
 )
 
@@ -27,7 +29,7 @@ func defineAcceptUnsigned(c *cobra.Command) {
 // unlockRepository returns the repository that a recovery kit, a directory or a site configuration file names, with a
 // password that is known to be the site's.
 func unlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
-	key, _, err := readRootKey(c, keyFile)
+	key, _, err := rootkey.Read(c, keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -49,12 +51,12 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return &api.DataRepository{Target: spec.BackupTarget{Directory: path}}, nil
 	}
-	text, err := readInput(c, path)
+	text, err := configfile.Read(c, path)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the target of the backups: %w", err)
 	}
 	switch k, err := kit.Open(text, key); {
-	case errors.Is(err, kit.ErrNotKit) && filepath.Ext(path) != kitSuffix:
+	case errors.Is(err, kit.ErrNotKit) && filepath.Ext(path) != kit.Suffix:
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", path, err)
 	case k.Backup.Data == nil:
@@ -67,7 +69,7 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 		return &api.DataRepository{Target: *k.Backup.Data.Target(), Password: k.Password}, nil
 	}
 	from := &api.DataRepository{}
-	err = applyInput(c, path, text, "roost site config", func(site *spec.SiteConfig) error {
+	err = configfile.ApplyText(c, path, text, "roost site config", func(site *spec.SiteConfig) error {
 		target := site.DataBackup().Target()
 		if target == nil || *target == (spec.BackupTarget{}) {
 			return fmt.Errorf("cannot use %s: it has no target in backup.data", path)

@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/backupjob"
 )
 
 func backupStatusCommand() *cobra.Command {
@@ -41,14 +42,14 @@ func backupStatusCommand() *cobra.Command {
 		if len(status.Unsaved) > 0 {
 			fmt.Fprintln(out, "Not saved:", cli.Printable(strings.Join(status.Unsaved, ", ")))
 		}
-		printBackupJob(out, "Last run", status.Run)
-		printBackupJob(out, "Last verification", status.Verify)
+		backupjob.Print(out, "Last run", status.Run)
+		backupjob.Print(out, "Last verification", status.Verify)
 		var restored *api.Restoration
 		if s, err := site.Status(c.Context()); err == nil { // it only adds a remark
 			restored = s.Restored
 		}
 		for _, job := range shownRestores(restores.Items) {
-			printBackupJob(out, restoreTitle(&job, restored), &job)
+			backupjob.Print(out, restoreTitle(&job, restored), &job)
 		}
 		return nil
 	})

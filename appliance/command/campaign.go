@@ -1,12 +1,10 @@
 package command
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"strconv"
 	"time"
 
@@ -14,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/command/follow"
 	"roost/appliance/hub/hubclient"
 	"roost/images"
@@ -80,7 +79,7 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 			ShowElapsed: true,
 		}
 		err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
-			now, err := hubclient.Get[api.Campaign](ctx, hub, campaignPath(campaign.ID))
+			now, err := hubclient.Get[api.Campaign](ctx, hub, hubclient.CampaignPath(campaign.ID))
 			if err != nil {
 				return follow.Progress{}, err
 			}
@@ -89,7 +88,7 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 				return follow.Progress{Done: true}, nil
 			}
 			// The reason is optional, so the wait continues without it after an error.
-			sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](ctx, hub, campaignPath(campaign.ID)+"/sites")
+			sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](ctx, hub, hubclient.CampaignPath(campaign.ID)+"/sites")
 			return follow.Step(describeWave(campaign) + describeBlocker(campaign, sites.Items)), nil
 		})
 		if err != nil {
@@ -141,14 +140,9 @@ func printCampaign(w io.Writer, format string, c *api.Campaign) error {
 		t.Rows = append(t.Rows, []string{waveName(c, wave), dash(countsOf(counts, api.TaskStates()...))})
 	}
 	for _, f := range c.Failures {
-		t.Rows = append(t.Rows, []string{fmt.Sprint(f.Count, " failed"), f.Reason + " (" + someNames(f.Sites) + ")"})
+		t.Rows = append(t.Rows, []string{fmt.Sprint(f.Count, " failed"), f.Reason + " (" + display.SomeNames(f.Sites) + ")"})
 	}
 	return t.Print(w, format)
-}
-
-// campaignPath returns the path of the campaign with an optional ID.
-func campaignPath(id ...string) string {
-	return "/v1/campaigns/" + url.PathEscape(cmp.Or(append(id, "latest")...))
 }
 
 func campaignStartCommand() *cobra.Command {
@@ -209,13 +203,13 @@ func campaignStatusCommand() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("sites", "wait")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		if !*sites {
-			campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, campaignPath(args...))
+			campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, hubclient.CampaignPath(args...))
 			if err != nil {
 				return err
 			}
 			return awaitCampaign(c, hub, &campaign, wait, *format)
 		}
-		list, err := hubclient.List[api.CampaignSite](c.Context(), hub, campaignPath(args...)+"/sites", nil)
+		list, err := hubclient.List[api.CampaignSite](c.Context(), hub, hubclient.CampaignPath(args...)+"/sites", nil)
 		if err != nil {
 			return err
 		}
@@ -242,7 +236,7 @@ func steerCommand(verb, short string) *cobra.Command {
 	c := &cobra.Command{Use: verb + " ID", Short: short, Long: short + ". The ID may be latest.", Args: cli.Exact(1)}
 	format := cli.OutputFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		return steer(c, hub, campaignPath(args...)+"/"+verb, *format, nil)
+		return steer(c, hub, hubclient.CampaignPath(args...)+"/"+verb, *format, nil)
 	})
 	return c
 }
@@ -254,7 +248,7 @@ func campaignSkipCommand() *cobra.Command {
 	}
 	format := cli.OutputFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		return steer(c, hub, campaignPath(args[0])+"/skip", *format, api.SiteNames{Sites: args[1:]})
+		return steer(c, hub, hubclient.CampaignPath(args[0])+"/skip", *format, api.SiteNames{Sites: args[1:]})
 	})
 	return c
 }

@@ -45,7 +45,7 @@ func cephRebuildCommand() *cobra.Command {
 		}
 		if !wait.On {
 			fmt.Fprintf(c.ErrOrStderr(), "Ceph's monitors are being rebuilt; roost site status%s shows the progress.\n",
-				siteFlag(c))
+				cli.SiteFlag(c))
 		} else if err := awaitRebuild(c, &wait, site, rebuild); err != nil {
 			return err
 		}
@@ -78,7 +78,7 @@ func rebuildConsequences(r *api.Rebuild) string {
 func awaitRebuild(c *cobra.Command, w *cli.Wait, site *client.Client, rebuild *api.Rebuild) error {
 	options := follow.Options{
 		Subject:  "the rebuild",
-		Hint:     "roost site status" + siteFlag(c) + " shows it",
+		Hint:     "roost site status" + cli.SiteFlag(c) + " shows it",
 		Timeout:  w.Timeout,
 		MinPause: time.Second,
 		MaxPause: listPause,

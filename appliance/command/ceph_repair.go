@@ -89,7 +89,7 @@ func cephRepairCommand(c *cobra.Command, question, done string) *cobra.Command {
 
 // awaitRepair returns the result of a repair.
 func awaitRepair(c *cobra.Command, site *client.Client, repair *api.CephRepair) error {
-	health := "roost host health " + repair.Host + siteFlag(c)
+	health := "roost host health " + repair.Host + cli.SiteFlag(c)
 	options := follow.Options{Subject: "the repair", Hint: health + " shows its effect", Timeout: api.CephRepairPeriod}
 	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		h, err := site.Host(ctx, repair.Host)

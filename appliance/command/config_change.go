@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/configfile"
 	"roost/appliance/spec"
 	"roost/appliance/spec/document"
 	"roost/appliance/spec/patch"
@@ -50,11 +51,11 @@ func (f *configFile) check(c *cobra.Command) error {
 func applyConfigFile[T spec.Config | spec.SiteConfig, P configuration[T]](
 	c *cobra.Command, f configFile, current func() (*T, error), apply func(*T) error,
 ) error {
-	text, err := readInput(c, f.path)
+	text, err := configfile.Read(c, f.path)
 	if err != nil {
 		return fmt.Errorf("cannot read configuration: %w", err)
 	}
-	return applyInput(c, f.path, text, c.CommandPath(), func(want *T) error {
+	return configfile.ApplyText(c, f.path, text, c.CommandPath(), func(want *T) error {
 		have, err := current()
 		if err != nil {
 			return err

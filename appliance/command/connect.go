@@ -37,11 +37,3 @@ func connectWithContext(c *cobra.Command) (*client.Context, *client.Client, erro
 func warnStale(w io.Writer, site string) {
 	fmt.Fprintf(w, "warning: the responding controller of site %s has no quorum; its data may be stale\n", site)
 }
-
-// siteFlag returns the --site flag that a suggested command needs to reach the same site.
-func siteFlag(c *cobra.Command) string {
-	if f := c.Flag("site"); f != nil && f.Changed {
-		return " --site " + f.Value.String()
-	}
-	return ""
-}

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/configfile"
 	"roost/appliance/spec/document"
 	"roost/images/charset"
 	"roost/images/filesystem"
@@ -68,7 +69,7 @@ func applyText[T any](c *cobra.Command, text []byte, apply func(*T) error) error
 	if err := document.Read(text, want); err != nil {
 		return &parseError{fmt.Errorf("cannot read configuration: %w", err)}
 	}
-	warnOfMisreads(c.ErrOrStderr(), "configuration", text, want)
+	configfile.WarnOfMisreads(c.ErrOrStderr(), "configuration", text, want)
 	return document.Locate(text, apply(want))
 }
 

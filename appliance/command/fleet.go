@@ -46,13 +46,6 @@ func selectFlag(c *cobra.Command) *string {
 	return selector
 }
 
-func sitePath(name string) string { return "/v1/sites/" + url.PathEscape(name) }
-
-func listWithDocuments(c *cobra.Command, hub *hubclient.Client, selector string) ([]api.FleetSite, error) {
-	return hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites",
-		url.Values{"select": {selector}, "documents": {"true"}})
-}
-
 // countsOf formats numbers by their names, in the given order.
 func countsOf[K ~string](counts map[K]int, order ...K) string {
 	var parts []string
@@ -141,7 +134,7 @@ func fleetShowCommand() *cobra.Command {
 	c := &cobra.Command{Use: "show NAME", Short: "Show the last report of a site", Args: cli.Exact(1)}
 	format := cli.OutputFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(args[0]))
+		s, err := hubclient.Get[api.FleetSite](c.Context(), hub, hubclient.SitePath(args[0]))
 		if err != nil {
 			return err
 		}
@@ -201,7 +194,7 @@ func fleetLabelCommand() *cobra.Command {
 			}
 		}
 		var s api.FleetSite
-		if err := hub.Do(c.Context(), http.MethodPost, sitePath(args[0])+"/labels", change, &s); err != nil {
+		if err := hub.Do(c.Context(), http.MethodPost, hubclient.SitePath(args[0])+"/labels", change, &s); err != nil {
 			return err
 		}
 		t := fleetSitesTable(s, s)
@@ -223,13 +216,13 @@ func fleetRemoveCommand() *cobra.Command {
 	}
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		if s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(args[0])); err == nil {
+		if s, err := hubclient.Get[api.FleetSite](c.Context(), hub, hubclient.SitePath(args[0])); err == nil {
 			warnOfEscrow(c, s.Documents.Admission)
 		}
 		if err := cli.Confirm(c, *yes, "The hub will no longer reach site "+args[0]+". Remove it?"); err != nil {
 			return err
 		}
-		return hub.Do(c.Context(), http.MethodDelete, sitePath(args[0]), nil, nil)
+		return hub.Do(c.Context(), http.MethodDelete, hubclient.SitePath(args[0]), nil, nil)
 	})
 	return c
 }

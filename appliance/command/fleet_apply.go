@@ -18,6 +18,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/tree"
 	"roost/appliance/hub/hubclient"
@@ -92,7 +93,7 @@ func fleetApplyCommand() *cobra.Command {
 		if err := a.run(c, hub, *selector, options); err != nil || len(a.withheld) == 0 {
 			return err
 		}
-		return fmt.Errorf("cannot configure %s, because of drift; undo it, or use --overwrite", someNames(a.withheld))
+		return fmt.Errorf("cannot configure %s, because of drift; undo it, or use --overwrite", display.SomeNames(a.withheld))
 	})
 	return c
 }
@@ -115,11 +116,11 @@ func (a *application) abort(c *cobra.Command, hub *hubclient.Client, ids []strin
 	if err := a.print(w, "table"); err != nil {
 		return err
 	}
-	if err := cli.Confirm(c, a.yes, "Abort campaign "+cli.Printable(someNames(ids))+"?"); err != nil {
+	if err := cli.Confirm(c, a.yes, "Abort campaign "+cli.Printable(display.SomeNames(ids))+"?"); err != nil {
 		return err
 	}
 	for _, id := range ids {
-		err := hub.Do(c.Context(), http.MethodPost, campaignPath(id)+"/abort", nil, nil)
+		err := hub.Do(c.Context(), http.MethodPost, hubclient.CampaignPath(id)+"/abort", nil, nil)
 		if api.NotFound.In(err) {
 			err = errors.New("it also has sites of other groups; ask an operator of all its groups to abort it")
 		}
@@ -162,7 +163,7 @@ func (a *application) delivering(c *cobra.Command, hub *hubclient.Client) (runni
 		return nil, nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(a.campaigns)) {
-		campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, campaignPath(id))
+		campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, hubclient.CampaignPath(id))
 		if err != nil {
 			return nil, fmt.Errorf("cannot configure sites: some wait in campaign %s: %w", id, err)
 		}
@@ -180,7 +181,7 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 	if err != nil {
 		return err
 	}
-	sites, err := listWithDocuments(c, hub, selector)
+	sites, err := hubclient.ListWithDocuments(c.Context(), hub, selector)
 	if err != nil {
 		return err
 	}
@@ -206,7 +207,7 @@ func (a *application) plan(c *cobra.Command, hub *hubclient.Client, dir, selecto
 		groups[s.Name] = s.Group
 	}
 	if unused := files.Unused(groups); len(unused) > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "warning: none of your sites uses %s\n", someNames(unused))
+		fmt.Fprintf(c.ErrOrStderr(), "warning: none of your sites uses %s\n", display.SomeNames(unused))
 	}
 	return nil
 }
@@ -276,7 +277,7 @@ func (a *application) planSite(ctx context.Context, hub *hubclient.Client, s api
 		if err != nil {
 			return err
 		}
-		lines = append(lines, linesOf(warnings, asWarning)...)
+		lines = append(lines, display.Lines(warnings, display.Warning)...)
 		config, err := json.Marshal(public)
 		if err != nil {
 			return err
@@ -304,7 +305,7 @@ func (a *application) print(w io.Writer, format string) error {
 	}
 	plan, sites := []entry{}, map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(a.changes)) {
-		text := strings.Join(linesOf(a.changes[name], cli.Printable), "\n")
+		text := strings.Join(display.Lines(a.changes[name], cli.Printable), "\n")
 		sites[text] = append(sites[text], name)
 	}
 	for _, text := range slices.Sorted(maps.Keys(sites)) {
@@ -314,7 +315,7 @@ func (a *application) print(w io.Writer, format string) error {
 		return cli.Table{Value: plan}.Print(w, format)
 	}
 	for _, e := range plan {
-		fmt.Fprintf(w, "%s:\n  %s\n", someNames(e.Sites), strings.Join(e.Changes, "\n  "))
+		fmt.Fprintf(w, "%s:\n  %s\n", display.SomeNames(e.Sites), strings.Join(e.Changes, "\n  "))
 	}
 	if len(plan) == 0 {
 		fmt.Fprintln(w, "No site needs an order.")

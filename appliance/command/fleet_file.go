@@ -13,6 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/jsonfile"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/images/bytesize"
@@ -36,7 +37,7 @@ func fleetBackupsCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if path := sitePath(args[0]) + "/backups/" + url.PathEscape(*name); *file != "" {
+		if path := hubclient.SitePath(args[0]) + "/backups/" + url.PathEscape(*name); *file != "" {
 			if s.State == api.SiteRemoved {
 				path += removedQuery
 			}
@@ -74,17 +75,6 @@ func download(c *cobra.Command, hub *hubclient.Client, path, file string) error 
 	return nil
 }
 
-func readJSON(path string, into any) error {
-	text, err := os.ReadFile(path)
-	if err == nil {
-		err = json.Unmarshal(text, into)
-	}
-	if err != nil {
-		return fmt.Errorf("cannot read %s: %w", path, err)
-	}
-	return nil
-}
-
 func fleetImportCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "import FILE",
@@ -95,7 +85,7 @@ func fleetImportCommand() *cobra.Command {
 	format := cli.WideFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		var report api.SignedReport
-		if err := readJSON(args[0], &report); err != nil {
+		if err := jsonfile.Read(args[0], &report); err != nil {
 			return err
 		}
 		name := charter.Content[api.Admission](report.Documents.Admission).Name
@@ -103,7 +93,7 @@ func fleetImportCommand() *cobra.Command {
 			return fmt.Errorf("cannot import %s: it is not from roost site report", args[0])
 		}
 		var s api.FleetSite
-		if err := hub.Do(c.Context(), http.MethodPost, sitePath(name)+"/report", report, &s); err != nil {
+		if err := hub.Do(c.Context(), http.MethodPost, hubclient.SitePath(name)+"/report", report, &s); err != nil {
 			return err
 		}
 		return fleetSitesTable(s, s).Print(c.OutOrStdout(), *format)
@@ -141,7 +131,7 @@ func siteOrderCommand() *cobra.Command {
 		Args: cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			var documents api.FleetDocuments
-			if err := readJSON(args[0], &documents); err != nil {
+			if err := jsonfile.Read(args[0], &documents); err != nil {
 				return err
 			}
 			site, err := connect(c)

@@ -8,6 +8,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/ledger"
 	"roost/appliance/hub/hubclient"
 )
 
@@ -51,7 +52,7 @@ func fleetConfirmCommand() *cobra.Command {
 		Args: cli.Between(1, 10_000),
 		RunE: withHub(func(c *cobra.Command, hub *hubclient.Client, names []string) error {
 			for _, name := range names {
-				s, err := findAdmitted(c.Context(), hub, name)
+				s, err := ledger.Find(c.Context(), hub, name)
 				if err != nil {
 					return err
 				}
@@ -60,7 +61,7 @@ func fleetConfirmCommand() *cobra.Command {
 						name)
 				}
 				s.Unconfirmed = false
-				if err := s.save(c.Context()); err != nil {
+				if err := s.Save(c.Context()); err != nil {
 					return err
 				}
 				fmt.Fprintf(c.OutOrStdout(), "Site %s is confirmed; roost fleet apply can send it passwords.\n", name)

@@ -30,7 +30,7 @@ func sealPasswords(
 	if order.PasswordTag == nil {
 		return nil
 	}
-	site, err := hubclient.Get[api.FleetSite](ctx, hub, sitePath(admission.Name))
+	site, err := hubclient.Get[api.FleetSite](ctx, hub, hubclient.SitePath(admission.Name))
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func refusesURLs(ctx context.Context, hub *hubclient.Client, name string, want p
 	if !charter.HasSecretURL(want) {
 		return false, nil
 	}
-	site, err := hubclient.Get[api.FleetSite](ctx, hub, sitePath(name))
+	site, err := hubclient.Get[api.FleetSite](ctx, hub, hubclient.SitePath(name))
 	if err != nil {
 		return false, err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/link"
 	"roost/appliance/fleet/tree"
@@ -48,17 +49,17 @@ func (a *application) askSites(ctx context.Context, hub *hubclient.Client) {
 	}
 	if first != nil && !a.skipChecks && a.deferred == nil {
 		a.deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
-			"sites out with --select", someNames(refused), refused[0], cli.Printable(first.Error()))
+			"sites out with --select", display.SomeNames(refused), refused[0], cli.Printable(first.Error()))
 	}
 }
 
 // unaskedWarnings returns what a plan with these changes cannot show without the site.
 func unaskedWarnings(changes []string) []string {
-	lines := []string{asWarning("The site cannot be asked for its plan. It validates the order when that arrives.")}
+	lines := []string{display.Warning("The site cannot be asked for its plan. It validates the order when that arrives.")}
 	if slices.ContainsFunc(changes, func(line string) bool {
 		return strings.HasPrefix(line, "updates: null") || strings.HasPrefix(line, "updates.window")
 	}) {
-		lines = append(lines, asWarning("An update that waits for the site's window may start at once."))
+		lines = append(lines, display.Warning("An update that waits for the site's window may start at once."))
 	}
 	return lines
 }
@@ -96,7 +97,7 @@ func (o *plannedOrder) ask(ctx context.Context, hub *hubclient.Client) ([]string
 		return lines, err
 	}
 	ofHosts, _ := plan.ByHosts(func(h *api.HostConfigPlan) []string {
-		return append(linesOf(h.Restarts, api.ConfigRestart.String), linesOf(h.Warnings, asWarning)...)
+		return append(display.Lines(h.Restarts, api.ConfigRestart.String), display.Lines(h.Warnings, display.Warning)...)
 	})
-	return slices.Concat(lines, ofHosts, linesOf(plan.Warnings, asWarning)), nil
+	return slices.Concat(lines, ofHosts, display.Lines(plan.Warnings, display.Warning)), nil
 }

@@ -18,11 +18,11 @@ const removedQuery = "?removed=true"
 
 // findSite returns a site of the fleet. If there is none, or with removed, it returns the last removed one.
 func findSite(c *cobra.Command, hub *hubclient.Client, name string, removed bool) (api.FleetSite, error) {
-	s, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name))
+	s, err := hubclient.Get[api.FleetSite](c.Context(), hub, hubclient.SitePath(name))
 	if !removed && !api.NotFound.In(err) {
 		return s, err
 	}
-	former, missing := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name)+removedQuery)
+	former, missing := hubclient.Get[api.FleetSite](c.Context(), hub, hubclient.SitePath(name)+removedQuery)
 	if missing != nil && !removed {
 		return s, err
 	}
@@ -91,5 +91,5 @@ func refusesMore(s api.FleetSite, a api.Admission) bool {
 }
 
 func resetRetired(c *cobra.Command, hub *hubclient.Client, name string) error {
-	return hub.Do(c.Context(), http.MethodDelete, sitePath(name)+"/retired", nil, nil)
+	return hub.Do(c.Context(), http.MethodDelete, hubclient.SitePath(name)+"/retired", nil, nil)
 }

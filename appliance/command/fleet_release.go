@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
 	"roost/images/bytesize"
@@ -87,7 +88,7 @@ func fleetFindCommand() *cobra.Command {
 			if *format == "wide" {
 				return dash(strings.Join(sites, ", "))
 			}
-			return dash(someNames(sites))
+			return dash(display.SomeNames(sites))
 		}
 		if found.UnknownName {
 			fmt.Fprintln(c.ErrOrStderr(), "warning: no release has a package of this name, in any version; "+
@@ -105,12 +106,4 @@ func fleetFindCommand() *cobra.Command {
 		return t.Print(c.OutOrStdout(), *format)
 	})
 	return c
-}
-
-// someNames lists the first few names, and counts the others.
-func someNames(names []string) string {
-	if len(names) <= 4 {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %d more", strings.Join(names[:3], ", "), len(names)-3)
 }

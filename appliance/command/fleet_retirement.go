@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/trust"
 )
@@ -64,6 +65,6 @@ func announceFleetRetirement(c *cobra.Command, f *charter.Fleet, next api.Charte
 	}
 	if len(names) > 0 {
 		fmt.Fprintf(c.ErrOrStderr(), "This change reduces the access of %s. At each affected site that still has "+
-			"them, %s\n", someNames(names), retirementNotice)
+			"them, %s\n", display.SomeNames(names), retirementNotice)
 	}
 }

@@ -12,6 +12,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/jsonfile"
+	"roost/appliance/command/ledger"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
@@ -49,12 +52,12 @@ func fleetRootKeyCommand() *cobra.Command {
 			"file with a recovery key that opens the root key (required)")
 		c.MarkFlagRequired("recovery-key") // it is defined above
 	}
-	definePassphraseOffer(export)
+	rootkey.DefinePassphraseOffer(export)
 	return cli.Noun("root-key", "Keep the sites' root keys in the fleet", store, export, reseal)
 }
 
 func storeRootKey(c *cobra.Command, hub *hubclient.Client, args []string) error {
-	s, err := findAdmitted(c.Context(), hub, args[0])
+	s, err := ledger.Find(c.Context(), hub, args[0])
 	if err != nil {
 		return err
 	}
@@ -73,29 +76,29 @@ func storeRootKey(c *cobra.Command, hub *hubclient.Client, args []string) error 
 	return err
 }
 
-func sealRootKey(c *cobra.Command, s *admittedSite, rootKey, recoveryKey string) error {
-	_, key, err := s.openRoot(c, rootKey, recoveryKey)
+func sealRootKey(c *cobra.Command, s *ledger.Site, rootKey, recoveryKey string) error {
+	_, key, err := s.OpenRoot(c, rootKey, recoveryKey)
 	if err != nil {
 		return err
 	}
-	if s.Escrow.RootKey, err = s.hub.Fleet.SealRootKey(key); err != nil {
+	if s.Escrow.RootKey, err = s.Hub.Fleet.SealRootKey(key); err != nil {
 		return err
 	}
-	return s.save(c.Context())
+	return s.Save(c.Context())
 }
 
 func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryKey string) error {
-	var s *admittedSite
+	var s *ledger.Site
 	listed, err := findSite(c, hub, name, false)
 	if err == nil {
-		s, err = openAdmitted(hub, listed, name)
-	} else if last, _ := lastSigned(hub, name); api.NotFound.In(err) && last != nil { // it was removed long ago
-		s, err = &admittedSite{Admission: last}, nil
+		s, err = ledger.Open(hub, listed, name)
+	} else if last, _ := ledger.LastSigned(hub, name); api.NotFound.In(err) && last != nil { // it was removed long ago
+		s, err = &ledger.Site{Admission: last}, nil
 	}
 	if err != nil {
 		return err
 	}
-	_, key, err := s.openRoot(c, "", recoveryKey)
+	_, key, err := s.OpenRoot(c, "", recoveryKey)
 	if err != nil {
 		return err
 	}
@@ -103,7 +106,7 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 	if err != nil {
 		return err
 	}
-	if text, err = offerPassphrase(c, text); err != nil {
+	if text, err = rootkey.OfferPassphrase(c, text); err != nil {
 		return err
 	}
 	if err = filesystem.MkdirAll(dir, 0o700); err == nil {
@@ -113,7 +116,7 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 		err = writeNew(filepath.Join(dir, "site.yaml"), []byte(s.Escrow.SiteFile), 0o644)
 	}
 	if err == nil && s.Plan == nil {
-		err = writeJSON(dir, grantLogFile, grantLog{Root: s.Root, Authorities: s.Retired, Installed: true})
+		err = jsonfile.Write(dir, ledger.GrantsFile, ledger.Grants{Root: s.Root, Authorities: s.Retired, Installed: true})
 	}
 	if err != nil {
 		return fmt.Errorf("cannot export the root key: %w", err)
@@ -123,15 +126,15 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 }
 
 func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string) error {
-	sites, err := listWithDocuments(c, hub, "")
-	if _, invalid := readFleetKey(recoveryKey); errors.Join(err, invalid, checkCharterAdmin(hub)) != nil {
-		return errors.Join(err, invalid, checkCharterAdmin(hub))
+	sites, err := hubclient.ListWithDocuments(c.Context(), hub, "")
+	if _, invalid := rootkey.ReadFleetKey(recoveryKey); errors.Join(err, invalid, ledger.CheckCharterAdmin(hub)) != nil {
+		return errors.Join(err, invalid, ledger.CheckCharterAdmin(hub))
 	}
 	var errs []error
 	count, want := 0, slices.Sorted(slices.Values(hub.Fleet.Charter.RecoveryKeys))
 	for _, listed := range sites {
-		s, err := openAdmitted(hub, listed, listed.Name)
-		if err == nil && s.Escrow != nil && (s.entry.Admission != listed.Documents.Admission ||
+		s, err := ledger.Open(hub, listed, listed.Name)
+		if err == nil && s.Escrow != nil && (s.Entry.Admission != listed.Documents.Admission ||
 			!slices.Equal(slices.Sorted(maps.Keys(s.Escrow.RootKey)), want)) {
 			if err = sealRootKey(c, s, "", recoveryKey); err == nil {
 				count++
@@ -156,7 +159,7 @@ func warnOfEscrow(c *cobra.Command, admission *api.SignedDocument) {
 func editRecoveryKeys(c *cobra.Command, hub *hubclient.Client, next *api.Charter, add, remove []string) error {
 	keys := slices.Clone(next.RecoveryKeys)
 	for _, key := range remove {
-		if private, err := readFleetKey(key); err == nil {
+		if private, err := rootkey.ReadFleetKey(key); err == nil {
 			key = trust.ShowKey(&private.PublicKey)
 		}
 		if !slices.Contains(keys, key) {
@@ -185,7 +188,7 @@ func editRecoveryKeys(c *cobra.Command, hub *hubclient.Client, next *api.Charter
 	if next.RecoveryKeys = keys; len(remove) == 0 {
 		return nil
 	}
-	sites, err := listWithDocuments(c, hub, "")
+	sites, err := hubclient.ListWithDocuments(c.Context(), hub, "")
 	for _, s := range sites {
 		escrow := charter.Content[api.Admission](s.Documents.Admission).Escrow
 		opens := func(key string) bool { return escrow.RootKey[key] != nil }

@@ -2,8 +2,6 @@ package command
 
 import (
 	"time"
-
-	"roost/appliance/api"
 )
 
 func dash(s string) string {
@@ -29,11 +27,4 @@ func ago(t time.Time) string {
 		return "never"
 	}
 	return time.Since(t).Round(time.Second).String() + " ago"
-}
-
-func releaseName(r *api.Release) string {
-	if r == nil {
-		return "an unknown release"
-	}
-	return r.Name + " " + string(r.Version)
 }

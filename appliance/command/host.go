@@ -69,7 +69,7 @@ func printAccepted(c *cobra.Command, h *api.Host, message, format string) error 
 	}
 	_, err := fmt.Fprintf(c.OutOrStdout(),
 		"%s\n  roost host list --watch%s   shows its progress; add --wait to wait for completion\n",
-		message, siteFlag(c))
+		message, cli.SiteFlag(c))
 	return err
 }
 

@@ -13,7 +13,9 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/configfile"
 	"roost/appliance/command/follow"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -130,7 +132,7 @@ func approveWithNetwork(
 	if file == "" {
 		return site.Approve(c.Context(), host, approval)
 	}
-	err = applyFile(c, file, "roost host config", func(own *spec.HostNetwork) error {
+	err = configfile.Apply(c, file, "roost host config", func(own *spec.HostNetwork) error {
 		approval.Network = own
 		h, err = site.Approve(c.Context(), host, approval)
 		return err
@@ -155,7 +157,7 @@ func signAuthority(
 	if err != nil {
 		return "", err
 	}
-	root, err := openRoot(c, own, rootKey)
+	root, err := rootkey.Open(c, own, rootKey)
 	if err != nil {
 		return "", err
 	}
@@ -200,7 +202,7 @@ func describeWait(h *api.Host) string {
 func awaitInstallation(c *cobra.Command, w *cli.Wait, site *client.Client, h *api.Host) (*api.Host, error) {
 	options := follow.Options{
 		Subject:  "the installation of host " + h.Name,
-		Hint:     "roost host list --watch" + siteFlag(c) + " shows its progress",
+		Hint:     "roost host list --watch" + cli.SiteFlag(c) + " shows its progress",
 		Timeout:  w.Timeout,
 		MaxPause: 2 * time.Second,
 		Watch:    hostChanges(site, h.ID),

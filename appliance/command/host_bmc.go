@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 )
 
 type bmcOptions struct {
@@ -90,7 +91,7 @@ func bmcTable(b *api.BMC) *cli.Table {
 		Value: b,
 		Head:  []string{"ADDRESS", "USER", "STATE", "POWER", "CHECKED", "CERTIFICATE", "PROBLEM"},
 		Wide:  []string{"CERTIFICATE"},
-		Rows: [][]string{linesOf([]string{
+		Rows: [][]string{display.Lines([]string{
 			b.Address, b.User, string(b.State), string(b.Power), ago(b.Checked), string(b.Certificate),
 			cmp.Or(b.Problem, b.Failure),
 		}, dash)},

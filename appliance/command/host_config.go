@@ -12,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/configfile"
 	"roost/appliance/command/reference"
 	"roost/appliance/spec"
 )
@@ -53,7 +54,7 @@ func hostConfigCommand() *cobra.Command {
 	f.StringSliceVar(&follow, "follow", nil, "reset these fields to the site's values; all resets every field")
 	f.BoolVar(&retry, "retry", false, "try a configuration again that the host has rolled back")
 	config.MarkFlagsMutuallyExclusive("file", "network", "edit", "follow", "retry")
-	fields := append(fieldsOf[spec.SiteConfig]()[2:], "all")
+	fields := append(configfile.Fields[spec.SiteConfig]()[2:], "all")
 	cli.Offer(config, "follow", cobra.FixedCompletions(fields, cobra.ShellCompDirectiveNoFileComp))
 	change.define(config)
 	config.RunE = func(c *cobra.Command, args []string) error {
@@ -76,7 +77,7 @@ func hostConfigCommand() *cobra.Command {
 		case len(follow) > 0:
 			return change.follow(follow)
 		case network != "":
-			return applyFile(c, network, "roost host config", change.replaceNetwork)
+			return configfile.Apply(c, network, "roost host config", change.replaceNetwork)
 		case file.path != "":
 			return applyConfigFile(c, file, change.current, change.replace)
 		}

@@ -58,7 +58,7 @@ func editHostSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 			if i := slices.IndexFunc(want.Interfaces, func(i spec.Interface) bool { return i.MAC == "" }); i >= 0 {
 				return fmt.Errorf("cannot use interfaces.%d: it names no NIC; also set interfaces.%[1]d.mac=MAC, and "+
 					"interfaces.%[1]d.dhcp=true or its addresses; roost host show %s%s lists the NICs",
-					i, args[0], siteFlag(c))
+					i, args[0], cli.SiteFlag(c))
 			}
 			return nil
 		})

@@ -139,7 +139,7 @@ func convert(c *cobra.Command, wait *cli.Wait, site *client.Client, before *api.
 			return nil, fmt.Errorf("%w; the conversion starts with its next boot", err)
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Host %s restarts; roost host show %[1]s%s has the progress.\n", before.Name,
-			siteFlag(c))
+			cli.SiteFlag(c))
 	}
 	if !wait.On {
 		return before, nil

@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 )
 
 func hostFenceCommand() *cobra.Command {
@@ -66,7 +67,7 @@ func fencingTable(list []api.HostFencing) cli.Table {
 		for _, p := range f.Proofs {
 			proofs = append(proofs, string(p))
 		}
-		t.Rows = append(t.Rows, linesOf([]string{
+		t.Rows = append(t.Rows, display.Lines([]string{
 			f.Name, f.State(), strings.Join(proofs, ", "), strings.Join(f.Heartbeats(), ", "), f.Reason(),
 		}, dash))
 	}

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 )
 
 func hostFirewallCommand() *cobra.Command {
@@ -47,7 +48,7 @@ func hostFirewallCommand() *cobra.Command {
 }
 
 func printFirewall(w io.Writer, s *api.FirewallStatus) error {
-	add := func(t *cli.Table, cells ...string) { t.Rows = append(t.Rows, linesOf(cells, dash)) }
+	add := func(t *cli.Table, cells ...string) { t.Rows = append(t.Rows, display.Lines(cells, dash)) }
 	summary := cli.Table{Head: []string{"MODE", "DENIED PACKETS", "ERROR"}}
 	add(&summary, s.Mode, fmt.Sprint(s.Denied), s.Error)
 	rules := cli.Table{Head: []string{"ACTION", "MATCH", "FROM", "PACKETS", "ORIGIN"}}

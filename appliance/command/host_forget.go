@@ -84,7 +84,7 @@ func forgetMessage(h *api.Host, want api.ForgetRequest, waited bool) string {
 func awaitRemoval(c *cobra.Command, w *cli.Wait, site *client.Client, h *api.Host) error {
 	options := follow.Options{
 		Subject: "the removal of host " + h.Name,
-		Hint:    "roost site status" + siteFlag(c) + " shows it",
+		Hint:    "roost site status" + cli.SiteFlag(c) + " shows it",
 		Timeout: w.Timeout,
 	}
 	return follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {

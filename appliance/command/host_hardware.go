@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api/topology"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/display"
 	"roost/images/bytesize"
 )
 
@@ -121,7 +122,7 @@ func diskTable(t *topology.Topology) cli.Table {
 		for _, a := range d.Alarms {
 			alarms = append(alarms, a.Kind)
 		}
-		out.Rows = append(out.Rows, linesOf([]string{
+		out.Rows = append(out.Rows, display.Lines([]string{
 			d.Name, numaNode(d.NUMA), size, d.Bus, d.Model, d.Serial, d.ID, strings.Join(d.UsedBy, ","),
 			strings.Join(alarms, ","),
 		}, dash))
@@ -137,7 +138,7 @@ func interfaceTable(t *topology.Topology) cli.Table {
 		},
 	}
 	for _, i := range t.Interfaces {
-		out.Rows = append(out.Rows, linesOf([]string{
+		out.Rows = append(out.Rows, display.Lines([]string{
 			i.Name, numaNode(i.NUMA), i.State, number(i.Speed), strings.Join(i.UsedBy, ","), i.Neighbour, i.MAC, i.Bus,
 			i.Driver, number(i.VFs), i.Model,
 		}, dash))
@@ -153,7 +154,7 @@ func deviceTable(t *topology.Topology) cli.Table {
 		},
 	}
 	for _, d := range t.Devices {
-		out.Rows = append(out.Rows, linesOf([]string{
+		out.Rows = append(out.Rows, display.Lines([]string{
 			d.Address, numaNode(d.NUMA), d.ID(), cmp.Or(d.ClassName, d.Class), d.Group, number(d.MaxFunctions),
 			d.Driver, strings.Join(d.UsedBy, ","), d.Assignment(), d.Name(),
 		}, dash))

@@ -8,6 +8,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 )
 
 func hostLinksCommand() *cobra.Command {
@@ -49,7 +50,7 @@ func linkRow(s api.LinkStatus) []string {
 	if l.Auth != "" {
 		state += ", 802.1X " + l.Auth
 	}
-	return linesOf([]string{
+	return display.Lines([]string{
 		s.Name, cmp.Or(s.Actual, s.Desired).Topology(), state, number(l.Speed), number(l.MTU), l.MAC, l.Neighbor,
 		strings.Join(l.Addresses, ","), strings.Join(l.Routes, ", "), strings.Join(s.Differences, ", "),
 	}, dash)

@@ -15,6 +15,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/ledger"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images/charset"
@@ -37,14 +39,14 @@ func (r *rootFlags) context(c *cobra.Command) (*client.Context, error) {
 	name, _ := c.Flags().GetString("site") // it is a global flag
 	own, err := loadContext(c, name)
 	if err != nil && r.rootKey != "" && !strings.HasPrefix(siteName(name), "hub:") {
-		return rootContext(c, name, r.rootKey)
+		return rootkey.Context(c, name, r.rootKey)
 	}
 	return own, err
 }
 
 // open returns the verified root key of a site.
 func (r *rootFlags) open(c *cobra.Command, own *client.Context) (*ecdsa.PrivateKey, error) {
-	s := &admittedSite{Admission: &api.Admission{}}
+	s := &ledger.Site{Admission: &api.Admission{}}
 	if r.rootKey == "" {
 		hub, err := connectHub(c)
 		if err != nil {
@@ -52,12 +54,12 @@ func (r *rootFlags) open(c *cobra.Command, own *client.Context) (*ecdsa.PrivateK
 				"roost host recover --key-file", err)
 		}
 		defer hub.Close()
-		if s, err = findAdmitted(c.Context(), hub, own.Site); err != nil {
+		if s, err = ledger.Find(c.Context(), hub, own.Site); err != nil {
 			return nil, err
 		}
 	}
 	s.Name, s.Root = own.Site, own.Root
-	_, key, err := s.openRoot(c, r.rootKey, r.recoveryKey)
+	_, key, err := s.OpenRoot(c, r.rootKey, r.recoveryKey)
 	return key, err
 }
 
@@ -108,7 +110,7 @@ func readKeyFile(path string) (string, error) {
 }
 
 func openToken(c *cobra.Command, path, rootKey, name string) (*api.RecoveryKeys, error) {
-	root, _, err := readRootKey(c, rootKey)
+	root, _, err := rootkey.Read(c, rootKey)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/command/follow"
 )
 
@@ -38,7 +39,7 @@ func hostRollbackCommand() *cobra.Command {
 			return err
 		}
 		message := fmt.Sprintf("Host %s will restart from %s into %s, the release in its other slot.",
-			h.Name, releaseName(before.Software.Running), releaseName(before.Software.Fallback))
+			h.Name, display.Release(before.Software.Running), display.Release(before.Software.Fallback))
 		if !wait.On {
 			return printAccepted(c, h, message, *format)
 		}
@@ -61,9 +62,9 @@ func rolledBack(before, h *api.Host) follow.Progress {
 		return follow.Progress{}
 	case h.Software.Phase.RollingBack():
 		return follow.Progress{} // the updater is still collecting diagnostics
-	case releaseName(h.Software.Running) != releaseName(before.Software.Fallback):
+	case display.Release(h.Software.Running) != display.Release(before.Software.Fallback):
 		return follow.Failed(fmt.Errorf("host %s restarted, but runs %s; for details, run roost host show %[1]s",
-			h.Name, releaseName(h.Software.Running)))
+			h.Name, display.Release(h.Software.Running)))
 	}
 	return follow.Progress{Done: true}
 }

@@ -27,7 +27,7 @@ func awaitHost(
 ) (*api.Host, error) {
 	options := follow.Options{
 		Subject: "the work on host " + before.Name,
-		Hint:    "roost host list" + siteFlag(c) + " shows its state",
+		Hint:    "roost host list" + cli.SiteFlag(c) + " shows its state",
 		Timeout: w.Timeout,
 	}
 	var last *api.Host

@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
@@ -99,7 +100,7 @@ func hubLoginCommand() *cobra.Command {
 	c.MarkFlagsMutuallyExclusive("fleet", "fleet-key")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if keyFile != "" {
-			key, err := readFleetKey(keyFile)
+			key, err := rootkey.ReadFleetKey(keyFile)
 			if err != nil {
 				return err
 			}

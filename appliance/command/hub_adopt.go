@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
@@ -31,7 +32,7 @@ func findSigned(c *cobra.Command, hub *hubclient.Client, next api.Charter, adopt
 	if err != nil {
 		return nil, err
 	}
-	sites, err := listWithDocuments(c, hub, "")
+	sites, err := hubclient.ListWithDocuments(c.Context(), hub, "")
 	if err != nil {
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func findSigned(c *cobra.Command, hub *hubclient.Client, next api.Charter, adopt
 	for _, site := range sites {
 		signed := site.Documents.Admission
 		switch a, err := f.Admission(signed, api.DocumentVersion{}); {
-		case signed == nil || isAdmin(next, signed.Key):
+		case signed == nil || charter.IsAdmin(next, signed.Key):
 		case err != nil:
 			out.void[signed.Key] = append(out.void[signed.Key], "site "+site.Name)
 		case a.Name == site.Name:
@@ -67,7 +68,7 @@ func (s *signedByAdmins) warnOfVoid(c *cobra.Command) {
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "Warning: void, because the signer is not an admin: %s. If you know the "+
 			"signer's key as a former admin's, run: roost hub charter --adopt %s\n",
-			cli.Printable(someNames(s.void[key])), key)
+			cli.Printable(display.SomeNames(s.void[key])), key)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
@@ -83,10 +84,6 @@ func (h *charterChange) changesCharter() bool {
 		h.newKeyFile != "" || h.spareKeyFile != ""
 }
 
-func isAdmin(c api.Charter, key string) bool {
-	return slices.ContainsFunc(c.Admins, func(p api.Person) bool { return p.Key == key })
-}
-
 // fromOutside publishes the charter if the caller is not an admin yet, as after the loss of the only admin's key. It
 // reports whether it has. The documents of the previous admins are then still to be adopted.
 func (h *charterChange) fromOutside(c *cobra.Command) (done bool, err error) {
@@ -96,7 +93,7 @@ func (h *charterChange) fromOutside(c *cobra.Command) (done bool, err error) {
 	}
 	defer hub.Close()
 	present := hub.Fleet.Charter
-	if isAdmin(present, trust.ShowKey(&hub.Key.PublicKey)) {
+	if charter.IsAdmin(present, trust.ShowKey(&hub.Key.PublicKey)) {
 		return false, nil
 	}
 	if len(h.urls) > 0 {
@@ -171,7 +168,7 @@ func (h *charterChange) edit(c *cobra.Command, hub *hubclient.Client) (next api.
 	if keys, err = readFleetKeys(c, &next, h.keyFile, h.newKeyFile, h.spareKeyFile); err != nil {
 		return next, nil, err
 	}
-	if own := trust.ShowKey(&hub.Key.PublicKey); !isAdmin(next, own) {
+	if own := trust.ShowKey(&hub.Key.PublicKey); !charter.IsAdmin(next, own) {
 		return next, nil, fmt.Errorf("cannot change the charter: you would not be an admin; let one who remains do "+
 			"it, or add --add-admin NAME=%s", own)
 	}
@@ -220,7 +217,7 @@ func showCharter(c *cobra.Command, hub *hubclient.Client, format string) error {
 		t.Rows = append(t.Rows, []string{"admin", admin.Name + " " + admin.Key})
 	}
 	t.Rows = append(t.Rows, []string{"serial", strconv.FormatInt(shown.Version.Serial, 10)})
-	if format != "table" || !isAdmin(shown, trust.ShowKey(&hub.Key.PublicKey)) {
+	if format != "table" || !charter.IsAdmin(shown, trust.ShowKey(&hub.Key.PublicKey)) {
 		return t.Print(c.OutOrStdout(), format)
 	}
 	behind, err := sitesBehind(c, hub)
@@ -228,7 +225,7 @@ func showCharter(c *cobra.Command, hub *hubclient.Client, format string) error {
 		return err
 	}
 	if len(behind) > 0 {
-		t.Rows = append(t.Rows, []string{"not yet at", someNames(behind)})
+		t.Rows = append(t.Rows, []string{"not yet at", display.SomeNames(behind)})
 	}
 	signed, err := findSigned(c, hub, shown, nil)
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/cli"
+	"roost/appliance/command/jsonfile"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/directory"
 	"roost/appliance/hub/hubclient"
@@ -96,7 +97,7 @@ func loadLogin(charterFile string) (*hubclient.Login, error) {
 		return hubclient.Load()
 	}
 	signed := &api.SignedDocument{}
-	if err := readJSON(charterFile, signed); err != nil {
+	if err := jsonfile.Read(charterFile, signed); err != nil {
 		return nil, err
 	}
 	login := &hubclient.Login{Fleet: signed.Key, Documents: api.FleetDocuments{Charter: signed}}

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
@@ -46,7 +46,7 @@ const keyAdvice = "Sites of Roost 0.3 accept no further charter, people or order
 
 // useFleetKey reads the fleet key or the spare key of a charter, and prepares the charter for it.
 func useFleetKey(c *cobra.Command, next *api.Charter, file string) (*ecdsa.PrivateKey, error) {
-	key, err := readFleetKey(file)
+	key, err := rootkey.ReadFleetKey(file)
 	if err != nil {
 		return nil, err
 	}
@@ -84,20 +84,8 @@ func (k *fleetKeys) sign(next api.Charter, present *charter.Fleet) (*charter.Fle
 	return signCharter(next, signer, *hubclient.LoginOf(present))
 }
 
-func readFleetKey(path string) (*ecdsa.PrivateKey, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("cannot read the key: %w", err)
-	}
-	key, err := trust.ParseKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("cannot use %s: %w", path, err)
-	}
-	return key, nil
-}
-
 func readOrCreateFleetKey(path string) (*ecdsa.PrivateKey, error) {
-	key, err := readFleetKey(path)
+	key, err := rootkey.ReadFleetKey(path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
@@ -65,7 +66,7 @@ func checkSitesFollow(c *cobra.Command, hub *hubclient.Client) error {
 		return err
 	}
 	return fmt.Errorf("cannot remove a URL: the present charter has not reached %s; wait for these sites, or add "+
-		"--force, after which they need a visit unless they reach the hub at a URL that they have", someNames(behind))
+		"--force, after which they need a visit unless they reach the hub at a URL that they have", display.SomeNames(behind))
 }
 
 // charterState describes the charter that a site has reported.

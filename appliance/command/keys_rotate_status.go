@@ -174,12 +174,12 @@ func keyRotationTable(list []rotation.Status) cli.Table {
 func rotationAdvice(c *cobra.Command, set *keys.Set, remedy rotation.Remedy) string {
 	return map[rotation.Remedy]string{
 		rotation.Update: "roost build RECIPE --version VERSION --depot DEPOT" + sameFlags(c, "keys") +
-			"; then roost update start DEPOT" + siteFlag(c),
-		rotation.Wait:  "wait for the host; if nothing changes, see roost alarm list" + siteFlag(c),
-		rotation.Trust: "roost release key trust " + set.NewReleaseKeyFile() + " --root-key FILE" + siteFlag(c),
+			"; then roost update start DEPOT" + cli.SiteFlag(c),
+		rotation.Wait:  "wait for the host; if nothing changes, see roost alarm list" + cli.SiteFlag(c),
+		rotation.Trust: "roost release key trust " + set.NewReleaseKeyFile() + " --root-key FILE" + cli.SiteFlag(c),
 		rotation.Enroll: "the firmware has another KEK; put it into Setup Mode, and boot the image of " +
 			"roost keys enroll KEYS DEPOT FILE",
 		rotation.Shim: "shim's certificates cannot be changed remotely; use MokManager at the host's console",
-		rotation.Use:  "update all hosts, or run roost release use NAME:VERSION" + siteFlag(c),
+		rotation.Use:  "update all hosts, or run roost release use NAME:VERSION" + cli.SiteFlag(c),
 	}[remedy]
 }

@@ -21,6 +21,10 @@ import (
 	"roost/appliance/backup/kit"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/configfile"
+	"roost/appliance/command/display"
+	"roost/appliance/command/ledger"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
@@ -43,36 +47,21 @@ type lostSite struct {
 	users userDirs        // where to look for retired controllers, and for a login to a hub
 }
 
-// readKitFile returns the content of a recovery kit, or nil if path is none. Other readers report why.
-func readKitFile(path string) []byte {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > kit.MaxSize {
-		return nil
-	}
-	text, _ := os.ReadFile(path)
-	if _, err := kit.ReadLabel(text); errors.Is(err, kit.ErrNotKit) {
-		return nil
-	}
-	return text
-}
-
-// isKit reports whether a path names a recovery kit, or is meant to.
-func isKit(path string) bool { return filepath.Ext(path) == ".kit" || readKitFile(path) != nil }
-
 // openLostSite reads a recovery kit, a site file or its directory. The root key is next to it, unless keyFile is set.
 func openLostSite(c *cobra.Command, path, keyFile string) (s *lostSite, err error) {
 	s = &lostSite{path: path, dir: filepath.Dir(path), users: ownDirs()}
-	sealed := readKitFile(path)
-	if sealed == nil && isKit(path) {
+	sealed := kit.ReadFile(path)
+	if sealed == nil && kit.IsFile(path) {
 		_, err := os.Stat(path)
 		return nil, fmt.Errorf("cannot read the recovery kit %s: %w", path, cmp.Or(err, kit.ErrNotKit))
 	}
 	if sealed == nil {
-		if s.file, s.dir, err = readSiteFile(c, path); err != nil {
+		if s.file, s.dir, err = configfile.ReadSite(c, path); err != nil {
 			return nil, err
 		}
 	}
 	s.keyFile = cmp.Or(keyFile, filepath.Join(s.dir, "root.key"))
-	if s.key, s.keyText, err = readRootKey(c, s.keyFile); errors.Is(err, os.ErrNotExist) && keyFile == "" {
+	if s.key, s.keyText, err = rootkey.Read(c, s.keyFile); errors.Is(err, os.ErrNotExist) && keyFile == "" {
 		return nil, fmt.Errorf("%w; name it with --root-key", err)
 	} else if err != nil {
 		return nil, err
@@ -94,22 +83,22 @@ func openLostSite(c *cobra.Command, path, keyFile string) (s *lostSite, err erro
 
 // readGrants returns this computer's record of the site's grants. The directory of a kit may be read-only, or have the
 // kits of other sites, so its record is where that of a fleet's site is.
-func (s *lostSite) readGrants() (*grantLog, error) {
+func (s *lostSite) readGrants() (*ledger.Grants, error) {
 	if s.kit == nil {
-		return readGrantLog(s.dir, s.file.Root)
+		return ledger.ReadGrants(s.dir, s.file.Root)
 	}
-	dir, err := ledgerDir()
+	dir, err := ledger.Dir()
 	if err != nil {
 		return nil, err
 	}
-	return readGrantLog(filepath.Join(dir, images.DigestOf(s.root.Root().Raw).Hex()), s.file.Root)
+	return ledger.ReadGrants(filepath.Join(dir, images.DigestOf(s.root.Root().Raw).Hex()), s.file.Root)
 }
 
 // retired returns the CAs of the controllers that are known to have left the site.
 func (s *lostSite) retired() []images.Digest {
 	list := s.users.retired(&s.key.PublicKey)
 	if s.kit != nil {
-		list = sortedDigests(list, s.kit.Retired)
+		list = ledger.SortedDigests(list, s.kit.Retired)
 	}
 	return list
 }
@@ -189,7 +178,7 @@ func signedByAny(signers, list []images.Digest) bool {
 // one, and also has the credentials of the target.
 func errRetiredSigner(b *backup.Backup) error {
 	return fmt.Errorf("cannot trust the target's backup of %s: a retired controller has made it; %s",
-		dateAndAge(b.Time), otherBackupAdvice)
+		display.DateAndAge(b.Time), otherBackupAdvice)
 }
 
 // contextPath returns the file for the user's context. It fails if that belongs to another site of the same name.
@@ -281,7 +270,7 @@ func describeDataBackups(all *api.DataBackups) string {
 			newest = b.Time
 		}
 	}
-	text := dateAndAge(newest)
+	text := display.DateAndAge(newest)
 	if newest.IsZero() {
 		text = "NONE. The target has no backup of a VM, a volume or other data."
 	}

@@ -20,6 +20,9 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/kit"
 	"roost/appliance/client"
+	"roost/appliance/command/display"
+	"roost/appliance/command/ledger"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
@@ -99,16 +102,16 @@ func TestBackupFromKit(t *testing.T) {
 	saved := time.Now().Add(-3 * time.Hour)
 	items := []api.DataBackup{{Kind: spec.DataSite, Time: time.Now()}, {Kind: spec.DataVM, Time: saved}}
 	for want, target := range map[string]savedSite{
-		"Data backup  " + dateAndAge(saved): {items: items, content: s.backupBy(s.root)},
-		"Data backup  NONE":                 {items: items[:1], content: s.backupBy(s.root)},
-		"a retired controller":              {items: items, content: s.backupBy(s.retired)},
-		"has no backup of it":               {items: items[1:]},
-		"connection refused":                {err: errors.New("connection refused")},
-		"not a site backup":                 {items: items, content: []byte("foreign")},
+		"Data backup  " + display.DateAndAge(saved): {items: items, content: s.backupBy(s.root)},
+		"Data backup  NONE":                         {items: items[:1], content: s.backupBy(s.root)},
+		"a retired controller":                      {items: items, content: s.backupBy(s.retired)},
+		"has no backup of it":                       {items: items[1:]},
+		"connection refused":                        {err: errors.New("connection refused")},
+		"not a site backup":                         {items: items, content: []byte("foreign")},
 	} {
 		lost, err := openLostSite(&cobra.Command{}, s.kit, "")
 		s.check(err)
-		r := &replacement{reader: target, lost: lost, rootKey: lost.key, grants: &grantLog{}}
+		r := &replacement{reader: target, lost: lost, rootKey: lost.key, grants: &ledger.Grants{}}
 		r.root = lost.root
 		content, err := r.readBackup(t.Context())
 		if err == nil {
@@ -148,7 +151,7 @@ func TestWrongKit(t *testing.T) {
 // TestContextOfNamesake refuses a restore that would have to overwrite the only access to another site.
 func TestContextOfNamesake(t *testing.T) {
 	other, s := newSafe(t), newSafe(t)
-	if own, err := rootContext(&cobra.Command{}, "", s.key); err != nil || own.Root != s.root.RootPEM() {
+	if own, err := rootkey.Context(&cobra.Command{}, "", s.key); err != nil || own.Root != s.root.RootPEM() {
 		t.Errorf("the root key does not find its site in the kit: %v", err)
 	}
 	path, err := client.ContextPath("shop")

@@ -94,7 +94,7 @@ func printCloudPlan(c *cobra.Command, plan *api.CloudRestoration) error {
 func awaitCloudRestore(c *cobra.Command, site *client.Client, id string) error {
 	options := follow.Options{
 		Subject: "the restore",
-		Hint:    "roost site status" + siteFlag(c) + " shows it",
+		Hint:    "roost site status" + cli.SiteFlag(c) + " shows it",
 		Timeout: cloudRestoreTimeout,
 	}
 	return follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {

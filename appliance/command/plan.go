@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 )
 
 // printPlan prints each change, restart and warning once, with the affected hosts, followed by the host overrides.
@@ -27,32 +28,23 @@ func printPlan(w io.Writer, plan *api.ConfigPlan, format string) error {
 	for _, change := range plan.Changes {
 		fmt.Fprintf(w, "%s\n    for the site\n", describe(change))
 	}
-	changes := section(func(h *api.HostConfigPlan) []string { return linesOf(h.Changes, describe) })
+	changes := section(func(h *api.HostConfigPlan) []string { return display.Lines(h.Changes, describe) })
 	ofService := func(c api.FieldChange) bool { return strings.HasPrefix(c.Field, "services.") }
 	if changes == 0 && plan.Releases == nil && !slices.ContainsFunc(plan.Changes, ofService) {
 		fmt.Fprintln(w, "Nothing changes on any host.")
 	}
-	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Links, describeLink) })
-	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Restarts, api.ConfigRestart.String) })
-	section(func(h *api.HostConfigPlan) []string { return linesOf(h.Warnings, asWarning) })
-	for _, line := range append(linesOf(plan.Warnings, asWarning), overrideLines(plan)...) {
+	section(func(h *api.HostConfigPlan) []string { return display.Lines(h.Links, describeLink) })
+	section(func(h *api.HostConfigPlan) []string { return display.Lines(h.Restarts, api.ConfigRestart.String) })
+	section(func(h *api.HostConfigPlan) []string { return display.Lines(h.Warnings, display.Warning) })
+	for _, line := range append(display.Lines(plan.Warnings, display.Warning), overrideLines(plan)...) {
 		fmt.Fprintln(w, line)
 	}
 	return nil
 }
 
-func asWarning(text string) string { return "Warning: " + text }
-
 func describeLink(l api.LinkStatus) string {
 	return fmt.Sprintf("link %s: %s\n    currently %s", cli.Printable(l.Name), cli.Printable(l.Desired.String()),
 		cli.Printable(l.Actual.String()))
-}
-
-func linesOf[T any](items []T, line func(T) string) (lines []string) {
-	for _, item := range items {
-		lines = append(lines, line(item))
-	}
-	return lines
 }
 
 // describe formats a change. If a list is too long for one line, its removed and added items follow in full.

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
+	"roost/appliance/command/display"
 	"roost/images"
 	"roost/images/depot"
 )
@@ -88,7 +89,7 @@ func (r *networkRestore) checkRelease(w io.Writer, release *depot.Release) error
 	name := release.Document.Name + " " + string(release.Document.Version)
 	if err := checkRestorable(r.backup, r.origin, release); err != nil {
 		return fmt.Errorf("cannot restore the site to %s: %w. The site ran %s; select a release like that with "+
-			"--depot and --release", name, err, cli.Printable(releaseName(ran)))
+			"--depot and --release", name, err, cli.Printable(display.Release(ran)))
 	}
 	switch {
 	case ran == nil:

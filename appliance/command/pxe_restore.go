@@ -13,7 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/backup"
+	"roost/appliance/backup/kit"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/control/seed"
 	"roost/appliance/trust"
 )
@@ -56,14 +58,14 @@ func (r *networkRestore) checkFlags(c *cobra.Command, seedFile string) (string, 
 			return "", cli.Usage(c, fmt.Errorf("--%s needs --%s", needs[0], needs[1]))
 		}
 	}
-	switch restoresKit := isKit(r.file); {
+	switch restoresKit := kit.IsFile(r.file); {
 	case restoresKit && seedFile != "":
 		return "", cli.Usage(c, errors.New("a recovery kit describes its site; omit --seed"))
 	case r.file != "" && !restoresKit && seedFile == "":
 		return "", cli.Usage(c, errors.New("--restore needs --seed, unless it names a recovery kit"))
-	case r.file == "" && isKit(seedFile):
+	case r.file == "" && kit.IsFile(seedFile):
 		return "", cli.Usage(c, errors.New("a recovery kit is for a restore; give it to --restore"))
-	case r.mac == "" && (restoresKit || isKit(seedFile)):
+	case r.mac == "" && (restoresKit || kit.IsFile(seedFile)):
 		return "", cli.Usage(c, errors.New("a recovery kit needs --mac, with the MAC address of the new machine"))
 	case restoresKit:
 		return r.file, nil
@@ -138,7 +140,7 @@ func (r *networkRestore) useBackup(c *cobra.Command, config *seed.Config) (err e
 		return err
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Backup       %s, signed by the site; later changes are lost\n%sController   %s\n",
-		dateAndAge(r.backup.Time), data,
+		display.DateAndAge(r.backup.Time), data,
 		cli.Printable(cmp.Or(config.Site.First.Name, "controller-0")+", at "+config.Site.Controller))
 	return nil
 }

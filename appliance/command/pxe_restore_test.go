@@ -22,6 +22,7 @@ import (
 	"roost/appliance/backup/kit"
 	"roost/appliance/client"
 	"roost/appliance/command/depotarg"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/control/seed"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -136,7 +137,7 @@ func TestKitCannotHideRetirement(t *testing.T) {
 			_, _, err := s.prepareSeed(s.retired, laterOrigin())
 			s.wantError(err, "a retired controller has made it")
 
-			key, _, err := readRootKey(&cobra.Command{}, s.key)
+			key, _, err := rootkey.Read(&cobra.Command{}, s.key)
 			s.check(err)
 			c := &cobra.Command{}
 			c.SetIn(strings.NewReader(""))

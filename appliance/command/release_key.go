@@ -10,6 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/rootkey"
 	"roost/images"
 )
 
@@ -76,7 +77,7 @@ func releaseKeyTrustCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		root, err := openRoot(c, own, *rootKey)
+		root, err := rootkey.Open(c, own, *rootKey)
 		if err != nil {
 			return err
 		}

@@ -6,7 +6,6 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +14,9 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
+	"roost/appliance/command/jsonfile"
+	"roost/appliance/command/ledger"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
@@ -35,10 +37,10 @@ type replacement struct {
 	hostIsOff  bool
 
 	name      string
-	site      *admittedSite // nil without a hub
-	lost      *lostSite     // nil with a hub
+	site      *ledger.Site // nil without a hub
+	lost      *lostSite    // nil with a hub
 	rootKey   *ecdsa.PrivateKey
-	grants    *grantLog
+	grants    *ledger.Grants
 	checkDown func(context.Context) error // fails while a controller of the site runs
 
 	backup    *backup.Backup
@@ -47,15 +49,6 @@ type replacement struct {
 	saved     *api.DataBackups // nil if this computer has not read the target
 	nics      []setup.NICMapping
 	approved  string // the disks that may be erased
-}
-
-// replacementRecord is this computer's record of the last replacement of a site.
-type replacementRecord struct {
-	Pending        bool            `json:"pending,omitempty"` // the data may not be restored yet
-	Backup         images.Digest   `json:"backup"`
-	Former         images.Digest   `json:"former"`                   // CA of the old host
-	Retired        []images.Digest `json:"retired"`                  // all CAs but the spare's
-	CephGeneration int64           `json:"cephGeneration,omitempty"` // in the backup
 }
 
 // install returns when the spare runs the site. It may do so already, after an interruption.
@@ -76,7 +69,7 @@ func (r *replacement) install(ctx context.Context, dial func(context.Context) (*
 		return err
 	}
 	if r.site == nil { // only a hub can supply the release
-		r.log.print("The site ran " + releaseName(r.origin.Release) + ". The spare needs a medium of that release.")
+		r.log.print("The site ran " + display.Release(r.origin.Release) + ". The spare needs a medium of that release.")
 	}
 	err = r.flags.await(r.command, func(ctx context.Context) (err error) {
 		if r.machine = nil; !runs(ctx) {
@@ -102,7 +95,7 @@ func (r *replacement) openBackup(content []byte) (err error) {
 	case r.backupFile != "" || images.DigestOf(content) == r.grants.Replacement.Backup: // the user has accepted it
 	case r.site != nil && signedByAny(r.backup.Signers, r.site.Retired):
 		return fmt.Errorf("cannot trust the hub's backup of %s: a retired controller has made it; if you have no other, "+
-			"download it with roost fleet backups, and use hub:%s with --backup", dateAndAge(r.backup.Time), r.name)
+			"download it with roost fleet backups, and use hub:%s with --backup", display.DateAndAge(r.backup.Time), r.name)
 	case r.lost != nil && signedByAny(r.backup.Signers, r.lost.retired()):
 		return errRetiredSigner(r.backup)
 	}
@@ -141,16 +134,6 @@ func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 	return a, o.Release.Version, nil
 }
 
-func dateAndAge(t time.Time) string {
-	age := strings.TrimSuffix(max(time.Since(t), time.Minute).Round(time.Minute).String(), "0s") + " ago"
-	if days := int(time.Since(t).Hours() / 24); days > 1 {
-		age = fmt.Sprint(days, " days ago")
-	} else if time.Until(t) > 15*time.Minute {
-		age = "in the future"
-	}
-	return t.Local().Format("2006-01-02 15:04") + " (" + age + ")"
-}
-
 // describeBackup states what a replacement brings back.
 func (r *replacement) describeBackup() string {
 	data := "the newest at the site's target, which this computer has not read"
@@ -160,12 +143,12 @@ func (r *replacement) describeBackup() string {
 	case r.saved != nil:
 		data = describeDataBackups(r.saved)
 	case !d.Complete.IsZero():
-		data = dateAndAge(d.Complete) + ", or a later one at the target"
+		data = display.DateAndAge(d.Complete) + ", or a later one at the target"
 	}
 	text := fmt.Sprintf("Backup       %s, signed by the site; later changes are lost\nData backup  %s\nRelease      %s\n",
-		dateAndAge(r.backup.Time), data, cli.Printable(releaseName(r.origin.Release)))
-	if r.site != nil && !r.site.listed.LastSeen.IsZero() {
-		text += "Last seen    " + dateAndAge(r.site.listed.LastSeen) + ", according to the hub\n"
+		display.DateAndAge(r.backup.Time), data, cli.Printable(display.Release(r.origin.Release)))
+	if r.site != nil && !r.site.Listed.LastSeen.IsZero() {
+		text += "Last seen    " + display.DateAndAge(r.site.Listed.LastSeen) + ", according to the hub\n"
 	}
 	if time.Since(r.backup.Time) > 48*time.Hour {
 		text += "Warning: The backup is more than two days old. If the site has run since, look for a newer one.\n"
@@ -227,26 +210,26 @@ func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	if err = errors.Join(err, r.checkDown(ctx)); err != nil { // the confirmation may have taken long
 		return nil, err
 	}
-	earlier, err := r.grants.add(m)
+	earlier, err := r.grants.Add(m)
 	if err != nil {
 		return nil, err
 	}
 	o, record := r.origin, &r.grants.Replacement
-	a.Retired = sortedDigests(earlier, o.Retired, []images.Digest{o.Authority})
+	a.Retired = ledger.SortedDigests(earlier, o.Retired, []images.Digest{o.Authority})
 	record.Pending, record.Former, record.Retired = true, o.Authority, a.Retired
 	record.CephGeneration, r.grants.Installed = o.CephGeneration, true
-	if err := writeJSON(r.grants.dir, grantLogFile, r.grants); err != nil {
+	if err := jsonfile.Write(r.grants.Dir, ledger.GrantsFile, r.grants); err != nil {
 		return nil, err
 	}
 	if r.site != nil {
-		if _, err := r.site.reload(ctx); err != nil {
+		if _, err := r.site.Reload(ctx); err != nil {
 			return nil, err
 		}
 		s := r.retiring()
-		if s.entry.Admission, err = s.hub.SignAdmission(*s.Admission, s.Version); err != nil {
+		if s.Entry.Admission, err = s.Hub.SignAdmission(*s.Admission, s.Version); err != nil {
 			return nil, err
 		}
-		a.Retired, a.Fleet = s.Retired, s.membership()
+		a.Retired, a.Fleet = s.Retired, s.Membership()
 	}
 	var out bytes.Buffer
 	r.backup.Spare = true

@@ -12,7 +12,10 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/backupjob"
 	"roost/appliance/command/follow"
+	"roost/appliance/command/jsonfile"
+	"roost/appliance/command/ledger"
 	"roost/appliance/spec"
 )
 
@@ -30,7 +33,7 @@ func (r *replacement) finish(ctx context.Context) error {
 			"the command to continue", err, r.name)
 	}
 	r.grants.Replacement.Pending = false
-	if err := writeJSON(r.grants.dir, grantLogFile, r.grants); err != nil {
+	if err := jsonfile.Write(r.grants.Dir, ledger.GrantsFile, r.grants); err != nil {
 		return err
 	}
 	if incomplete {
@@ -120,7 +123,7 @@ func (r *replacement) restoreAll(ctx context.Context, site *client.Client, s *sp
 			return err
 		}
 	}
-	return awaitBackupJob(r.command, site, job)
+	return backupjob.Await(r.command, site, job)
 }
 
 // lastRestore returns the spare's last restore of all data, or nil if another is needed.

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
+	"roost/appliance/command/ledger"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images"
@@ -47,8 +48,8 @@ func TestSwappedBackups(t *testing.T) {
 		"truncated":            write(root, 1, 0)[:500],
 		"damaged":              bytes.Replace(write(root, 1, 0), []byte("shop.example"), []byte("evil.example"), 1),
 	} {
-		r := &replacement{rootKey: key, grants: &grantLog{}}
-		r.root, r.site = root, &admittedSite{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
+		r := &replacement{rootKey: key, grants: &ledger.Grants{}}
+		r.root, r.site = root, &ledger.Site{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
 		err := r.openBackup(content)
 		got := fmt.Sprint(err)
 		if err == nil {

@@ -73,7 +73,7 @@ func awaitGroup(
 	}
 	options := follow.Options{
 		Subject: "the change of service group " + g.Name,
-		Hint:    "roost service show " + g.Name + siteFlag(c) + " shows it",
+		Hint:    "roost service show " + g.Name + cli.SiteFlag(c) + " shows it",
 		Timeout: w.Timeout,
 	}
 	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/cli"
+	"roost/appliance/command/ledger"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/sitelist"
 	"roost/appliance/fleet/tree"
@@ -44,7 +45,7 @@ type addedSite struct {
 	Address string `json:"address,omitempty"`
 	Result  string `json:"result"` // added, updated or installed
 
-	site   *admittedSite
+	site   *ledger.Site
 	labels map[string]string
 }
 
@@ -120,8 +121,8 @@ func (a *addition) read(c *cobra.Command, args []string) (rows []sitelist.Site, 
 }
 
 func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.Site, format string) error {
-	listed, err := listWithDocuments(c, hub, "")
-	if err = cmp.Or(checkCharterAdmin(hub), err); err != nil {
+	listed, err := hubclient.ListWithDocuments(c.Context(), hub, "")
+	if err = cmp.Or(ledger.CheckCharterAdmin(hub), err); err != nil {
 		return err
 	}
 	known := map[string]api.FleetSite{}
@@ -150,8 +151,8 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 		if a.dryRun || s.site.Plan == nil {
 			continue
 		}
-		if err = s.site.save(c.Context()); err == nil && len(s.labels) > 0 {
-			err = hub.Do(c.Context(), http.MethodPost, sitePath(s.Name)+"/labels", api.LabelChange{Set: s.labels}, nil)
+		if err = s.site.Save(c.Context()); err == nil && len(s.labels) > 0 {
+			err = hub.Do(c.Context(), http.MethodPost, hubclient.SitePath(s.Name)+"/labels", api.LabelChange{Set: s.labels}, nil)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot add site %s: %w; repeat the command for it and the remaining sites", s.Name, err)
@@ -176,7 +177,7 @@ func (a *addition) checkRemoved(c *cobra.Command, s *addedSite) error {
 	if s.Result != "added" || a.again {
 		return nil
 	}
-	former, err := hubclient.Get[api.FleetSite](c.Context(), s.site.hub, sitePath(s.Name)+removedQuery)
+	former, err := hubclient.Get[api.FleetSite](c.Context(), s.site.Hub, hubclient.SitePath(s.Name)+removedQuery)
 	if err != nil || charter.Content[api.Admission](former.Documents.Admission).Plan != nil {
 		return nil
 	}
@@ -202,7 +203,7 @@ func (a *addition) warnOfGroups(c *cobra.Command, listed []api.FleetSite, rows [
 func openOrCreate(hub *hubclient.Client, row sitelist.Site, known map[string]api.FleetSite) (*addedSite, error) {
 	out := &addedSite{Name: row.Name, Group: row.Group, Result: "added", labels: row.Labels}
 	if listed, exists := known[row.Name]; exists {
-		s, err := openAdmitted(hub, listed, row.Name)
+		s, err := ledger.Open(hub, listed, row.Name)
 		if out.site, out.Result = s, "updated"; err == nil && s.Plan == nil {
 			out.Group, out.Result = s.Group, "installed"
 		}
@@ -221,7 +222,7 @@ func openOrCreate(hub *hubclient.Client, row sitelist.Site, known map[string]api
 		return nil, err
 	}
 	text, err := trust.EncodeKey(key)
-	out.site = &admittedSite{hub: hub, entry: ledgerEntry{RootKey: string(text)}, Admission: &api.Admission{
+	out.site = &ledger.Site{Hub: hub, Entry: ledger.Entry{RootKey: string(text)}, Admission: &api.Admission{
 		Name: row.Name, Root: root.RootPEM(), Plan: &api.SitePlan{}, Escrow: &api.SiteEscrow{RootKey: sealed},
 		Unconfirmed: true,
 	}}
@@ -243,7 +244,7 @@ func (a *addition) plan(added *addedSite, row sitelist.Site) (err error) {
 		return fmt.Errorf("it has the configuration of group %s; add --config", s.Group)
 	}
 	s.Group, s.Plan, added.Address = row.Group, &plan, plan.Address
-	_, err = setup.SiteFileOf(s.Admission, s.hub.Fleet.Charter.Admins, setup.AnyLease)
+	_, err = setup.SiteFileOf(s.Admission, s.Hub.Fleet.Charter.Admins, setup.AnyLease)
 	return err
 }
 

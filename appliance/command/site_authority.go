@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/trust"
 )
 
@@ -65,7 +66,7 @@ func authorityRenewCommand() *cobra.Command {
 			return err
 		}
 		defer site.Close()
-		root, err := openRoot(c, own, *rootKey)
+		root, err := rootkey.Open(c, own, *rootKey)
 		if err != nil {
 			return err
 		}

@@ -21,6 +21,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/configfile"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
 	"roost/images/filesystem"
@@ -76,7 +78,7 @@ func siteInitCommand() *cobra.Command {
 				return cli.Usage(c, errors.New(strings.Join(problems, "\n")))
 			}
 			warnOfNewSite(c, &file.Config, network)
-			if secrets.RootKey, err = offerPassphrase(c, secrets.RootKey); err != nil {
+			if secrets.RootKey, err = rootkey.OfferPassphrase(c, secrets.RootKey); err != nil {
 				return err
 			}
 			if replace {
@@ -99,7 +101,7 @@ func siteInitCommand() *cobra.Command {
 			return nil
 		},
 	}
-	definePassphraseOffer(create)
+	rootkey.DefinePassphraseOffer(create)
 	f := create.Flags()
 	f.StringVar(&file.Name, "name", "", "name of the site (required)")
 	f.StringVar(&address, "address", "",
@@ -188,7 +190,7 @@ func useNetwork(c *cobra.Command, config *spec.Config, address netip.Prefix, fil
 	if file == "" {
 		return cmp.Or(chooseRange(config, address), config.ValidateProvisioning())
 	}
-	return applyFile(c, file, "roost host config", func(own *spec.HostNetwork) error {
+	return configfile.Apply(c, file, "roost host config", func(own *spec.HostNetwork) error {
 		config.Network, config.SubnetAddresses = own.Network, own.SubnetAddresses
 		if own.Network.SubnetOf(spec.RoleProvisioning) != "" {
 			if c.Flags().Changed("pxe") || c.Flags().Changed("range") {

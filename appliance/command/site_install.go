@@ -4,15 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/ecdsa"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/url"
-	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -22,11 +18,14 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/configfile"
 	"roost/appliance/command/follow"
+	"roost/appliance/command/jsonfile"
+	"roost/appliance/command/ledger"
+	"roost/appliance/command/rootkey"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
-	"roost/images/durable"
 )
 
 // machineFlags select a waiting machine, and approve its installation.
@@ -176,82 +175,13 @@ func siteInstallCommand() *cobra.Command {
 	return c
 }
 
-// readSiteFile reads the site file at a path, or in that directory. It also returns the directory.
-func readSiteFile(c *cobra.Command, path string) (*trust.SiteFile, string, error) {
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		path = filepath.Join(path, "site.yaml")
-	}
-	if strings.EqualFold(filepath.Ext(path), ".iso") {
-		return nil, "", cli.Usage(c, errors.New("the site comes first; usage: "+c.UseLine()))
-	}
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, "", fmt.Errorf("cannot read site file: %w; want the directory from roost site init, or hub:NAME "+
-			"for a site of the fleet", err)
-	}
-	file, err := trust.ParseSite(text)
-	if err != nil {
-		return nil, "", fmt.Errorf("%s: %w", path, err)
-	}
-	warnOfMisreads(c.ErrOrStderr(), path, text, file)
-	return file, filepath.Dir(path), nil
-}
-
-// grantLog records the grants for a site's first controller, next to its site file.
-type grantLog struct {
-	Root        string          `json:"root"`        // the directory may get another site
-	Authorities []images.Digest `json:"authorities"` // of all grants
-	Installed   bool            `json:"installed,omitempty"`
-
-	Replacement replacementRecord `json:"replacement,omitzero"`
-
-	dir string
-}
-
-const grantLogFile = "grants.json"
-
-func readGrantLog(dir, root string) (*grantLog, error) {
-	log := &grantLog{dir: dir}
-	if err := readJSON(filepath.Join(dir, grantLogFile), log); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	if log.Root != root {
-		log = &grantLog{Root: root, dir: dir}
-	}
-	return log, nil
-}
-
-// add records the CA of the next grant, and returns the earlier ones.
-func (l *grantLog) add(m *setup.Machine) ([]images.Digest, error) {
-	next, err := m.Authority()
-	if err != nil {
-		return nil, err
-	}
-	earlier := slices.DeleteFunc(l.Authorities, func(ca images.Digest) bool { return ca == next })
-	l.Authorities = append(slices.Clone(earlier), next)
-	return earlier, writeJSON(l.dir, grantLogFile, l)
-}
-
-// writeJSON durably replaces a private file.
-func writeJSON(dir, name string, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	files, err := durable.Open(dir, 0o600)
-	if err != nil {
-		return err
-	}
-	return files.Write(name, text)
-}
-
 func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) error {
-	file, dir, err := readSiteFile(c, path)
+	file, dir, err := configfile.ReadSite(c, path)
 	if err != nil {
 		return err
 	}
 	keyFile := cmp.Or(m.rootKey, filepath.Join(dir, "root.key"))
-	key, text, err := readRootKey(c, keyFile)
+	key, text, err := rootkey.Read(c, keyFile)
 	if err != nil {
 		return err
 	}
@@ -267,10 +197,10 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 		log:     &progressLog{w: c.ErrOrStderr()},
 		connect: func(context.Context) (*client.Client, error) { return own.Client() },
 	}
-	if i.root, err = openRoot(c, own, keyFile); err != nil {
+	if i.root, err = rootkey.Open(c, own, keyFile); err != nil {
 		return err
 	}
-	grants, err := readGrantLog(dir, file.Root)
+	grants, err := ledger.ReadGrants(dir, file.Root)
 	if err != nil {
 		return err
 	}
@@ -299,14 +229,14 @@ func (m *machineFlags) installDirectly(c *cobra.Command, path, address string) e
 	}
 	grants.Installed = true
 	fmt.Fprintf(c.OutOrStdout(), "Site %s is running. Remove the medium, and store %s offline.\n", file.Name, keyFile)
-	if err := writeJSON(dir, grantLogFile, grants); err != nil || own != known {
+	if err := jsonfile.Write(dir, ledger.GrantsFile, grants); err != nil || own != known {
 		return err
 	}
 	fmt.Fprint(c.OutOrStdout(), "Open its console:\n\n")
 	return cmp.Or(c.Flags().Set("site", file.Name), linkOptions{format: "table"}.run(c))
 }
 
-func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trust.SiteFile, grants *grantLog) error {
+func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trust.SiteFile, grants *ledger.Grants) error {
 	i.assign = func(machine *setup.Machine) (*api.Assignment, images.Version, error) {
 		_, a, err := m.assign(machine, file)
 		return a, machine.Release.Version, err
@@ -325,7 +255,7 @@ func (m *machineFlags) runDirectly(c *cobra.Command, i *installation, file *trus
 	}
 	i.record = func(_ context.Context, machine *setup.Machine, a *api.Assignment) (_ []byte, err error) {
 		grants.Installed = false
-		a.Retired, err = grants.add(machine)
+		a.Retired, err = grants.Add(machine)
 		return nil, err
 	}
 	i.resumes = len(grants.Authorities) > 0

@@ -19,7 +19,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
+	"roost/appliance/command/display"
 	"roost/appliance/command/follow"
+	"roost/appliance/command/ledger"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
@@ -66,7 +68,7 @@ func callMachine(ctx context.Context, hub *hubclient.Client, site, fingerprint s
 type remoteInstall struct {
 	installation
 	flags *machineFlags
-	site  *admittedSite
+	site  *ledger.Site
 	file  *trust.SiteFile // for the machine
 
 	openRoot   func() (*trust.Authority, *ecdsa.PrivateKey, error)
@@ -74,18 +76,18 @@ type remoteInstall struct {
 }
 
 func (m *machineFlags) installPlanned(c *cobra.Command, hub *hubclient.Client, args []string) error {
-	s, err := findAdmitted(c.Context(), hub, args[0])
+	s, err := ledger.Find(c.Context(), hub, args[0])
 	if err != nil {
 		return err
 	}
 	r := &remoteInstall{flags: m, site: s}
-	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) { return s.openRoot(c, m.rootKey, m.recoveryKey) }
+	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) { return s.OpenRoot(c, m.rootKey, m.recoveryKey) }
 	r.log = &progressLog{w: c.ErrOrStderr()}
 	r.approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), describeMachine(machine, r.machine.Key), "\n", describeAssignment(machine, a))
 		return cli.Confirm(c, m.yes, "Install it?")
 	}
-	m.runs = func(ctx context.Context) bool { return s.Plan.Authority != "" && inService(ctx, s.connect, "") == nil }
+	m.runs = func(ctx context.Context) bool { return s.Plan.Authority != "" && inService(ctx, s.Connect, "") == nil }
 	result, err := r.install(c.Context(), func(try func(context.Context) error) error { return m.await(c, try) })
 	if err == nil {
 		fmt.Fprintln(c.OutOrStdout(), result)
@@ -99,19 +101,19 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 	if s.Plan == nil {
 		return "", fmt.Errorf("cannot install site %s: it is installed; see roost site replace", s.Name)
 	}
-	if s.Plan.Authority != "" && s.listed.Report != nil && (!flags.again || s.listed.State == api.SiteConnected) {
+	if s.Plan.Authority != "" && s.Listed.Report != nil && (!flags.again || s.Listed.State == api.SiteConnected) {
 		return r.finish(ctx)
 	}
 	var err error
 	if r.root, _, err = r.openRoot(); err != nil {
 		return "", err
 	}
-	if s.entry.RootKey == "" && flags.fingerprint == "" {
+	if s.Entry.RootKey == "" && flags.fingerprint == "" {
 		return "", fmt.Errorf("cannot install site %s: only the computer that has added it can tell whether its medium "+
 			"was used before; add --machine", s.Name)
 	}
 	err = await(func(ctx context.Context) (err error) {
-		r.machine, err = callMachine(ctx, s.hub, s.Name, flags.fingerprint)
+		r.machine, err = callMachine(ctx, s.Hub, s.Name, flags.fingerprint)
 		return err
 	})
 	if errors.Is(err, errRuns) {
@@ -120,7 +122,7 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 		return "", err
 	}
 	defer r.machine.Close()
-	if _, err := s.reload(ctx); err != nil { // the wait may have taken days
+	if _, err := s.Reload(ctx); err != nil { // the wait may have taken days
 		return "", err
 	}
 	if status, _ := r.machine.Status(ctx); status.State == setup.Occupied && r.unattended && s.Plan.Serial == "" {
@@ -128,7 +130,7 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 			"a host of another site", s.Name)
 	}
 	r.resumes = s.Plan.Machine == r.machine.Key
-	r.assign, r.record, r.connect = r.assignPlanned, r.recordGrant, s.connect
+	r.assign, r.record, r.connect = r.assignPlanned, r.recordGrant, s.Connect
 	if err := r.run(ctx); err != nil {
 		return "", err
 	}
@@ -148,14 +150,14 @@ func (r *remoteInstall) assignPlanned(m *setup.Machine) (a *api.Assignment, vers
 		return nil, "", fmt.Errorf("cannot install site %s: the machine has no IPv4 lease; give the site an address "+
 			"with roost site add", s.Name)
 	}
-	if r.file, err = setup.SiteFileOf(s.Admission, s.hub.Fleet.Charter.Admins, lease); err == nil {
+	if r.file, err = setup.SiteFileOf(s.Admission, s.Hub.Fleet.Charter.Admins, lease); err == nil {
 		r.file, a, err = r.flags.assign(m, r.file)
 	}
 	if err != nil {
 		return nil, "", err
 	}
 	a.Operators, version = nil, m.Release.Version // an operator of the site would outlast a removal from the fleet
-	for _, target := range s.listed.Target {
+	for _, target := range s.Listed.Target {
 		if target.Name == m.Release.Name && target.Version.Compare(version) > 0 {
 			a.Release, version = target.Digest, target.Version
 		}
@@ -166,7 +168,7 @@ func (r *remoteInstall) assignPlanned(m *setup.Machine) (a *api.Assignment, vers
 // recordGrant spends the one-time key for the machine, before the machine has a grant.
 func (r *remoteInstall) recordGrant(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
 	s := r.site
-	if changed, err := s.reload(ctx); changed || err != nil {
+	if changed, err := s.Reload(ctx); changed || err != nil {
 		return nil, cmp.Or(err, fmt.Errorf("cannot install site %s: it was changed meanwhile; try again", s.Name))
 	}
 	authority, err := m.Authority()
@@ -183,20 +185,20 @@ func (r *remoteInstall) recordGrant(ctx context.Context, m *setup.Machine, a *ap
 	}
 	s.Unconfirmed = r.flags.fingerprint == "" && (s.Unconfirmed || s.Plan.Machine != r.machine.Key)
 	s.Plan.Machine, s.Plan.Authority, s.Escrow.SiteFile = r.machine.Key, authority, string(text)
-	if err := s.save(ctx); err != nil {
+	if err := s.Save(ctx); err != nil {
 		return nil, err
 	}
-	a.Retired, a.Fleet = s.Retired, s.membership()
+	a.Retired, a.Fleet = s.Retired, s.Membership()
 	return nil, nil
 }
 
 // finish gives the running site its first order, and ends its plan.
 func (r *remoteInstall) finish(ctx context.Context) (string, error) {
-	if _, err := r.site.reload(ctx); err != nil {
+	if _, err := r.site.Reload(ctx); err != nil {
 		return "", err
 	}
 	s, plan := r.site, *r.site.Plan
-	site, err := s.connect(ctx)
+	site, err := s.Connect(ctx)
 	if err != nil {
 		return "", fmt.Errorf("cannot complete the installation of site %s: %w; if its machine is dead, install "+
 			"another with --machine and --again", s.Name, err)
@@ -207,18 +209,18 @@ func (r *remoteInstall) finish(ctx context.Context) (string, error) {
 	}
 	var refusal error
 	if len(plan.Config) > 0 {
-		d := s.documents()
+		d := s.Documents()
 		d.Order, err = charter.Sign(&api.SiteOrder{
-			DocumentHeader: s.hub.Fleet.Header(s.Version, time.Now()), Site: s.Site, Name: s.Name, Group: s.Group,
+			DocumentHeader: s.Hub.Fleet.Header(s.Version, time.Now()), Site: s.Site, Name: s.Name, Group: s.Group,
 			Config: plan.Config,
-		}, s.hub.Key)
+		}, s.Hub.Key)
 		if err != nil {
 			return "", err
 		}
 		_, refusal = site.ApplyOrder(ctx, &d)
 	}
 	s.Plan = nil
-	if err := s.save(ctx); err != nil {
+	if err := s.Save(ctx); err != nil {
 		return "", err
 	}
 	if refusal != nil {
@@ -246,7 +248,7 @@ func (m *machineFlags) installAll(c *cobra.Command, hub *hubclient.Client, _ []s
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Planned: %s.\nEach machine that calls with its site's medium is installed on the "+
 		"planned disk, or its smallest one. A disk with data is erased only if its site was added with wipe.\n",
-		someNames(slices.Sorted(maps.Keys(pending))))
+		display.SomeNames(slices.Sorted(maps.Keys(pending))))
 	if err := cli.Confirm(c, m.yes, "Install them?"); err != nil {
 		return err
 	}
@@ -274,9 +276,9 @@ func (m *machineFlags) installAll(c *cobra.Command, hub *hubclient.Client, _ []s
 	}
 	if len(b.failed) > 0 {
 		return fmt.Errorf("cannot install %s; roost site install hub:NAME shows a machine's disks and NICs",
-			someNames(slices.Sorted(maps.Keys(b.failed))))
+			display.SomeNames(slices.Sorted(maps.Keys(b.failed))))
 	}
-	if rest := someNames(slices.Sorted(maps.Keys(pending))); len(pending) > 0 && m.wait.On {
+	if rest := display.SomeNames(slices.Sorted(maps.Keys(pending))); len(pending) > 0 && m.wait.On {
 		return fmt.Errorf("stopped waiting for the machines of %s", rest)
 	} else if len(pending) > 0 {
 		fmt.Fprintf(out, "No machine has called yet for %s; --wait waits for them.\n", rest)
@@ -325,7 +327,7 @@ func (b *installBatch) end(name string, err error) {
 
 // plannedHere returns the planned sites whose root keys this computer has, each with the time of its next attempt.
 func plannedHere(c *cobra.Command, hub *hubclient.Client) (map[string]time.Time, error) {
-	sites, err := listWithDocuments(c, hub, "")
+	sites, err := hubclient.ListWithDocuments(c.Context(), hub, "")
 	if err != nil {
 		return nil, err
 	}
@@ -334,11 +336,11 @@ func plannedHere(c *cobra.Command, hub *hubclient.Client) (map[string]time.Time,
 		if charter.Content[api.Admission](listed.Documents.Admission).Plan == nil {
 			continue
 		}
-		s, err := openAdmitted(hub, listed, listed.Name)
+		s, err := ledger.Open(hub, listed, listed.Name)
 		if err != nil {
 			return nil, err
 		}
-		if s.Plan != nil && s.entry.RootKey != "" {
+		if s.Plan != nil && s.Entry.RootKey != "" {
 			pending[s.Name] = time.Time{}
 		}
 	}
@@ -349,13 +351,13 @@ func plannedHere(c *cobra.Command, hub *hubclient.Client) (map[string]time.Time,
 }
 
 func (m *machineFlags) installCalling(ctx context.Context, hub *hubclient.Client, name string, out io.Writer) error {
-	s, err := findAdmitted(ctx, hub, name)
+	s, err := ledger.Find(ctx, hub, name)
 	if err != nil || s.Plan == nil { // another command has installed it
 		return err
 	}
 	r := &remoteInstall{flags: m, site: s, unattended: true}
 	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) {
-		return s.openRoot(nil, "", "") // the ledger has the key, so nobody is asked for a passphrase
+		return s.OpenRoot(nil, "", "") // the ledger has the key, so nobody is asked for a passphrase
 	}
 	r.log = &progressLog{w: out, prefix: name + ": "}
 	r.approve = func(machine *setup.Machine, a *api.Assignment) error {

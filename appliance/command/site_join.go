@@ -136,7 +136,7 @@ func (j *joining) join(
 	}
 	m.Documents = hub.Fleet.Documents.NewerThan(hub.Fleet.Documents.Versions(), known.Versions())
 	m.Documents.Admission = known.Admission
-	listed, err := hubclient.Get[api.FleetSite](c.Context(), hub, sitePath(name))
+	listed, err := hubclient.Get[api.FleetSite](c.Context(), hub, hubclient.SitePath(name))
 	last, invalid := hub.Admission(&listed, name)
 	if err != nil || invalid != nil || last.Site != have.Site || name != have.Name || group != have.Group ||
 		!slices.Equal(want.Retired, last.Retired) {
@@ -172,7 +172,7 @@ const linkTimeout = 30 * time.Second
 func (j *joining) waitOptions(c *cobra.Command, subject string) follow.Options {
 	options := follow.Options{
 		Subject: subject,
-		Hint:    "roost site membership" + siteFlag(c) + " shows the result",
+		Hint:    "roost site membership" + cli.SiteFlag(c) + " shows the result",
 		Timeout: linkTimeout,
 	}
 	if j.wait.On {

@@ -14,8 +14,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api/certificate"
+	"roost/appliance/backup/kit"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/configfile"
+	"roost/appliance/command/ledger"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
 	"roost/appliance/spec"
@@ -42,10 +45,10 @@ func siteMediumCommand() *cobra.Command {
 			if strings.HasPrefix(args[0], "hub:") {
 				return withHub(writeRemoteMedium)(c, args)
 			}
-			if isKit(args[0]) {
+			if kit.IsFile(args[0]) {
 				return writeSpareMedium(c, args, rootKey)
 			}
-			file, dir, err := readSiteFile(c, args[0])
+			file, dir, err := configfile.ReadSite(c, args[0])
 			if err != nil {
 				return err
 			}
@@ -54,7 +57,7 @@ func siteMediumCommand() *cobra.Command {
 				addControllers(settings, own.Controllers)
 			}
 			next := "roost site install " + args[0] + " --wait"
-			if grants, err := readGrantLog(dir, file.Root); err == nil && grants.Installed {
+			if grants, err := ledger.ReadGrants(dir, file.Root); err == nil && grants.Installed {
 				next = "roost host list --site " + file.Name
 			}
 			return writeMedium(c, settings, args[1], args[2], nil, next)
@@ -82,7 +85,7 @@ func addControllers(s *setup.Settings, urls []string) {
 }
 
 func writeRemoteMedium(c *cobra.Command, hub *hubclient.Client, args []string) error {
-	s, err := findAdmitted(c.Context(), hub, strings.TrimPrefix(args[0], "hub:"))
+	s, err := ledger.Find(c.Context(), hub, strings.TrimPrefix(args[0], "hub:"))
 	if err != nil {
 		return err
 	}
@@ -111,25 +114,25 @@ func writeRemoteMedium(c *cobra.Command, hub *hubclient.Client, args []string) e
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "The first machine that boots this medium can become site %s.\n", s.Name)
 		s.Plan.Key, s.Plan.Machine = trust.ShowKey(&key.PublicKey), ""
-		return s.save(c.Context())
+		return s.Save(c.Context())
 	}, "roost site install "+args[0]+" --wait")
 }
 
 // installedSettings returns the settings for a further host of a fleet's site, or for a spare in its network.
-func installedSettings(c *cobra.Command, s *admittedSite) *setup.Settings {
+func installedSettings(c *cobra.Command, s *ledger.Site) *setup.Settings {
 	settings := &setup.Settings{Schema: 1, Site: s.Name, Root: s.Root}
 	if s.Escrow != nil {
 		if file, err := trust.ParseSite([]byte(s.Escrow.SiteFile)); err == nil {
 			settings = setup.SettingsOf(file)
 		}
 	}
-	if site, err := s.connect(c.Context()); err == nil { // the site may be dead
+	if site, err := s.Connect(c.Context()); err == nil { // the site may be dead
 		defer site.Close()
 		if record, err := site.Site(c.Context()); err == nil {
 			addControllers(settings, record.Controllers)
 		}
 	}
-	settings.Charter = s.hub.Fleet.Documents.Charter
+	settings.Charter = s.Hub.Fleet.Documents.Charter
 	return settings
 }
 

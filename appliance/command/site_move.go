@@ -52,7 +52,7 @@ func (j *joining) move(c *cobra.Command) (*api.FleetMembership, error) {
 	// The hub comes second, so that a refusal of the site leaves no entry there.
 	if err := next.SendAdmission(c.Context(), want.Documents.Admission); err != nil {
 		return nil, fmt.Errorf("%w; the site remains in fleet %s unless the other hub has stored its admission; "+
-			"repeat the command, or cancel the move with roost site join%s", err, cli.Printable(from), siteFlag(c))
+			"repeat the command, or cancel the move with roost site join%s", err, cli.Printable(from), cli.SiteFlag(c))
 	}
 	m, err := j.awaitMove(c, next, site, pending, want)
 	if m == want {
@@ -158,7 +158,7 @@ func (j *joining) awaitMove(
 // hasArrived reports whether a site has its link to the next hub. moved is whether the site itself has reported the
 // move. Otherwise it must answer a call if it allows any, because the hub also lists it as connected during the trial.
 func hasArrived(ctx context.Context, next *hubclient.Client, m *api.FleetMembership, moved bool) bool {
-	path := sitePath(charter.Content[api.Admission](m.Documents.Admission).Name)
+	path := hubclient.SitePath(charter.Content[api.Admission](m.Documents.Admission).Name)
 	if s, err := hubclient.Get[api.FleetSite](ctx, next, path); err != nil || s.State != api.SiteConnected {
 		return false
 	}

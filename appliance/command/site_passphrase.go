@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/cli"
+	"roost/appliance/command/rootkey"
 	"roost/images/output"
 )
 
@@ -18,14 +19,14 @@ func sitePassphraseCommand() *cobra.Command {
 		Short: "Add, change or remove the passphrase of a site's root key",
 		Long: "Encrypt the root key in FILE with a new passphrase. The key itself stays the same, so the site and its " +
 			"backups are not affected, and other copies of the file keep their old protection.\n\n" +
-			"Every command that reads the key then asks for the passphrase. In a script, set " + passphraseVariable +
+			"Every command that reads the key then asks for the passphrase. In a script, set " + rootkey.PassphraseVariable +
 			" to the path of a file that contains it.",
 		Example: "  roost site passphrase mysite/root.key\n  roost site passphrase mysite/root.key --remove",
 		Args:    cli.Exact(1),
 	}
 	remove := c.Flags().Bool("remove", false, "store the key without a passphrase")
-	defineNewPassphrase(c)
-	c.MarkFlagsMutuallyExclusive("remove", newPassphraseFlag)
+	rootkey.DefineNewPassphrase(c)
+	c.MarkFlagsMutuallyExclusive("remove", rootkey.NewPassphraseFlag)
 	c.RunE = func(c *cobra.Command, args []string) error { return changePassphrase(c, args[0], *remove) }
 	return c
 }
@@ -39,15 +40,15 @@ func changePassphrase(c *cobra.Command, path string, remove bool) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the site's root key: %w", err)
 	}
-	name, _ := c.Flags().GetString("site") // it is a global flag
-	own, err := rootContext(c, name, path) // the keys of operators and releases have the same format
+	name, _ := c.Flags().GetString("site")     // it is a global flag
+	own, err := rootkey.Context(c, name, path) // the keys of operators and releases have the same format
 	if err != nil {
 		return err
 	}
 	plain := []byte(own.Key)
 	next := plain
 	if !remove {
-		if next, err = encryptRootKey(c, plain); err != nil {
+		if next, err = rootkey.Encrypt(c, plain); err != nil {
 			return err
 		}
 	}

@@ -94,7 +94,7 @@ func (r *quorumRecovery) run(c *cobra.Command) error {
 	if err := r.await(ctx, w, state); err != nil {
 		return err
 	}
-	fmt.Fprint(w, afterRecovery(state.Name, siteFlag(c)))
+	fmt.Fprint(w, afterRecovery(state.Name, cli.SiteFlag(c)))
 	return nil
 }
 

@@ -17,8 +17,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/kit"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/jsonfile"
+	"roost/appliance/command/ledger"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
 	"roost/images"
@@ -56,7 +59,7 @@ func SiteReplace(reader BackupReader) *cobra.Command {
 		r.command, r.log = c, &progressLog{w: c.ErrOrStderr()}
 		name, remote := strings.CutPrefix(args[0], "hub:")
 		switch {
-		case !remote && !*undo && (r.backupFile != "" || isKit(args[0])):
+		case !remote && !*undo && (r.backupFile != "" || kit.IsFile(args[0])):
 			return r.directly(args[0], strings.Join(args[1:], ""))
 		case len(args) > 1 || !*undo && r.flags.fingerprint == "":
 			return cli.Usage(c, errors.New("want KIT [ADDRESS], NAME with --machine, or DIR [ADDRESS] with --backup"))
@@ -70,12 +73,12 @@ func SiteReplace(reader BackupReader) *cobra.Command {
 
 // findSite reads a site of the fleet, and this computer's record of its replacements.
 func (r *replacement) findSite(ctx context.Context, hub *hubclient.Client, name string) (err error) {
-	if r.site, err = findAdmitted(ctx, hub, name); err != nil {
+	if r.site, err = ledger.Find(ctx, hub, name); err != nil {
 		return err
 	}
-	dir, err := ledgerDir()
+	dir, err := ledger.Dir()
 	if err == nil {
-		r.grants, err = readGrantLog(filepath.Join(dir, r.site.Site), r.site.Root)
+		r.grants, err = ledger.ReadGrants(filepath.Join(dir, r.site.Site), r.site.Root)
 	}
 	return err
 }
@@ -86,30 +89,30 @@ func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args [
 		return err
 	}
 	s := r.site
-	switch report := s.listed.Report; {
+	switch report := s.Listed.Report; {
 	case s.Plan != nil:
 		return fmt.Errorf("cannot replace site %s: it is not installed; run roost site install hub:%[1]s", s.Name)
-	case s.listed.Hosts > 1:
+	case s.Listed.Hosts > 1:
 		return fmt.Errorf("cannot replace site %s: it has %d hosts; see docs/operate/recovery.md", s.Name,
-			s.listed.Hosts)
+			s.Listed.Hosts)
 	case report != nil && (report.Offline || !slices.Contains(report.Allow, api.AllowReach) ||
 		!slices.Contains(report.Allow, api.AllowPeople)):
 		return fmt.Errorf("cannot replace site %s through the hub: its membership does not allow access; use its "+
 			"directory and --backup in its network", s.Name)
 	}
-	if r.root, r.rootKey, err = s.openRoot(c, r.flags.rootKey, r.flags.recoveryKey); err != nil {
+	if r.root, r.rootKey, err = s.OpenRoot(c, r.flags.rootKey, r.flags.recoveryKey); err != nil {
 		return err
 	}
 	r.name, r.checkDown = s.Name, r.checkSilent
-	r.connect = func(ctx context.Context) (*client.Client, error) { return r.retiring().connect(ctx) }
+	r.connect = func(ctx context.Context) (*client.Client, error) { return r.retiring().Connect(ctx) }
 	err = r.install(ctx, func(ctx context.Context) (*setup.Client, error) {
 		return callMachine(ctx, hub, s.Name, r.flags.fingerprint)
 	})
 	if err == nil {
-		_, err = s.reload(ctx)
+		_, err = s.Reload(ctx)
 	}
 	if err == nil {
-		err = r.retiring().save(ctx)
+		err = r.retiring().Save(ctx)
 	}
 	if err != nil {
 		return err
@@ -118,19 +121,15 @@ func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args [
 }
 
 // retiring returns a copy of the site whose admission retires the spare's predecessors. It is not signed yet.
-func (r *replacement) retiring() *admittedSite {
+func (r *replacement) retiring() *ledger.Site {
 	s := *r.site
 	s.Admission = new(*s.Admission)
-	s.Retired = sortedDigests(s.Retired, r.grants.Replacement.Retired)
+	s.Retired = ledger.SortedDigests(s.Retired, r.grants.Replacement.Retired)
 	return &s
 }
 
-func sortedDigests(lists ...[]images.Digest) []images.Digest {
-	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(lists...))))
-}
-
 func (r *replacement) checkSilent(ctx context.Context) error {
-	listed, err := hubclient.Get[api.FleetSite](ctx, r.site.hub, sitePath(r.site.Name))
+	listed, err := hubclient.Get[api.FleetSite](ctx, r.site.Hub, hubclient.SitePath(r.site.Name))
 	if err == nil && listed.State == api.SiteConnected {
 		return fmt.Errorf("cannot replace the host of site %s: it is connected to the hub; turn it off, and wait until "+
 			"roost fleet sites lists it as silent", r.site.Name)
@@ -159,7 +158,7 @@ func (r *replacement) readBackup(ctx context.Context) (content []byte, err error
 	if path != "" {
 		from, err = os.Open(path)
 	} else {
-		from, err = r.site.hub.Stream(ctx, http.MethodGet, sitePath(r.name)+"/backups/latest", nil)
+		from, err = r.site.Hub.Stream(ctx, http.MethodGet, hubclient.SitePath(r.name)+"/backups/latest", nil)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the backup of site %s: %w", r.name, err)
@@ -181,7 +180,7 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 	if former == "" {
 		return fmt.Errorf("cannot undo the replacement of site %s: this computer has no record of one", s.Name)
 	}
-	if slices.Contains(s.Retired, former) && s.listed.State == api.SiteConnected { // so it is not the old host
+	if slices.Contains(s.Retired, former) && s.Listed.State == api.SiteConnected { // so it is not the old host
 		return fmt.Errorf("cannot undo the replacement of site %s: the spare is connected; turn it off, and wait until "+
 			"roost fleet sites lists the site as silent", s.Name)
 	}
@@ -190,15 +189,15 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 	if err != nil {
 		return err
 	}
-	s.Retired = slices.DeleteFunc(sortedDigests(s.Retired, r.grants.Authorities), func(ca images.Digest) bool {
+	s.Retired = slices.DeleteFunc(ledger.SortedDigests(s.Retired, r.grants.Authorities), func(ca images.Digest) bool {
 		return ca == former
 	})
-	if err := s.save(ctx); err != nil {
+	if err := s.Save(ctx); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Turn the old host of site %s on. It resumes when it has reached the hub.\n", s.Name)
-	r.grants.Replacement = replacementRecord{}
-	return writeJSON(r.grants.dir, grantLogFile, r.grants)
+	r.grants.Replacement = ledger.Replacement{}
+	return jsonfile.Write(r.grants.Dir, ledger.GrantsFile, r.grants)
 }
 
 func (r *replacement) directly(path, address string) (err error) {
@@ -239,7 +238,7 @@ func (r *replacement) directly(path, address string) (err error) {
 
 // locate changes a context so that it finds the spare, and refuses its predecessors.
 func (r *replacement) locate(next *client.Context) *client.Context {
-	next.Retired = sortedDigests(next.Retired, r.grants.Replacement.Retired)
+	next.Retired = ledger.SortedDigests(next.Retired, r.grants.Replacement.Retired)
 	if r.backup != nil {
 		next.Controllers = append(next.Controllers, r.backup.Controllers...)
 	}

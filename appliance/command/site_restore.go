@@ -16,6 +16,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/follow"
+	"roost/appliance/command/rootkey"
 )
 
 // restoreFlags are the flags of roost site restore and roost openstack restore.
@@ -171,7 +172,7 @@ func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
 }
 
 func unlockBackup(c *cobra.Command, b *backup.Backup, path string) (string, error) {
-	key, _, err := readRootKey(c, path)
+	key, _, err := rootkey.Read(c, path)
 	if err != nil {
 		return "", err
 	}

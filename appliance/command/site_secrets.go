@@ -99,7 +99,7 @@ func followRotation(c *cobra.Command, w *cli.Wait, site *client.Client, format s
 	if w.On && s.Rotation.Active() {
 		options := follow.Options{
 			Subject:  "the rotation",
-			Hint:     "roost site secrets" + siteFlag(c) + " shows it",
+			Hint:     "roost site secrets" + cli.SiteFlag(c) + " shows it",
 			Timeout:  w.Timeout,
 			MinPause: 2 * time.Second,
 		}

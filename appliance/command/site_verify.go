@@ -70,7 +70,7 @@ func runVerification(c *cobra.Command, site *client.Client, want api.Verificatio
 	}
 	options := follow.Options{
 		Subject: "the verification",
-		Hint:    "roost site verify --last" + siteFlag(c) + " shows it",
+		Hint:    "roost site verify --last" + cli.SiteFlag(c) + " shows it",
 	}
 	err = follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		now, err := site.Verification(ctx)
@@ -117,7 +117,7 @@ func drillHost(
 	if _, err := site.Lock(ctx, h.ID, api.AdminRequest{Force: want.Force && len(lock.Blockers) > 0}); err != nil {
 		return nil, err
 	}
-	remains := fmt.Errorf("%s remains locked until you run roost host unlock %[1]s%s", h.Name, siteFlag(c))
+	remains := fmt.Errorf("%s remains locked until you run roost host unlock %[1]s%s", h.Name, cli.SiteFlag(c))
 	if _, err := awaitHost(c, &cli.Wait{On: true, Timeout: 30 * time.Minute}, site, h, isLocked); err != nil {
 		return nil, errors.Join(err, remains)
 	}

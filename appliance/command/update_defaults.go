@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
+	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
@@ -47,7 +48,7 @@ func migrationNotes(c *cobra.Command, own *client.Context, site *client.Client, 
 		return nil, fmt.Errorf("cannot list the consequences of the update: %w", err)
 	}
 	notes := slices.Concat(s.serverNotes(), s.credentialNotes())
-	changes := slices.Concat(s.firewallChanges(siteFlag(c)), s.diskChanges(), s.networkChanges(), s.memoryChanges(),
+	changes := slices.Concat(s.firewallChanges(cli.SiteFlag(c)), s.diskChanges(), s.networkChanges(), s.memoryChanges(),
 		s.clusterChanges(), s.ingressChanges())
 	if len(changes) > 0 {
 		notes = append(notes, "once all hosts have committed this release, the site changes the following "+
@@ -56,7 +57,7 @@ func migrationNotes(c *cobra.Command, own *client.Context, site *client.Client, 
 	for _, change := range changes {
 		if change.setting != "" {
 			change.text += "; to " + cmp.Or(change.purpose, "keep the present behavior") + ", run " +
-				s.setCommands(change.setting, siteFlag(c))
+				s.setCommands(change.setting, cli.SiteFlag(c))
 		}
 		notes = append(notes, change.text)
 	}

@@ -66,7 +66,7 @@ func updateFinishCommand() *cobra.Command {
 func awaitCephUpgrade(c *cobra.Command, w *cli.Wait, site *client.Client) error {
 	options := follow.Options{
 		Subject:  "the upgrade of Ceph",
-		Hint:     "roost site status" + siteFlag(c) + " shows it",
+		Hint:     "roost site status" + cli.SiteFlag(c) + " shows it",
 		Timeout:  w.Timeout,
 		MinPause: 2 * time.Second,
 		MaxPause: listPause,

@@ -139,7 +139,7 @@ func stagingStep(h api.HostStaging, step int) string {
 func awaitStaging(c *cobra.Command, w *cli.Wait, site *client.Client, s *api.Staging) error {
 	options := follow.Options{
 		Subject:  "the staging",
-		Hint:     "roost update stage --wait" + siteFlag(c) + " waits for it again",
+		Hint:     "roost update stage --wait" + cli.SiteFlag(c) + " waits for it again",
 		Timeout:  w.Timeout,
 		MinPause: time.Second,
 		MaxPause: listPause,

@@ -48,7 +48,7 @@ func awaitUpdate(c *cobra.Command, w *cli.Wait, site *client.Client, id string) 
 	options := follow.Options{
 		Subject: "update " + id,
 		Hint: fmt.Sprintf("roost update status --wait%s   waits for it again\n"+
-			"roost update abort%[1]s           aborts it", siteFlag(c)),
+			"roost update abort%[1]s           aborts it", cli.SiteFlag(c)),
 		Timeout:  w.Timeout,
 		MaxPause: 2 * time.Second,
 		Watch:    &follow.Watch{Site: site, Kind: "update", Start: start},

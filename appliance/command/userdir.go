@@ -13,6 +13,8 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/client"
+	"roost/appliance/command/jsonfile"
+	"roost/appliance/command/ledger"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/trust"
 	"roost/images"
@@ -79,7 +81,7 @@ func (dirs userDirs) contexts(root *ecdsa.PublicKey) (found []*client.Context) {
 // retired returns the CAs that the contexts of a site list as retired.
 func (dirs userDirs) retired(root *ecdsa.PublicKey) (list []images.Digest) {
 	for _, own := range dirs.contexts(root) {
-		list = sortedDigests(list, own.Retired)
+		list = ledger.SortedDigests(list, own.Retired)
 	}
 	return list
 }
@@ -100,7 +102,7 @@ func (dirs userDirs) linkedName(ctx context.Context, site *trust.SiteFile) (stri
 // askHub is [userDirs.linkedName] for one directory, which may have no login.
 func askHub(ctx context.Context, dir string, site *trust.SiteFile) (string, error) {
 	login := &hubclient.Login{}
-	if err := readJSON(filepath.Join(dir, "hub", "login.json"), login); errors.Is(err, fs.ErrNotExist) {
+	if err := jsonfile.Read(filepath.Join(dir, "hub", "login.json"), login); errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	} else if err != nil {
 		return "", err

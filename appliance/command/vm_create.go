@@ -136,7 +136,7 @@ func createVM(c *cobra.Command, site *client.Client, in api.VMRequest, wait bool
 		fmt.Fprintln(c.ErrOrStderr(), "Warning: the VM gets no SSH key, because ~/.ssh has none; see --ssh-key.")
 	}
 	if !wait && c.Context().Err() == nil {
-		fmt.Fprintf(c.ErrOrStderr(), "roost vm show %s%s has the progress.\n", in.Name, siteFlag(c))
+		fmt.Fprintf(c.ErrOrStderr(), "roost vm show %s%s has the progress.\n", in.Name, cli.SiteFlag(c))
 		return nil
 	}
 	op, err = awaitVMOperation(c.Context(), c, site, op, follow.Options{})
@@ -148,7 +148,7 @@ func createVM(c *cobra.Command, site *client.Client, in api.VMRequest, wait bool
 	}
 	if in.Image == "" {
 		fmt.Fprintf(c.ErrOrStderr(), "VM %s runs its installer; open its screen with roost vm console %[1]s%s\n",
-			in.Name, siteFlag(c))
+			in.Name, cli.SiteFlag(c))
 		return nil
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "VM %s is running.\n", in.Name)
@@ -161,13 +161,13 @@ func undoCreation(c *cobra.Command, site *client.Client, op *api.VMOperation) er
 	defer cancel()
 	now, err := site.CancelVMOperation(ctx, op.ID)
 	if err != nil {
-		return fmt.Errorf("cannot cancel the creation: %v; run roost vm delete %s%s", err, op.Name, siteFlag(c))
+		return fmt.Errorf("cannot cancel the creation: %v; run roost vm delete %s%s", err, op.Name, cli.SiteFlag(c))
 	}
 	now, _ = awaitVMOperation(ctx, c, site, now, follow.Options{})
 	switch now.State {
 	case api.Done:
 		fmt.Fprintf(c.ErrOrStderr(), "VM %s was complete already; roost vm delete %[1]s%s removes it.\n",
-			op.Name, siteFlag(c))
+			op.Name, cli.SiteFlag(c))
 	case api.Running:
 		fmt.Fprintln(c.ErrOrStderr(), "The creation is canceled, and the site is still cleaning up.")
 	default:
@@ -203,6 +203,6 @@ func printAddress(c *cobra.Command, site *client.Client, op *api.VMOperation) er
 		return errors.New("cannot read the address: the VM was deleted")
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "It has not reported an address yet; see roost vm console %s --log%s\n",
-		op.Name, siteFlag(c))
+		op.Name, cli.SiteFlag(c))
 	return c.Context().Err()
 }

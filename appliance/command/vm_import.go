@@ -121,7 +121,7 @@ func importVM(c *cobra.Command, site *client.Client, source *vmimport.Source, o 
 		return err
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "VM %s is running; open its screen with roost vm console %[1]s%s\n",
-		op.Name, siteFlag(c))
+		op.Name, cli.SiteFlag(c))
 	return nil
 }
 

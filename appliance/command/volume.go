@@ -52,7 +52,7 @@ func volumeRepairCommand() *cobra.Command {
 			return err
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "%s is repairing the volume; roost volume history%s shows the result.\n",
-			repair.HostName, siteFlag(c))
+			repair.HostName, cli.SiteFlag(c))
 		if !wait.On {
 			return nil
 		}
@@ -64,7 +64,7 @@ func volumeRepairCommand() *cobra.Command {
 func awaitVolumeRepair(c *cobra.Command, w *cli.Wait, site *client.Client, repair *api.VolumeRepair) error {
 	options := follow.Options{
 		Subject: "the repair",
-		Hint:    "roost volume history" + siteFlag(c) + " shows the result",
+		Hint:    "roost volume history" + cli.SiteFlag(c) + " shows the result",
 		Timeout: w.Timeout,
 	}
 	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {

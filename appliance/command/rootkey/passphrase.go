@@ -1,4 +1,4 @@
-package command
+package rootkey
 
 import (
 	"bytes"
@@ -16,10 +16,10 @@ import (
 )
 
 const (
-	// passphraseVariable names a file with the passphrase of the root key, for scripts.
-	passphraseVariable = "ROOST_PASSPHRASE_FILE"
+	// PassphraseVariable names a file with the passphrase of the root key, for scripts.
+	PassphraseVariable = "ROOST_PASSPHRASE_FILE"
 	passphraseFlag     = "passphrase"
-	newPassphraseFlag  = "new-passphrase-file"
+	NewPassphraseFlag  = "new-passphrase-file"
 
 	passphraseAttempts = 3
 )
@@ -27,8 +27,8 @@ const (
 // decryptedKey is the key under which a command's context has the content of an encrypted file.
 type decryptedKey struct{ file string }
 
-// decryptRootKey returns the content of an encrypted key file. A command asks for each passphrase only once.
-func decryptRootKey(c *cobra.Command, path string, file []byte) ([]byte, error) {
+// decrypt returns the content of an encrypted key file. A command asks for each passphrase only once.
+func decrypt(c *cobra.Command, path string, file []byte) ([]byte, error) {
 	if text, known := c.Context().Value(decryptedKey{string(file)}).([]byte); known {
 		return text, nil
 	}
@@ -41,20 +41,20 @@ func decryptRootKey(c *cobra.Command, path string, file []byte) ([]byte, error) 
 }
 
 func decryptWithPassphrase(c *cobra.Command, path string, file []byte) ([]byte, error) {
-	if source := os.Getenv(passphraseVariable); source != "" {
+	if source := os.Getenv(PassphraseVariable); source != "" {
 		secret, err := readPassphrase(source)
 		if err != nil {
-			return nil, fmt.Errorf("%w; check %s", err, passphraseVariable)
+			return nil, fmt.Errorf("%w; check %s", err, PassphraseVariable)
 		}
 		text, err := passphrase.Decrypt(file, secret)
 		if errors.Is(err, passphrase.ErrWrong) {
-			return nil, fmt.Errorf("%w; check the file in %s", err, passphraseVariable)
+			return nil, fmt.Errorf("%w; check the file in %s", err, PassphraseVariable)
 		}
 		return text, err
 	}
 	if cli.Terminal(c) == nil {
 		return nil, errors.New("it has a passphrase, and there is no terminal to ask for it; set " +
-			passphraseVariable + " to the path of a file with the passphrase")
+			PassphraseVariable + " to the path of a file with the passphrase")
 	}
 	for attempt := 1; ; attempt++ {
 		secret, err := cli.AskSecret(c, "Passphrase of "+path+":")
@@ -83,17 +83,17 @@ func readPassphrase(path string) (string, error) {
 	return line, nil
 }
 
-func defineNewPassphrase(c *cobra.Command) {
-	c.Flags().String(newPassphraseFlag, "", "`file` with a passphrase that is to protect the root key")
+func DefineNewPassphrase(c *cobra.Command) {
+	c.Flags().String(NewPassphraseFlag, "", "`file` with a passphrase that is to protect the root key")
 }
 
 // newPassphrase returns the passphrase from the flag's file, or else asks for it twice.
 func newPassphrase(c *cobra.Command) (string, error) {
-	if flag := c.Flag(newPassphraseFlag); flag.Changed {
+	if flag := c.Flag(NewPassphraseFlag); flag.Changed {
 		return readPassphrase(flag.Value.String())
 	}
 	if cli.Terminal(c) == nil {
-		return "", errors.New("cannot ask for the new passphrase without a terminal; add --" + newPassphraseFlag)
+		return "", errors.New("cannot ask for the new passphrase without a terminal; add --" + NewPassphraseFlag)
 	}
 	fmt.Fprintln(c.ErrOrStderr(), "Nobody can reset this passphrase. Without it, the root key is lost.")
 	secret, err := cli.AskSecret(c, "New passphrase:")
@@ -110,8 +110,8 @@ func newPassphrase(c *cobra.Command) (string, error) {
 	return secret, nil
 }
 
-// encryptRootKey encrypts a key with a new passphrase, and checks that the result can be decrypted.
-func encryptRootKey(c *cobra.Command, text []byte) ([]byte, error) {
+// Encrypt encrypts a key with a new passphrase, and checks that the result can be decrypted.
+func Encrypt(c *cobra.Command, text []byte) ([]byte, error) {
 	secret, err := newPassphrase(c)
 	if err != nil {
 		return nil, err
@@ -126,11 +126,11 @@ func encryptRootKey(c *cobra.Command, text []byte) ([]byte, error) {
 	return file, nil
 }
 
-// offerPassphrase returns the content of a new root.key, which is encrypted if a flag asks for that. It asks no
+// OfferPassphrase returns the content of a new root.key, which is encrypted if a flag asks for that. It asks no
 // question by itself, because a script may run on a terminal.
-func offerPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
-	if wanted, _ := c.Flags().GetBool(passphraseFlag); wanted || c.Flags().Changed(newPassphraseFlag) {
-		return encryptRootKey(c, text)
+func OfferPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
+	if wanted, _ := c.Flags().GetBool(passphraseFlag); wanted || c.Flags().Changed(NewPassphraseFlag) {
+		return Encrypt(c, text)
 	}
 	if cli.Terminal(c) != nil {
 		fmt.Fprintln(c.ErrOrStderr(), "The root key has no passphrase. Add one with roost site passphrase FILE.")
@@ -138,8 +138,8 @@ func offerPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
 	return text, nil
 }
 
-// definePassphraseOffer adds the flags of [offerPassphrase].
-func definePassphraseOffer(c *cobra.Command) {
+// DefinePassphraseOffer adds the flags of [offerPassphrase].
+func DefinePassphraseOffer(c *cobra.Command) {
 	c.Flags().Bool(passphraseFlag, false, "ask for a passphrase that is to protect the root key")
-	defineNewPassphrase(c)
+	DefineNewPassphrase(c)
 }

@@ -1,4 +1,4 @@
-package command
+package configfile
 
 import (
 	"os"
@@ -19,7 +19,7 @@ func TestReadConfigErrors(t *testing.T) {
 		if err := os.WriteFile("t.yaml", []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		err := applyFile(&cobra.Command{}, "t.yaml", "roost site config", func(*spec.SiteConfig) error { return nil })
+		err := Apply(&cobra.Command{}, "t.yaml", "roost site config", func(*spec.SiteConfig) error { return nil })
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "?;") {
 			t.Errorf("%q: %v, want %q", text, err, want)
 		}
@@ -31,7 +31,7 @@ func TestReadConfigWarns(t *testing.T) {
 	c := &cobra.Command{}
 	c.SetIn(strings.NewReader(" dns: [10.0.0.1]\nntp: [10.0.0.2]\n"))
 	c.SetErr(&stderr)
-	err := applyFile(c, "-", "roost site config", func(*spec.SiteConfig) error { return nil })
+	err := Apply(c, "-", "roost site config", func(*spec.SiteConfig) error { return nil })
 	if err != nil || !strings.HasPrefix(stderr.String(), "Warning: configuration from standard input: line 2: ") {
 		t.Errorf("%v, %q", err, &stderr)
 	}

@@ -1,4 +1,4 @@
-package command
+package rootkey
 
 import (
 	"crypto/ed25519"
@@ -31,7 +31,7 @@ func TestWrongRootKeyFile(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := rootContext(&cobra.Command{}, "", path); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := Context(&cobra.Command{}, "", path); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30s: %v", text, err)
 		}
 	}

@@ -1,4 +1,7 @@
-package command
+// Package configfile reads the configurations and site files that a user gives to a command.
+//
+// Promises: an unknown field is an error; a value that YAML may have misread causes a warning.
+package configfile
 
 import (
 	"errors"
@@ -13,26 +16,26 @@ import (
 	"roost/appliance/spec/document"
 )
 
-// applyFile reads a configuration and passes it to apply, whose error gets the line that it refers to. Unknown fields
+// Apply reads a configuration and passes it to apply, whose error gets the line that it refers to. Unknown fields
 // are errors, so that a misspelled field is not ignored.
-func applyFile[T any](c *cobra.Command, file, verb string, apply func(*T) error) error {
-	text, err := readInput(c, file)
+func Apply[T any](c *cobra.Command, file, verb string, apply func(*T) error) error {
+	text, err := Read(c, file)
 	if err != nil {
 		return fmt.Errorf("cannot read configuration: %w", err)
 	}
-	return applyInput(c, file, text, verb, apply)
+	return ApplyText(c, file, text, verb, apply)
 }
 
-// readInput reads a file, or standard input for the name -.
-func readInput(c *cobra.Command, file string) ([]byte, error) {
+// Read reads a file, or standard input for the name -.
+func Read(c *cobra.Command, file string) ([]byte, error) {
 	if file == "-" {
 		return io.ReadAll(c.InOrStdin())
 	}
 	return os.ReadFile(file)
 }
 
-// applyInput is [applyFile] for a file that has been read.
-func applyInput[T any](c *cobra.Command, file string, text []byte, verb string, apply func(*T) error) error {
+// ApplyText is [applyFile] for a file that has been read.
+func ApplyText[T any](c *cobra.Command, file string, text []byte, verb string, apply func(*T) error) error {
 	into := new(T)
 	name := file
 	if file == "-" {
@@ -40,7 +43,7 @@ func applyInput[T any](c *cobra.Command, file string, text []byte, verb string, 
 	}
 	switch err := document.Read(text, into); {
 	case err == nil:
-		warnOfMisreads(c.ErrOrStderr(), "configuration "+name, text, into)
+		WarnOfMisreads(c.ErrOrStderr(), "configuration "+name, text, into)
 		return document.Locate(text, apply(into))
 	case errors.As(err, new(*document.MisspelledError)): // the error already suggests a field
 		return fmt.Errorf("cannot read configuration %s: %w", name, err)
@@ -49,15 +52,15 @@ func applyInput[T any](c *cobra.Command, file string, text []byte, verb string, 
 	}
 }
 
-// warnOfMisreads prints the warnings for a text that was read into a value. name identifies the text.
-func warnOfMisreads(w io.Writer, name string, text []byte, into any) {
+// WarnOfMisreads prints the warnings for a text that was read into a value. name identifies the text.
+func WarnOfMisreads(w io.Writer, name string, text []byte, into any) {
 	for _, warning := range document.Warnings(text, into) {
 		fmt.Fprintf(w, "Warning: %s: %s\n", name, warning)
 	}
 }
 
-// fieldsOf returns the names of a configuration's top-level fields.
-func fieldsOf[T any]() (names []string) {
+// Fields returns the names of a configuration's top-level fields.
+func Fields[T any]() (names []string) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[T]()) {
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if name != "" && name != "-" && f.Tag.Get("schema") != "-" {
