@@ -53,7 +53,8 @@ type Request struct {
 	Remove   string // POOL/NAME
 	Snapshot *Disk  // takes its snapshot
 	Restore  *Restoration
-	Compare  *Part // compares a disk of a backup with its snapshot, if the image still has that
+	Commit   *Restoration // completes one that has StageOnly
+	Compare  *Part        // compares a disk of a backup with its snapshot, if the image still has that
 	Sweep    *Sweep
 
 	Files, Bucket *Tree
@@ -63,7 +64,7 @@ type Request struct {
 // needsCeph reports whether backupd connects to Ceph for a request.
 func (r Request) needsCeph() bool {
 	return r.Images != "" || r.Describe != "" || r.Remove != "" || r.Snapshot != nil || r.Restore != nil ||
-		r.Compare != nil || r.Sweep != nil || r.Files != nil || r.Bucket != nil ||
+		r.Commit != nil || r.Compare != nil || r.Sweep != nil || r.Files != nil || r.Bucket != nil ||
 		r.Save != nil && len(r.Save.Disks) > 0
 }
 
@@ -105,6 +106,8 @@ type Restoration struct {
 	Backup  string
 	Images  []Image
 	Replace bool // an image may exist already; it must not be in use
+	// StageOnly leaves the images under their temporary names, until a request to commit them or the next sweep.
+	StageOnly bool
 }
 
 // Image is an image to restore.

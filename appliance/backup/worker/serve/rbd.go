@@ -92,16 +92,22 @@ func (s *server) fill(ctx context.Context, part *worker.Part) error {
 	return cmp.Or(s.repository.ReadDisk(ctx, b, part.Name, image), image.Close())
 }
 
-func (s *server) restore(ctx context.Context, in *worker.Restoration) (err error) {
-	var staged []string
-	defer func() {
-		for _, name := range staged {
-			_ = s.ceph.Remove(name) // otherwise the next sweep does
-		}
-	}()
+func (s *server) restore(ctx context.Context, in *worker.Restoration) error {
 	if err := s.connect(ctx); err != nil {
 		return err
 	}
+	if err := s.stage(ctx, in); err != nil {
+		s.removeStaged()
+		return err
+	}
+	if in.StageOnly {
+		return nil
+	}
+	return s.commit(ctx, in)
+}
+
+// stage copies the disks of a backup to images with temporary names.
+func (s *server) stage(ctx context.Context, in *worker.Restoration) error {
 	if err := s.checkReplaceable(in); err != nil {
 		return err
 	}
@@ -111,13 +117,23 @@ func (s *server) restore(ctx context.Context, in *worker.Restoration) (err error
 			return err
 		}
 		name, err := s.ceph.Stage(image.Name, max(disk.Size, image.MinSize), image.Settings)
-		if staged = append(staged, name); err == nil {
-			err = s.fill(ctx, &worker.Part{Backup: in.Backup, Name: image.Disk, Image: name})
-		}
+		s.staged = append(s.staged, name)
 		if err != nil {
 			return err
 		}
+		if err := s.fill(ctx, &worker.Part{Backup: in.Backup, Name: image.Disk, Image: name}); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// commit gives the staged images their names.
+func (s *server) commit(ctx context.Context, in *worker.Restoration) error {
+	if err := s.connect(ctx); err != nil {
+		return err
+	}
+	defer s.removeStaged()
 	snapshots := map[string]string{}
 	for _, image := range in.Images {
 		snapshots[image.Name] = image.Snapshot
@@ -126,6 +142,13 @@ func (s *server) restore(ctx context.Context, in *worker.Restoration) (err error
 		return err
 	}
 	return s.ceph.Commit(snapshots)
+}
+
+func (s *server) removeStaged() {
+	for _, name := range s.staged {
+		_ = s.ceph.Remove(name) // otherwise the next sweep does
+	}
+	s.staged = nil
 }
 
 // checkReplaceable also keeps each image from shrinking, because its owner has recorded the size.

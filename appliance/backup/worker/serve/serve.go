@@ -42,6 +42,7 @@ type server struct {
 	repository *repository.Repository // nil until it is needed
 	backups    []*repository.Backup   // of the last listing
 	ceph       *rbd.Cluster           // nil until it is needed
+	staged     []string               // temporary names of the images of the restore in progress
 	files      *cephfs.FileSystem     // nil until it is needed
 	gateway    *bucket.Gateway        // nil until it is needed
 }
@@ -154,6 +155,8 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 		return s.serveDirectory(ctx, r.Directory)
 	case r.Restore != nil:
 		return s.restore(ctx, r.Restore)
+	case r.Commit != nil:
+		return s.commit(ctx, r.Commit)
 	case r.Compare != nil:
 		return s.compare(ctx, r.Compare)
 	case r.File != nil:
