@@ -121,7 +121,7 @@ type BackupJob struct {
 	Notes     []string `json:"notes,omitempty"`    // up to ten remarks, such as items that were skipped
 	Error     string   `json:"error,omitempty"`    // failure of the job itself, such as an unreachable target
 	// Code of that failure, if programs can act on it.
-	ErrorCode Code `json:"errorCode,omitempty" enum:"canceled,hidden-backups"`
+	ErrorCode Code `json:"errorCode,omitempty"`
 
 	// What a restore has not brought back: data, parts of an item, and workloads that do not run again. The job then
 	// fails. Only the first 200 are listed.
@@ -137,7 +137,6 @@ type BackupJob struct {
 	// The restore has ended the site's wait for its data. After an interruption it only waits for the workloads.
 	Released bool `json:"released,omitempty"`
 
-	Code          Code `json:"code,omitempty"`          // cause of the error, if it has a code
 	NotCancelable bool `json:"notCancelable,omitempty"` // the current step cannot be canceled
 	// The job was canceled and has therefore failed, but its operation is still cleaning up.
 	CleaningUp bool `json:"cleaningUp,omitempty"`

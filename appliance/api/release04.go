@@ -38,6 +38,10 @@ func AddCodes(value any) {
 	case *CampaignSite:
 		setCodeIf(&v.ReasonCode, CodeStalled, v.Reason == "its update makes no progress")
 		setCodeIf(&v.ReasonCode, CodeDeselected, v.Reason == "it no longer matches the selector")
+	case *VMOperation:
+		setCodeIf(&v.ErrorCode, CodeCanceled, v.Error == VMCanceled)
+	case *VMOperations:
+		addToEach(v.Items)
 	case *BackupJob:
 		addJobCode(v)
 	case *DataBackupStatus:

@@ -255,7 +255,7 @@ type VMOperation struct {
 	Started time.Time `json:"started"`         // time of the request
 	Ended   time.Time `json:"ended,omitzero"`  // time at which it ended
 
-	Code       Code   `json:"code,omitempty"`       // cause of the error, if it has a code
+	ErrorCode  Code   `json:"errorCode,omitempty"`  // cause of the error, if it has a code
 	Cancelable bool   `json:"cancelable,omitempty"` // the current step can be canceled
 	PartOf     string `json:"partOf,omitempty"`     // ID of the restore from a backup that makes this change
 }
@@ -263,8 +263,8 @@ type VMOperation struct {
 const (
 	// VMCreation is the action of an operation that creates a VM.
 	VMCreation = "create VM"
-	// VMCanceled is the error of a creation that was canceled and undone.
-	VMCanceled = "it was canceled"
+	// VMCanceled is the error of an operation that was canceled and undone. Programs decide by [CodeCanceled].
+	VMCanceled = "it was canceled" // frozen: release 0.4 compares it
 )
 
 // FormatVMSize formats a size of memory or of a disk.

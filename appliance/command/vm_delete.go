@@ -37,7 +37,7 @@ func vmDeleteCommand() *cobra.Command {
 			if op, err = site.CancelVMOperation(c.Context(), op.ID); err == nil {
 				op, err = awaitVMOperation(c.Context(), c, site, op, continuingVMOperation(c, op))
 			}
-			if op.State == api.Failed && op.Error == api.VMCanceled {
+			if op.State == api.Failed && op.ErrorCode == api.CodeCanceled {
 				op.State = api.Done
 				return op, nil
 			} else if err != nil {

@@ -173,7 +173,7 @@ func (p *page) VMFailures() (out []api.VMOperation, err error) {
 	}
 	followed := map[string]bool{}
 	for _, op := range slices.Backward(all.Items) {
-		if op.State == api.Failed && op.Error != api.VMCanceled && !followed[op.Name] &&
+		if op.State == api.Failed && op.ErrorCode != api.CodeCanceled && !followed[op.Name] &&
 			p.now.Sub(op.Ended) < failureTime {
 			out = append(out, op)
 		}

@@ -9,7 +9,7 @@ import (
 )
 
 var (
-	// ErrCanceled is the failure of an operation that was canceled. Release 0.4 matches its text.
+	// ErrCanceled is the failure of an operation that was canceled.
 	ErrCanceled = api.CodeCanceled.Errorf(api.VMCanceled)
 	// ErrInterrupted is the failure of an operation whose work was lost with its controller.
 	ErrInterrupted = api.CodeInterrupted.Errorf("the controller restarted or failed over meanwhile")

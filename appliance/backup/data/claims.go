@@ -51,7 +51,7 @@ func (r *run) rbdStorage() *claimStorage {
 			return r.saveImage(ctx, to, c.Handle, c.Host)
 		},
 		isLost: func(_ context.Context, c *kubernetes.Claim) (bool, error) { return r.isImageLost(c.Handle) },
-		restore: func(_ context.Context, c *kubernetes.Claim, b *api.DataBackup) error {
+		restore: func(ctx context.Context, c *kubernetes.Claim, b *api.DataBackup) error {
 			if err := r.checkSize(c, b); err != nil {
 				return err
 			}
@@ -62,7 +62,7 @@ func (r *run) rbdStorage() *claimStorage {
 			if b.Size < c.Size {
 				image.Metadata = map[string]string{cloneMark: "new"}
 			}
-			return r.restoreImages(b, true, image)
+			return r.replaceImages(ctx, b, image)
 		},
 		remove: func(_ context.Context, c *kubernetes.Claim) error {
 			_, err := r.worker.Call(worker.Request{Remove: c.Handle})

@@ -5,6 +5,8 @@
 // to take the snapshots of a VM, or to transfer data that is on their own disks. The target alone lists the backups;
 // the store has only the last jobs.
 //
+// Each job is an operation (operation.go). The restore of a VM is one too: package vm runs its steps in it.
+//
 // Promises: a site without the setting is not touched. A job that a failover interrupts runs again. The failure of one
 // item does not stop the others, and a later run repeats only what is missing. A restore of all items ends with the
 // list of what did not come back, including workloads that do not run (workloads.go). Data that has no backup and is

@@ -194,13 +194,13 @@ func TestFailingItemDoesNotStarveVerification(t *testing.T) {
 	s.stop()
 	s.update(func(tx *store.Tx) {
 		site, status, _ := s.load(tx)
-		addJob(tx, status, alice, ActionVerify, "")
+		s.addJob(tx, status, alice, ActionVerify, "")
 		for _, c := range []struct {
 			completes time.Time
 			want      string
 		}{{tx.Now(), ActionVerify}, {time.Time{}, ActionRun}} {
 			status.Run = &api.BackupJob{State: api.Failed, Failed: 1, Started: tx.Now(), Completes: c.completes}
-			schedule(tx, site, status)
+			s.schedule(tx, site, status)
 			if _, action := next(tx, status); action != c.want {
 				t.Errorf("%+v: got %s", c, action)
 			}

@@ -72,17 +72,22 @@ func reportUnheld(tx *store.Tx, job *api.BackupJob) {
 // recordOpened records that a job has opened the site's target, and refuses a run while the site has no data.
 func (r *run) recordOpened(ctx context.Context) error {
 	var refusal error
-	err := r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
+	_, err := r.config.Store.Update(ctx, func(tx *store.Tx) error {
 		refusal = nil
-		if !status.Created {
-			r.checkNewTarget(tx, status)
+		r.change(tx, func(tx *store.Tx, status *api.DataBackupStatus, _ *api.BackupJob) {
+			if !status.Created {
+				r.checkNewTarget(tx, status)
+			}
+			status.Created = true
+			rememberRecovery(tx, status)
+			if r.action == ActionRun && store.Placement(tx).Emptied > status.Recovered {
+				refusal = errNotRestored
+			}
+		})
+		if refusal != nil { // otherwise the schedule would drop it without a reason
+			r.runners[r.action].End(tx, r.job.ID, refusal)
 		}
-		status.Created = true
-		rememberRecovery(tx, status)
-		if r.action == ActionRun && store.Placement(tx).Emptied > status.Recovered {
-			refusal = errNotRestored
-			finish(tx, status, job, r.action, refusal) // otherwise the schedule would drop it without a reason
-		}
+		return ctx.Err()
 	})
 	return cmp.Or(err, refusal)
 }

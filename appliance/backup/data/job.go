@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/images/sleep"
@@ -26,6 +26,7 @@ type run struct {
 	*Manager
 	job       api.BackupJob // as it was recorded
 	action    string        // empty: the setting was removed, and there is no job
+	op        *operation.Handle
 	site      *spec.SiteConfig
 	placement *api.Placement
 	worker    Worker
@@ -47,48 +48,23 @@ func (r *run) execute(ctx context.Context) {
 		}
 		return
 	}
-	failure := r.work(ctx)
-	end := func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
-		finish(tx, status, job, r.action, failure)
-	}
-	for ctx.Err() == nil && r.update(ctx, end) != nil {
-		sleep.For(ctx, time.Second)
-	}
+	r.runners[r.action].Execute(ctx, r.job.ID, func(ctx context.Context, op *operation.Handle) error {
+		r.op = op
+		failure := r.work(ctx)
+		return cmp.Or(op.Err(), failure)
+	})
 }
 
-// finish records the end of a job.
-func finish(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob, action string, failure error) {
-	job.State, job.Step, job.Ended = api.Done, "", tx.Now()
-	if failure != nil {
-		job.Error = api.Sanitize(failure.Error(), maxError)
-	}
-	if code := api.CodeOf(failure); code == api.CodeCanceled || code == api.CodeHiddenBackups {
-		job.ErrorCode = code
-	}
-	switch {
-	case failure == errCanceled && job.Failed == 0: // it neither raises nor clears the alarm
-	case action == ActionRun:
-		status.Failure = reason(job)
-	case action == ActionVerify:
-		status.VerifyFailure = reason(job)
-	}
-	if reason(job) != "" {
-		job.State = api.Failed
-		tx.AuditResult(store.Actor{Name: job.By}, action, "site", "failed", reason(job))
-	} else if action == ActionRun {
-		status.Complete = savedSince(job)
-	}
-}
-
-// change changes the job that is next, and the status.
-func change(tx *store.Tx, do func(status *api.DataBackupStatus, job *api.BackupJob, action string)) {
+// change changes the job and the status, if the job is still the one to run.
+func (r *run) change(tx *store.Tx, do func(*store.Tx, *api.DataBackupStatus, *api.BackupJob)) {
 	stored := store.DataBackups().Get(tx, kind)
 	status := cmp.Or(stored, &api.DataBackupStatus{}) // a restore from another site needs none
 	job, action := next(tx, status)
-	if job == nil {
+	if job == nil || job.ID != r.job.ID {
 		return
 	}
-	if do(status, job, action); action == ActionRestore {
+	do(tx, status, job)
+	if action == ActionRestore {
 		restores().PutAs(tx, job.ID, job)
 	}
 	if stored != nil {
@@ -96,21 +72,13 @@ func change(tx *store.Tx, do func(status *api.DataBackupStatus, job *api.BackupJ
 	}
 }
 
-// update changes the record of the job. Only the active controller can, so one that was replaced stops here.
+// update records results of the job. Only the active controller can, so one that was replaced stops here.
 func (r *run) update(ctx context.Context, do func(*store.Tx, *api.DataBackupStatus, *api.BackupJob)) error {
 	_, err := r.config.Store.Update(ctx, func(tx *store.Tx) error {
-		change(tx, func(status *api.DataBackupStatus, job *api.BackupJob, _ string) {
-			if job.ID == r.job.ID {
-				do(tx, status, job)
-			}
-		})
+		r.change(tx, do)
 		return ctx.Err()
 	})
 	return err
-}
-
-func (r *run) announce(ctx context.Context, step string) error {
-	return r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { job.Step = step })
 }
 
 func (r *run) note(ctx context.Context, text string) error {
@@ -142,18 +110,24 @@ func addMissing(job *api.BackupJob, item, reason string) {
 // attempt runs the step for one item, and records its result. It repeats the step once if backupd or its client of
 // Ceph has crashed. It returns only errors that end the job.
 func (r *run) attempt(ctx context.Context, verb, item string, step func() error) error {
-	if err := r.announce(ctx, verb+" "+item); err != nil {
+	if err := r.op.CancelableStep(ctx, verb+" "+item); err != nil {
 		return err
 	}
 	failure := step()
 	if failure != nil && r.supervisor.crashed && ctx.Err() == nil {
 		r.config.Log.Warn("restarting backupd", "item", item, "error", failure)
+		if err := r.op.CancelableStep(ctx, verb+" "+item); err != nil {
+			return err
+		}
 		if _, err := r.supervisor.restart(ctx); err != nil {
 			return err
 		}
 		failure = step()
 	}
 	err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { count(job, item, failure) })
+	if err == nil && failure != nil { // the item may have failed in a step that cannot be canceled
+		err = r.op.CancelableStep(ctx, verb+" "+item)
+	}
 	if err != nil {
 		return err
 	}
@@ -176,8 +150,10 @@ func count(job *api.BackupJob, item string, failure error) {
 }
 
 func (r *run) work(ctx context.Context) (err error) {
+	if err := r.op.CancelableStep(ctx, stepOpening); err != nil {
+		return err
+	}
 	err = r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
-		job.Step = stepOpening
 		if job.Checked == "" && !job.Released { // otherwise it continues
 			*job = restarted(job)
 		}

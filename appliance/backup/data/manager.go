@@ -3,7 +3,6 @@ package data
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"log/slog"
 	"net/url"
@@ -22,6 +21,7 @@ import (
 	"roost/appliance/component/registry"
 	"roost/appliance/component/workload"
 	"roost/appliance/linux/egress"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -75,8 +75,9 @@ type Manager struct {
 	Polls *poll.Server[result, order] // serves [Topic]
 
 	config  Config
-	reading chan struct{} // limits the workers of requests, whose memory counts as the control plane's
-	foreign sync.Map      // *api.DataRepository by the ID of a restore that has not started
+	runners map[string]*operation.Runner // by action
+	reading chan struct{}                // limits the workers of requests, whose memory counts as the control plane's
+	foreign sync.Map                     // *api.DataRepository by the ID of a restore that has not started
 
 	paged atomic.Pointer[api.DataBackups] // the last list that had several pages, for a short time
 	waits waits
@@ -107,6 +108,7 @@ func New(config Config) *Manager {
 	}
 	return &Manager{
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
+		runners: newRunners(config.Store),
 		waits: waits{
 			poll: 3 * time.Second, reports: 15 * time.Second, components: 20 * time.Minute, workloads: 10 * time.Minute,
 			removal: time.Minute,
@@ -206,7 +208,7 @@ func (m *Manager) begin(
 		case action == ActionRun && store.AwaitsData(tx):
 			return api.Conflict.Errorf("cannot %s: the site has lost its data; run roost backup restore --all", action)
 		}
-		job = addJob(tx, status, by, action, want.Backup)
+		job = m.addJob(tx, status, by, action, want.Backup)
 		if want.ForgetDamaged {
 			job.ForgetDamaged = true
 			tx.Audit(by, ActionForget, "site", "")
@@ -222,54 +224,52 @@ func willSaveAll(job *api.BackupJob) bool {
 	return job.Completes.IsZero() && job.Succeeded+job.Failed == 0 && (job.Step == "" || job.Step == stepOpening)
 }
 
-// addJob records a new job. A run interrupts a verification, which continues afterwards.
-func addJob(tx *store.Tx, to *api.DataBackupStatus, by store.Actor, action, backup string) *api.BackupJob {
-	job := &api.BackupJob{ID: randomID(), By: by.Name, Backup: backup, State: api.Running, Started: tx.Now()}
-	tx.Audit(by, action, "site", backup)
-	if action == ActionVerify {
-		to.Verify = job
-		return job
-	}
-	if to.Verify != nil && to.Verify.State == api.Running {
+// addJob records a new job, and reloads the status. The result is the job in that status. A run interrupts a
+// verification, which continues afterwards.
+func (m *Manager) addJob(tx *store.Tx, to *api.DataBackupStatus, by store.Actor, action, backup string) *api.BackupJob {
+	if action == ActionRun && to.Verify != nil && to.Verify.State == api.Running {
 		to.Verify.Step = "waiting for a backup"
 	}
-	to.Run = job
+	store.DataBackups().PutAs(tx, kind, to)
+	runner := m.runners[action]
+	if replaced := *lastJob(to, action); replaced != nil && replaced.CleaningUp {
+		runner.End(tx, replaced.ID, operation.ErrCanceled)
+	}
+	request := operation.Request{Action: action, Subject: "site", Detail: backup, Cancelable: true}
+	_, _ = runner.Begin(tx, by, request) // only Prepare can refuse
+	*to = *storedStatus(tx)
+	job := *lastJob(to, action)
+	job.Backup = backup
 	return job
 }
 
-func randomID() string { return strings.ToLower(rand.Text()[:16]) }
-
 // next returns the job to run now and its action, or nil. Restores precede the others.
 func next(tx *store.Tx, status *api.DataBackupStatus) (*api.BackupJob, string) {
-	isRunning := func(job *api.BackupJob) bool { return job != nil && job.State == api.Running }
-	switch all := restores().List(tx); {
-	case slices.ContainsFunc(all, isRunning):
-		return all[slices.IndexFunc(all, isRunning)], ActionRestore
-	case isRunning(status.Run):
-		return status.Run, ActionRun
-	case isRunning(status.Verify):
-		return status.Verify, ActionVerify
-	}
-	return nil, ""
+	return firstJob(tx, status, func(job *api.BackupJob) bool { return job.State == api.Running })
 }
 
-var errCanceled = api.CodeCanceled.Errorf("it was canceled") // frozen: release 0.4 compares it
-
 // Cancel ends the job that is in progress. The items that it has completed remain.
-func (m *Manager) Cancel(ctx context.Context, by store.Actor) (out *api.BackupJob, err error) {
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		change(tx, func(status *api.DataBackupStatus, job *api.BackupJob, action string) {
-			out = job
-			tx.Audit(by, ActionCancel, "site", action)
-			finish(tx, status, job, action, errCanceled)
-			m.foreign.Delete(job.ID)
-		})
-		if out == nil {
+func (m *Manager) Cancel(ctx context.Context, by store.Actor) (job *api.BackupJob, err error) {
+	var action string
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		job, action = next(tx, storedStatus(tx))
+		if job == nil {
 			return api.Conflict.Errorf("cannot cancel: no backup, verification or restore of data is in progress")
 		}
 		return nil
 	})
-	return out, err
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.cancel(ctx, by, action, job.ID); err != nil {
+		return nil, err
+	}
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		canceled, _ := firstJob(tx, storedStatus(tx), func(other *api.BackupJob) bool { return other.ID == job.ID })
+		job = cmp.Or(canceled, job) // a new one may have replaced it
+		return nil
+	})
+	return job, err
 }
 
 // start starts a worker for a request, which fails at once if the target is unreachable.

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/workload"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 	"roost/test/scenario"
@@ -28,13 +29,15 @@ var alice = store.Actor{Name: "operator/alice"}
 // site is a manager with fakes of OpenStack, of backupd and of the host c1.
 type site struct {
 	*Manager
-	t    *testing.T
-	stop func()
+	t          *testing.T
+	stop       func()
+	deactivate func() // is stop without the wait
 
 	mu       sync.Mutex
 	requests []string
 	onSave   func(ctx context.Context, item *worker.Item) error
 	onVerify func(ctx context.Context, backup string) error
+	onCall   func(ctx context.Context, r worker.Request) error // precedes each request
 	backups  []api.DataBackup
 	files    map[string]string // by BACKUP/NAME
 	damage   string            // that hides backups
@@ -59,12 +62,15 @@ func (s *site) Describe(_ context.Context, source *vm.Source) (bool, error) {
 	return source.Name != "deleted", nil
 }
 
-func (s *site) Restore(context.Context, store.Actor, *vm.Restoration) (*api.VMOperation, error) {
-	return nil, errors.ErrUnsupported
-}
-
-func (s *site) Operation(context.Context, string) (*api.VMOperation, error) {
-	return nil, errors.ErrUnsupported
+// Restore only replaces disks.
+func (s *site) Restore(ctx context.Context, op *operation.Handle, _ store.Actor, in *vm.Restoration) error {
+	if in.Replaced == nil {
+		return errors.ErrUnsupported
+	}
+	if err := op.CancelableStep(ctx, "restoring the disks"); err != nil {
+		return err
+	}
+	return in.Overwrite(ctx)
 }
 
 // cluster is Kubernetes with a claim in Ceph and one of another driver.
@@ -97,7 +103,13 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 		s.mu.Lock()
 		onSave, target, backups, lost := s.onSave, s.target, slices.Clone(s.backups), slices.Clone(s.lost)
 		onVerify, files, damage := s.onVerify, s.files, s.damage
+		onCall := s.onCall
 		s.mu.Unlock()
+		if onCall != nil {
+			if err := onCall(ctx, r); err != nil {
+				return err
+			}
+		}
 		switch {
 		case r.Sweep != nil:
 			s.record(fmt.Sprint("sweep ", r.Sweep.Items, " blind=", r.Sweep.Blind))
@@ -195,6 +207,7 @@ func (s *site) activate() {
 		}, nil
 	}
 	group.Go(func() { agent.Run(ctx) })
+	s.deactivate = cancel
 	s.stop = func() { cancel(); group.Wait() }
 	s.t.Cleanup(s.stop)
 }
@@ -344,9 +357,8 @@ func TestCancelKeepsAlarms(t *testing.T) {
 		{ActionRun, "the last backup of data has failed: I/O error"},
 	} {
 		s.update(func(tx *store.Tx) {
-			status := store.DataBackups().Get(tx, kind)
-			finish(tx, status, addJob(tx, status, alice, c.action, ""), c.action, errors.New("I/O error"))
-			store.DataBackups().PutAs(tx, kind, status)
+			job := s.addJob(tx, storedStatus(tx), alice, c.action, "")
+			s.runners[c.action].End(tx, job.ID, errors.New("I/O error"))
 		})
 		cancel(c.action)
 		s.wantAlarms(0, c.alarm, incomplete)

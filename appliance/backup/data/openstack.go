@@ -14,6 +14,7 @@ import (
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 )
 
@@ -23,7 +24,7 @@ const definitionFile = "openstack.json" // frozen: backups contain it
 type Cloud interface {
 	Sources(context.Context) ([]vm.Source, error)
 	Describe(context.Context, *vm.Source) (exists bool, err error)
-	Restore(context.Context, store.Actor, *vm.Restoration) (*api.VMOperation, error)
+	Restore(context.Context, *operation.Handle, store.Actor, *vm.Restoration) error
 	Revive(ctx context.Context, id string) error
 }
 

@@ -80,7 +80,7 @@ func (r *run) saveLocal(ctx context.Context, listed vm.Source) error {
 	})
 }
 
-// replaceLocal replaces the disks of a stopped VM. A lost VM or image needs no operation: nothing can use it.
+// replaceLocal replaces the disks of a stopped VM. A lost VM or image needs no lock: nothing can use it.
 func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBackup) error {
 	s, err := r.findLocal(ctx, listed)
 	switch {
@@ -118,16 +118,14 @@ func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBac
 		}
 		return nil
 	}
-	in, shared, err := r.restoration(ctx, b, s.Name)
+	in, err := r.restoration(ctx, b, s.Name)
 	if err != nil {
 		return err
 	}
-	defer shared.end()
-	in.Replaced, in.Overwrite = &s.Source, func(step context.Context) error {
-		return shared.use(step, func() error { return r.restoreToHost(ctx, s.host, s.order, from) })
-	}
-	_, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in)
-	return err
+	in.Replaced = &s.Source
+	// The host installs the disks only once it has all of them, and nothing interrupts that.
+	in.Overwrite = func(ctx context.Context) error { return r.restoreToHost(ctx, s.host, s.order, from) }
+	return r.restoreInCloud(ctx, in)
 }
 
 func (r *run) awaitsData(ctx context.Context) (awaits bool) {
@@ -144,26 +142,24 @@ func diskTransfer(b *api.DataBackup, disks []string) worker.Transfer {
 	return worker.Transfer{Backup: b.ID, Disks: disks, Files: files}
 }
 
-// addLocalSteps lets an operation create a VM with local disks.
-func (r *run) addLocalSteps(ctx context.Context, in *vm.Restoration, shared *sharedWorker) {
-	onHost := func(step context.Context, to *vm.Source, do func(*localSource) error) error {
-		return shared.use(step, func() error {
-			s := &localSource{Source: *to}
-			if err := r.locate(ctx, s); err != nil || s.host.id == "" {
-				return cmp.Or(err, errNoHost)
-			}
-			return do(s)
-		})
+// addLocalSteps lets a restore create a VM with local disks.
+func (r *run) addLocalSteps(in *vm.Restoration) {
+	onHost := func(ctx context.Context, to *vm.Source, do func(*localSource) error) error {
+		s := &localSource{Source: *to}
+		if err := r.locate(ctx, s); err != nil || s.host.id == "" {
+			return cmp.Or(err, errNoHost)
+		}
+		return do(s)
 	}
-	in.PowerOff = func(step context.Context, to *vm.Source) error {
-		return onHost(step, to, func(s *localSource) error {
+	in.PowerOff = func(ctx context.Context, to *vm.Source) error {
+		return onHost(ctx, to, func(s *localSource) error {
 			s.order.Action = actionDiscard
 			_, err := r.askStore(ctx, s.host, s.order)
 			return err
 		})
 	}
-	in.FillLocal = func(step context.Context, to *vm.Source, disks []string) error {
-		return onHost(step, to, func(s *localSource) error {
+	in.FillLocal = func(ctx context.Context, to *vm.Source, disks []string) error {
+		return onHost(ctx, to, func(s *localSource) error {
 			return r.restoreToHost(ctx, s.host, s.order, diskTransfer(in.Backup, disks))
 		})
 	}

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -22,26 +21,29 @@ import (
 
 // createInCloud creates a VM, a volume or an image.
 func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string) error {
-	in, shared, err := r.restoration(ctx, b, name)
+	in, err := r.restoration(ctx, b, name)
 	if err != nil {
 		return err
 	}
-	defer shared.end()
 	in.VolumeBackup = func(id string) *api.DataBackup { return r.nearestBackup(spec.DataVolume, id, b.Time) }
-	in.Fill = func(step context.Context, from *api.DataBackup, disk, image string) error {
-		return shared.use(step, func() error {
-			return r.restoreDisks(from, []vm.SourceDisk{{Name: disk, Image: image}}, in.Disk == "")
-		})
-	}
-	r.addLocalSteps(ctx, in, shared)
-	in.Read = func(step context.Context, disk string, to io.WriterAt) error {
-		return shared.use(step, func() error {
-			_, err := r.worker.Call(worker.Request{Read: &worker.Part{Backup: b.ID, Name: disk}, To: to})
+	in.Fill = func(_ context.Context, from *api.DataBackup, disk, image string) error {
+		images, err := r.imagesFor(from, []vm.SourceDisk{{Name: disk, Image: image}}, in.Disk == "")
+		if err != nil {
 			return err
-		})
+		}
+		return r.restoreImages(from, true, images...) // after a cancellation, the cleanup deletes the volume
 	}
-	_, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in)
-	return err
+	r.addLocalSteps(in)
+	in.Read = func(_ context.Context, disk string, to io.WriterAt) error {
+		_, err := r.worker.Call(worker.Request{Read: &worker.Part{Backup: b.ID, Name: disk}, To: to})
+		return err
+	}
+	return r.restoreInCloud(ctx, in)
+}
+
+// restoreInCloud has package vm run its steps in the job's operation. The end of ctx also ends the worker.
+func (r *run) restoreInCloud(ctx context.Context, in *vm.Restoration) error {
+	return r.config.Cloud.Restore(ctx, r.op, store.Actor{Name: r.job.By}, in)
 }
 
 // nearestBackup returns the backup of an item whose time is nearest to another, or nil.
@@ -55,18 +57,13 @@ func (r *run) nearestBackup(kind, id string, to time.Time) (nearest *api.DataBac
 	return nearest
 }
 
-// restoration returns the request for an operation of package vm. The caller ends the shared worker.
-func (r *run) restoration(ctx context.Context, b *api.DataBackup, name string) (*vm.Restoration, *sharedWorker, error) {
-	in := &vm.Restoration{DataRestoreRequest: *r.job.Restore, Job: r.job.ID, Backup: b, Files: map[string][]byte{}}
+// restoration returns the request for the steps of package vm.
+func (r *run) restoration(ctx context.Context, b *api.DataBackup, name string) (*vm.Restoration, error) {
+	in := &vm.Restoration{DataRestoreRequest: *r.job.Restore, Backup: b, Files: map[string][]byte{}}
 	in.Name = name
-	// The end of the job has the same errors as these three.
+	// The next step has the same errors as these two.
 	in.Note = func(text string) { _ = r.note(ctx, text) }
 	in.Missing = func(reason string) { _ = r.reportMissing(ctx, b.Kind+"/"+name, reason) }
-	shared := &sharedWorker{cancel: func() {
-		_ = r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
-			finish(tx, status, job, r.action, errCanceled)
-		})
-	}}
 	var err error
 	in.Definition, err = r.readFile(b, definitionFile)
 	for _, file := range vm.DescriptiveFiles() {
@@ -74,52 +71,31 @@ func (r *run) restoration(ctx context.Context, b *api.DataBackup, name string) (
 			in.Files[file], err = r.readFile(b, file)
 		}
 	}
-	return in, shared, err
+	return in, err
 }
 
-// sharedWorker lets the steps of an operation use the job's worker while the job waits for them.
-type sharedWorker struct {
-	cancel func() // cancels the job, which is the only way to interrupt its worker
-
-	mu    sync.Mutex
-	ended bool
-}
-
-func (w *sharedWorker) use(step context.Context, do func() error) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.ended {
-		return vm.ErrCanceled
+// replaceDisks creates or replaces the images of disks that belong to an item of the site.
+func (r *run) replaceDisks(ctx context.Context, b *api.DataBackup, disks []vm.SourceDisk, firmware bool) error {
+	images, err := r.imagesFor(b, disks, firmware)
+	if err != nil {
+		return err
 	}
-	defer context.AfterFunc(step, func() {
-		if context.Cause(step) == vm.ErrCanceled {
-			w.cancel()
-		}
-	})()
-	return do()
+	return r.replaceImages(ctx, b, images...)
 }
 
-// end waits for a step that uses the worker, and refuses further ones.
-func (w *sharedWorker) end() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.ended = true
-}
-
-// restoreDisks creates or replaces images. Each has the name of its disk in the backup. With firmware, the root disk
+// imagesFor returns the images to restore for disks, which have their names in the backup. With firmware, the root disk
 // also takes the UEFI variables and the TPM state.
-func (r *run) restoreDisks(b *api.DataBackup, disks []vm.SourceDisk, firmware bool) (err error) {
-	var images []worker.Image
+func (r *run) imagesFor(b *api.DataBackup, disks []vm.SourceDisk, firmware bool) (images []worker.Image, err error) {
 	for _, d := range disks {
 		image := worker.Image{Disk: d.Name, Name: d.Image, MinSize: d.Size, Snapshot: d.Snapshot}
 		if firmware && d.Name == b.Disks[0].Name {
 			if image.Metadata, err = r.savedFirmware(b); err != nil {
-				return err
+				return nil, err
 			}
 		}
 		images = append(images, image)
 	}
-	return r.restoreImages(b, true, images...)
+	return images, nil
 }
 
 // savedFirmware returns the metadata for the root disk of a VM. A backup has no such state if the VM's host did not
@@ -162,16 +138,13 @@ func (r *run) replaceInCloud(ctx context.Context, s vm.Source, b *api.DataBackup
 	if err != nil {
 		return err
 	}
-	in, shared, err := r.restoration(ctx, b, s.Name)
+	in, err := r.restoration(ctx, b, s.Name)
 	if err != nil {
 		return err
 	}
-	defer shared.end()
 	in.Replaced = &s
-	in.Overwrite = func(step context.Context) error {
-		return shared.use(step, func() error { return r.restoreDisks(b, disks, true) })
-	}
-	if _, err = r.config.Cloud.Restore(ctx, store.Actor{Name: r.job.By}, in); err != nil {
+	in.Overwrite = func(ctx context.Context) error { return r.replaceDisks(ctx, b, disks, true) }
+	if err := r.restoreInCloud(ctx, in); err != nil {
 		return err
 	}
 	for _, name := range kept {
@@ -192,7 +165,7 @@ func (r *run) replaceImage(ctx context.Context, i *item, s *vm.Source, b *api.Da
 	if lost, err := r.isImageLost(imagesOf(s)...); !lost {
 		return cmp.Or(err, r.note(ctx, i.String()+" has its content, which never changes"))
 	}
-	return r.restoreDisks(b, s.Disks, false)
+	return r.replaceDisks(ctx, b, s.Disks, false)
 }
 
 func imagesIn(saved map[string]savedImage) (images []string) {
@@ -271,13 +244,16 @@ func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (m
 	case err != nil:
 		return r.attempt(ctx, "checking", i.String(), func() error { return err })
 	case len(found.lost) > 0:
-		err = r.attempt(ctx, "restoring", i.String(), func() (err error) {
+		err = r.attempt(ctx, "restoring", i.String(), func() error {
 			for b, disks := range found.lost {
-				if err == nil {
-					err = r.restoreDisks(b, disks, b.Item == s.ID)
+				if err := r.op.CancelableStep(ctx, "restoring "+i.String()); err != nil {
+					return err
+				}
+				if err := r.replaceDisks(ctx, b, disks, b.Item == s.ID); err != nil {
+					return err
 				}
 			}
-			return err
+			return nil
 		})
 	}
 	if err == nil && len(found.lost) > 0 && len(found.kept) > 0 {

@@ -78,17 +78,3 @@ func TestLostDisksComeFromTheirNewestBackups(t *testing.T) {
 		t.Errorf("unsaved: %q; kept: %q", found.unsaved, found.kept)
 	}
 }
-
-func TestCanceledOperationInterruptsWorker(t *testing.T) {
-	stopped := make(chan struct{})
-	w := &sharedWorker{cancel: func() { close(stopped) }}
-	step, cancel := context.WithCancelCause(t.Context())
-	w.use(step, func() error {
-		cancel(vm.ErrCanceled)
-		<-stopped
-		return nil
-	})
-	if w.end(); w.use(t.Context(), nil) == nil {
-		t.Error("a step uses the worker after its job has ended")
-	}
-}

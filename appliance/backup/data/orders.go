@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api/poll"
 	"roost/appliance/component/openstack"
 	"roost/appliance/linux/sparse"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
@@ -85,7 +86,7 @@ func (m *Manager) command(ctx context.Context, name string, o order) (*result, e
 
 // send replaces the order of a host, and waits for its result.
 func (m *Manager) send(ctx context.Context, host, name string, o order) (*result, error) {
-	o.ID = randomID()
+	o.ID = operation.NewID()
 	if err := m.Polls.Publish(host, o); err != nil {
 		return nil, err
 	}

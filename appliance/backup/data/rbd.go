@@ -16,6 +16,7 @@ import (
 	"roost/appliance/backup/worker"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/ceph/rbd"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -34,7 +35,7 @@ type savedImage struct {
 	Snapshots []string `json:"snapshots,omitempty"` // names of those that it had; the backup does not have their data
 }
 
-func snapshotName() string { return rbd.SnapshotPrefix + randomID() }
+func snapshotName() string { return rbd.SnapshotPrefix + operation.NewID() }
 
 var errNoImage = errors.New("its image is missing in Ceph; restore it with roost backup restore --all, or exclude it")
 
@@ -109,9 +110,37 @@ func (r *run) isImageLost(images ...string) (bool, error) {
 	return false, nil
 }
 
-// restoreImages creates or replaces images, with the settings that a backup has for their disks. The caller
-// chooses their identities.
+// stepCommit is the step that gives restored images their names.
+const stepCommit = "switching to the restored disks"
+
+// restoreImages creates or replaces images that nothing needs if the job is canceled.
 func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Image) error {
+	if err := r.addSettings(b, images); err != nil {
+		return err
+	}
+	_, err := r.worker.Call(worker.Request{Restore: &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}})
+	return err
+}
+
+// replaceImages creates or replaces the images of an item of the site. It copies them in the current step, and renames
+// them in one that cannot be canceled, because an interruption would leave the item with only some of its disks.
+func (r *run) replaceImages(ctx context.Context, b *api.DataBackup, images ...worker.Image) error {
+	if err := r.addSettings(b, images); err != nil {
+		return err
+	}
+	in := &worker.Restoration{Backup: b.ID, Images: images, Replace: true, StageOnly: true}
+	if _, err := r.worker.Call(worker.Request{Restore: in}); err != nil {
+		return err
+	}
+	if err := r.op.Step(ctx, stepCommit); err != nil {
+		return err // the next sweep removes the copies
+	}
+	_, err := r.worker.Call(worker.Request{Commit: in})
+	return err
+}
+
+// addSettings gives images the settings that a backup has for their disks. The caller chooses their identities.
+func (r *run) addSettings(b *api.DataBackup, images []worker.Image) error {
 	saved, err := r.savedImages(b)
 	if err != nil {
 		return err
@@ -124,8 +153,7 @@ func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Im
 		settings.Identity = images[i].Identity
 		images[i].Settings = settings
 	}
-	_, err = r.worker.Call(worker.Request{Restore: &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}})
-	return err
+	return nil
 }
 
 // pools returns all pools of images, and those of ceph.pools that no component uses.
@@ -162,7 +190,7 @@ func (r *run) imageItem(image string) *item {
 		i.kind, i.id, i.name = spec.DataService, name, name
 	}
 	i.isLost = func(context.Context) (bool, error) { return r.isImageLost(image) }
-	i.replace = func(_ context.Context, b *api.DataBackup) error {
+	i.replace = func(ctx context.Context, b *api.DataBackup) error {
 		response, err := r.worker.Call(worker.Request{Describe: image})
 		switch {
 		case err != nil:
@@ -171,7 +199,7 @@ func (r *run) imageItem(image string) *item {
 			return r.recreateImage(b, image)
 		}
 		kept := rbd.Settings{Identity: response.Image.Identity}
-		return r.restoreImages(b, true, worker.Image{Settings: kept, Disk: onlyDisk, Name: image})
+		return r.replaceImages(ctx, b, worker.Image{Settings: kept, Disk: onlyDisk, Name: image})
 	}
 	i.isOther = func(b *api.DataBackup) (bool, error) { return r.isOtherImage(b, image) }
 	i.save = func(ctx context.Context) error {

@@ -46,7 +46,7 @@ func (r *run) awaitComponents(ctx context.Context) error {
 		}
 		if step := api.Sanitize("waiting for "+found.component+": "+found.reason, maxError); step != shown {
 			shown = step
-			if err := r.announce(ctx, step); err != nil {
+			if err := r.op.CancelableStep(ctx, step); err != nil {
 				return err
 			}
 		}

@@ -10,11 +10,12 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
-const maxRestores = 20 // records
+const maxRestores = 20 // of those that wait, and of those that are kept
 
 // restores has the recent restores. Their IDs sort by time.
 func restores() store.Table[api.BackupJob] { return store.DataRestores() }
@@ -30,14 +31,13 @@ func requestEpochs() store.Table[requestEpoch] {
 
 // dropOutdated ends the restores in a store that is from a backup. They may have ended long ago, and would replace
 // newer data.
-func dropOutdated(tx *store.Tx, epoch int64) {
+func (m *Manager) dropOutdated(tx *store.Tx, epoch int64) {
 	if last := requestEpochs().Get(tx, restoreKind); last == nil || !store.RestoredBetween(last.Epoch, epoch) {
 		return
 	}
 	for _, job := range restores().List(tx) {
 		if job.State == api.Running {
-			finish(tx, nil, job, ActionRestore, errors.New("the site was restored from a backup meanwhile"))
-			restores().PutAs(tx, job.ID, job)
+			m.runners[ActionRestore].End(tx, job.ID, errors.New("the site was restored from a backup meanwhile"))
 		}
 	}
 }
@@ -93,19 +93,20 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		requestEpochs().PutAs(tx, restoreKind, &requestEpoch{epoch})
-		if earlier := restores().List(tx); len(earlier) >= maxRestores {
-			if earlier[0].State == api.Running {
-				return api.Busy.Errorf("cannot restore data: %d restores are waiting", len(earlier))
-			}
-			restores().Delete(tx, earlier[0].ID)
+		runner := m.runners[ActionRestore]
+		if waiting := len(runner.Running(tx)); waiting >= maxRestores {
+			return api.Busy.Errorf("cannot restore data: %d restores are waiting", waiting)
 		}
-		job.ID, job.Started = tx.NextID(), tx.Now()
+		job.ID = tx.NextID()
+		job.Started = tx.Now()
 		if in.From != nil {
 			m.foreign.Store(job.ID, in.From)
 		}
 		restores().PutAs(tx, job.ID, job)
-		tx.Audit(by, ActionRestore, "site", detail)
-		return nil
+		_, err := runner.Begin(tx, by, operation.Request{
+			ID: job.ID, Action: ActionRestore, Subject: "site", Detail: detail, Step: job.Step, Cancelable: true,
+		})
+		return err
 	})
 	return job, err
 }

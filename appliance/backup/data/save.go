@@ -31,7 +31,7 @@ func (r *run) backUp(ctx context.Context, err error) error {
 	if err == nil {
 		step += " and expired backups"
 	}
-	_ = r.announce(ctx, step) // the end of the job has the same error
+	_ = r.op.CancelableStep(ctx, step) // the end of the job has the same error
 	sweepErr := r.sweep(sweep)
 	if err = cmp.Or(err, sweepErr); err != nil {
 		return err

@@ -58,7 +58,7 @@ func (m *Manager) Run(ctx context.Context) error {
 func (m *Manager) reconcile(ctx context.Context, epoch int64) (next *run, err error) {
 	changed := false
 	step := func(tx *store.Tx) error {
-		dropOutdated(tx, epoch)
+		m.dropOutdated(tx, epoch)
 		next = m.step(tx)
 		changed = tx.Changed()
 		return nil
@@ -81,12 +81,18 @@ func (m *Manager) step(tx *store.Tx) *run {
 		status = &api.DataBackupStatus{}
 		tx.Reconcile(kind, "site", nil)
 	} else {
-		schedule(tx, r.site, status)
+		m.schedule(tx, r.site, status)
 		if !reflect.DeepEqual(status, stored) {
 			store.DataBackups().PutAs(tx, kind, status)
 		}
 		rememberRecovery(tx, status)
 		tx.Reconcile(kind, "site", conditions(r.site, status, waitReason(tx), tx.Now()))
+	}
+	// A job that was canceled keeps its turn until it has cleaned up.
+	if job, action := firstJob(tx, status, func(job *api.BackupJob) bool { return job.CleaningUp }); job != nil {
+		r.job = *job
+		r.action = action
+		return r
 	}
 	switch job, action := next(tx, status); {
 	case action != ActionRestore && m.config.Check(tx) != nil:
@@ -102,7 +108,7 @@ func (m *Manager) step(tx *store.Tx) *run {
 }
 
 // schedule adds a job that is due. It ends a run that would save an empty site, such as one in a restored store.
-func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus) {
+func (m *Manager) schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus) {
 	zone, err := time.LoadLocation(site.TimeZone)
 	if err != nil {
 		zone = time.UTC
@@ -115,15 +121,15 @@ func schedule(tx *store.Tx, site *spec.SiteConfig, status *api.DataBackupStatus)
 		}
 	case job != nil && action != ActionVerify || status.ReadOnly:
 	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
-		addJob(tx, status, by, ActionRun, "")
+		m.addJob(tx, status, by, ActionRun, "")
 	case job != nil && !status.Run.Completes.IsZero(): // an item that keeps failing must not starve a verification
 	case needsRepetition(status, tx.Now()):
 		since := savedSince(status.Run)
-		repetition := addJob(tx, status, by, ActionRun, "")
+		repetition := m.addJob(tx, status, by, ActionRun, "")
 		repetition.Completes = since
 	case job != nil:
 	case status.Run.Succeeded > 0 && tx.Now().Sub(cmp.Or(status.Tested, status.Since)).Abs() >= testInterval:
-		test := addJob(tx, status, by, ActionVerify, "")
+		test := m.addJob(tx, status, by, ActionVerify, "")
 		test.Sample = status.VerifyFailure == "" // a sample must not clear the alarm of a failure
 		status.Tested = tx.Now()
 	}

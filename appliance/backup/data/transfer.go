@@ -15,6 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
 	"roost/appliance/linux/sparse"
+	"roost/appliance/operation"
 )
 
 // A transfer carries disks between a host and backupd, so that no host gets the credentials of the target. The host
@@ -94,7 +95,7 @@ func (r *run) transfer(ctx context.Context, h host, o storeOrder, request func(s
 		return err
 	}
 	defer t.listener.Close()
-	o.Transfer = randomID()
+	o.Transfer = operation.NewID()
 	key := transferKey{o.Transfer, h.id, o.Action}
 	r.transfers.Store(key, t)
 	defer r.transfers.Delete(key)

@@ -170,7 +170,7 @@ func (r *run) awaitWorkloads(ctx context.Context, e *expectation, known []api.Mi
 		}
 		if step := waitingFor(down); step != shown {
 			shown = step
-			if err := r.announce(ctx, step); err != nil {
+			if err := r.op.CancelableStep(ctx, step); err != nil {
 				return err
 			}
 		}

@@ -142,25 +142,25 @@ func sizeFor(in *api.VMRequest, source *image, least int) (size, error) {
 
 func (n *creation) addSteps() {
 	in := n.request
-	n.add("connecting to network "+n.network.Name, func(ctx context.Context) error {
+	n.addCancelable("connecting to network "+n.network.Name, func(ctx context.Context) error {
 		port, err := n.createPort(ctx, in.Name, n.network, nil)
 		n.server["networks"] = []object{{"port": port}}
 		return err
 	})
 	if !n.volumes {
-		n.add("preparing the image", func(ctx context.Context) (err error) {
+		n.addCancelable("preparing the image", func(ctx context.Context) (err error) {
 			n.server["imageRef"], err = n.imageWith(ctx, n.hardware, n.root())
 			return err
 		})
 	} else {
-		n.add("creating the disk", n.createRoot)
+		n.addCancelable("creating the disk", n.createRoot)
 		for _, iso := range n.sources[:len(in.ISOs)] {
-			n.add("inserting "+iso.Name, func(ctx context.Context) error { return n.createCDROM(ctx, iso) })
+			n.addCancelable("inserting "+iso.Name, func(ctx context.Context) error { return n.createCDROM(ctx, iso) })
 		}
 	}
-	n.add("starting", n.createServer)
+	n.addCancelable("starting", n.createServer)
 	if !n.volumes && in.Image == "" {
-		n.add("booting from "+n.sources[0].Name, func(ctx context.Context) error {
+		n.addCancelable("booting from "+n.sources[0].Name, func(ctx context.Context) error {
 			return n.rescue(ctx, &n.created, n.sources[0])
 		})
 	}

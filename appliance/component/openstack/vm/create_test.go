@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 )
 
@@ -25,7 +26,7 @@ func TestInterruptedCreation(t *testing.T) {
 		empty := s.inventory()
 		test.request.Name = "web"
 		for fault, want := range map[string]string{
-			"error": ": It broke", "cancel": api.VMCanceled, "failover": errInterrupted.Error(),
+			"error": ": It broke", "cancel": api.VMCanceled, "failover": operation.ErrInterrupted.Error(),
 		} {
 			for n := 1; ; n++ {
 				op := s.interrupt(&test.request, fault, n)

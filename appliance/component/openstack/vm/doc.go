@@ -12,8 +12,9 @@
 // often as they change. With Ceph, a raw disk goes straight into its volume, so the VM starts right after the last
 // chunk. Other formats, and all disks without Ceph, are staged on the state partition first.
 //
-// A restore creates a VM from what the APIs had on record for it, and from libvirt's XML for what they omit. Nova's own
-// copy of the image properties is the source of the hardware, because the image may have been deleted or changed.
+// A restore is an operation of package backup/data, for which this package runs steps and holds a lock. It creates a VM
+// from what the APIs had on record for it, and from libvirt's XML for what they omit. Nova's own copy of the image
+// properties is the source of the hardware, because the image may have been deleted or changed.
 //
 // Promises: a creation either completes or leaves no VM, disk, port or floating IP; a complete VM is never removed by
 // a cleanup, not even after the restore of an old store; user data is never stored or logged; a VM has one operation

@@ -256,6 +256,8 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 		_, stops := body["os-stop"]
 		_, starts := body["os-start"]
 		switch {
+		case part == "metadata" && r.Method == http.MethodDelete:
+			delete(item["metadata"].(map[string]any), parts[3])
 		case starts:
 			item["OS-EXT-STS:vm_state"] = "active"
 		case body["rescue"] != nil:

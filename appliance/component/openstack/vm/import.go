@@ -246,16 +246,16 @@ func (c *cloud) userOf(ctx context.Context, p *port) string {
 }
 
 func (n *importation) addSteps() {
-	n.add("creating the disks", n.createDisks)
-	n.add("receiving the disks", n.receive)
+	n.addCancelable("creating the disks", n.createDisks)
+	n.addCancelable("receiving the disks", n.receive)
 	for _, d := range n.disks {
 		if n.isStaged(d) {
-			n.add("storing disk "+d.Name, func(ctx context.Context) error { return n.storeFile(ctx, d) })
+			n.addCancelable("storing disk "+d.Name, func(ctx context.Context) error { return n.storeFile(ctx, d) })
 		}
 	}
 	// An earlier port would attract the packets that other VMs of the site send to the source while that runs.
-	n.add("connecting to the networks", n.createPorts)
-	n.add("starting", func(ctx context.Context) error {
+	n.addCancelable("connecting to the networks", n.createPorts)
+	n.addCancelable("starting", func(ctx context.Context) error {
 		if err := n.addVolumes(ctx); err != nil {
 			return err
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 )
 
@@ -164,7 +165,7 @@ func TestFailedImport(t *testing.T) {
 			{large, nil, "add storage, or leave a disk out"},
 			{large, func(*api.VMOperation) { s.spare.Store(0) }, "not enough space"},
 			{small, func(op *api.VMOperation) { s.Cancel(t.Context(), alice, op.ID); s.await(op, nil) }, "canceled"},
-			{small, func(*api.VMOperation) { s.stop(); s.start() }, errInterrupted.Error()},
+			{small, func(*api.VMOperation) { s.stop(); s.start() }, operation.ErrInterrupted.Error()},
 			{small, func(*api.VMOperation) { s.onChange(func(int) bool { s.onChange(nil); return true }) }, "broke"},
 		} {
 			s.spare.Store(1 << 30)

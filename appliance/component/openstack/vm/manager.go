@@ -2,16 +2,15 @@ package vm
 
 import (
 	"context"
-	"crypto/rand"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 )
 
@@ -31,8 +30,10 @@ type Config struct {
 // Manager serves the requests for VMs, and runs their operations.
 type Manager struct {
 	config  Config
-	pending sync.Map // by ID, the *job of each operation that this process has recorded and not started yet
+	runner  *operation.Runner
 	imports sync.Map // by ID, the *importation of each operation whose steps have not ended
+	// restores has, by the ID of its lock, the *operation.Handle of each restore whose steps have not ended.
+	restores sync.Map
 	// copying is held during the copy of an image. Each takes two of glance's four threads, so that several would
 	// wait for each other.
 	copying sync.Mutex
@@ -45,7 +46,9 @@ func New(config Config) *Manager {
 	if config.Pause == 0 {
 		config.Pause = 2 * time.Second
 	}
-	return &Manager{config: config}
+	m := &Manager{config: config}
+	m.runner = operation.NewRunner(config.Store, m.operationKind())
+	return m
 }
 
 // checkTimeout limits a read, or the checks of a request.
@@ -75,8 +78,6 @@ func (m *Manager) connect(ctx context.Context) (*cloud, error) {
 	}
 	return c, nil
 }
-
-func operatorOf(by store.Actor) string { return strings.TrimPrefix(by.Name, "operator/") }
 
 // List returns all VMs.
 func (m *Manager) List(ctx context.Context) (out *api.VMs, err error) {
@@ -200,30 +201,4 @@ func (m *Manager) change(
 		return m.begin(ctx, by, op, j)
 	})
 	return op, err
-}
-
-// job is the work of an operation.
-type job struct {
-	*cloud
-	detail string // for the audit log
-	steps  []step
-
-	timeout time.Duration       // 0: that of its action
-	release func(failure error) // is called after its last step, and before the cleanup; may be nil
-
-	abandoned atomic.Bool // cancels it without a change of its record
-}
-
-type step struct {
-	name string
-	run  func(context.Context) error
-}
-
-func newJob(c *cloud) *job {
-	c.operation = strings.ToLower(rand.Text()[:16])
-	return &job{cloud: c}
-}
-
-func (j *job) add(name string, run func(context.Context) error) {
-	j.steps = append(j.steps, step{name, run})
 }

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
@@ -41,23 +41,56 @@ const (
 )
 
 const (
-	kind       = "vm-operation"
-	maxRecords = 200 // of operations that have ended
+	kind       = "vm-operation" // frozen: stored
+	maxRecords = 200            // of operations that have ended
 	maxRunning = 50
 
-	operationTimeout = 20 * time.Minute
-	copyTimeout      = 6 * time.Hour // of an operation that may copy a disk or memory
-	cleanupTimeout   = 30 * time.Minute
-	cleanupAttempts  = 5 // that OpenStack refuses; those during an outage do not count
-)
+	cleanupTimeout  = 30 * time.Minute
+	cleanupAttempts = 5 // that OpenStack refuses; those during an outage do not count
 
-var (
-	// ErrCanceled ends an operation that was canceled.
-	ErrCanceled    = errors.New(api.VMCanceled)
-	errInterrupted = errors.New("the controller restarted or failed over meanwhile")
+	operatorPrefix = "operator/" // of an actor; the records omit it
 )
 
 func records() store.Table[api.VMOperation] { return store.TableOf[api.VMOperation](kind) }
+
+// operationKind describes the operations. Their work is only in memory, so a failover fails them.
+func (m *Manager) operationKind() operation.Kind {
+	return operation.Kind{
+		Name:    "vm",
+		Records: operation.Table[api.VMOperation]{Name: kind, Read: readRecord, Write: writeRecord},
+		Keep:    maxRecords,
+		CleanUp: m.conclude,
+		Grace:   10 * m.config.Pause,
+
+		CancelAction: ActionCancel,
+	}
+}
+
+func readRecord(r *api.VMOperation) api.Operation {
+	return api.Operation{
+		ID: r.ID, Kind: "vm", Action: r.Action, Subject: subject(r.Name), By: operatorPrefix + r.By, PartOf: r.PartOf,
+		State: r.State, Step: r.Step, Cancelable: r.Cancelable, Canceled: r.ErrorCode == api.CodeCanceled,
+		Started: r.Started, Ended: r.Ended, Error: r.Error, Code: r.ErrorCode,
+	}
+}
+
+func writeRecord(r *api.VMOperation, op api.Operation) {
+	r.ID = op.ID
+	r.By = strings.TrimPrefix(op.By, operatorPrefix)
+	r.State = op.State
+	r.Step = op.Step
+	r.Cancelable = op.Cancelable
+	r.Started = op.Started
+	r.Ended = op.Ended
+	r.Error = op.Error
+	r.ErrorCode = op.Code
+}
+
+// Run runs the operations while this controller is active. It cleans up after those that were interrupted.
+func (m *Manager) Run(ctx context.Context) error { return m.runner.Run(ctx) }
+
+// OperationSource returns the operations on VMs, for an [operation.Index].
+func (m *Manager) OperationSource() operation.Source { return m.runner.Source() }
 
 func subject(name string) string { return "vm/" + name }
 
@@ -108,22 +141,25 @@ func lookUp(tx *store.Tx, id string) (*api.VMOperation, error) {
 	return nil, api.NotFound.Errorf("cannot find operation %.80q: only the last %d are kept", id, maxRecords)
 }
 
-// Cancel has a creation undone, unless it is complete already.
-func (m *Manager) Cancel(ctx context.Context, by store.Actor, id string) (op *api.VMOperation, err error) {
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		switch op, err = lookUp(tx, id); {
-		case err != nil:
-			return err
-		case op.Action != ActionCreate:
-			return api.Conflict.Errorf("cannot cancel operation %s: only a creation can be canceled", id)
-		case op.State == api.Running && op.Error == "":
-			op.Error = ErrCanceled.Error()
-			records().PutAs(tx, id, op)
-			tx.Audit(by, ActionCancel, subject(op.Name), "")
-		}
-		return nil
-	})
-	return op, err
+// Cancel has a creation undone, unless it is complete already or is being completed.
+func (m *Manager) Cancel(ctx context.Context, by store.Actor, id string) (*api.VMOperation, error) {
+	op, err := m.Operation(ctx, id)
+	if err != nil {
+		return nil, err
+	}
+	if op.Action != ActionCreate {
+		return nil, api.Conflict.Errorf("cannot cancel operation %s: only a creation can be canceled", id).
+			WithCode(api.CodeNotCancelable)
+	}
+	if restore, ok := m.restores.Load(id); ok {
+		_, err = restore.(*operation.Handle).Cancel(ctx, by)
+	} else {
+		_, err = m.runner.Cancel(ctx, by, id)
+	}
+	if err != nil && !api.CodeNotCancelable.In(err) {
+		return nil, err
+	}
+	return m.Operation(ctx, id)
 }
 
 // overrides reports whether an action may start during another. Nova keeps a task forever if its message is lost, and
@@ -151,126 +187,62 @@ func checkIdle(tx *store.Tx, op *api.VMOperation) error {
 	return nil
 }
 
-// begin records an operation, which [Manager.Run] then starts.
+// begin records the operation of a job, which [Manager.Run] then starts. It completes op.
 func (m *Manager) begin(ctx context.Context, by store.Actor, op *api.VMOperation, j *job) error {
-	m.pending.Store(j.operation, j)
-	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if err := checkIdle(tx, op); err != nil {
-			return err
-		}
-		ended := slices.DeleteFunc(history(tx), func(op *api.VMOperation) bool { return !hasEnded(op) })
-		for _, old := range ended[:max(0, len(ended)-maxRecords)] {
-			records().Delete(tx, old.ID)
-		}
-		op.ID, op.By, op.State, op.Started = j.operation, operatorOf(by), api.Running, tx.Now()
-		records().PutAs(tx, op.ID, op)
-		tx.Audit(by, op.Action, subject(op.Name), strings.TrimSpace(op.VM+" "+j.detail))
-		return nil
-	})
+	j.timeout = cmp.Or(j.timeout, timeoutOf(op.Action))
+	request := requestFor(op, j)
+	request.Cancelable = len(j.steps) > 0 && j.steps[0].cancelable
+	started, err := m.runner.Start(ctx, by, request, j.work)
 	if err != nil {
-		m.pending.Delete(j.operation)
+		return err
 	}
-	return err
+	writeRecord(op, *started)
+	return nil
 }
 
-// Run runs the operations while this controller is active. It cleans up after those that were interrupted.
-func (m *Manager) Run(ctx context.Context) error {
-	var group sync.WaitGroup
-	defer group.Wait()
-	started := map[string]bool{}
-	m.config.Store.Follow(ctx, []string{kind}, 0, time.Minute, func(context.Context) {
-		running, err := m.running(ctx)
-		if err != nil {
-			return // another controller takes over, or the next call succeeds
-		}
-		before := started
-		started = map[string]bool{}
-		for _, op := range running {
-			if started[op.ID] = true; !before[op.ID] {
-				group.Go(func() { m.finish(ctx, op, m.execute(ctx, op)) })
+// requestFor returns the request that stores op, unless another operation excludes it.
+func requestFor(op *api.VMOperation, j *job) operation.Request {
+	return operation.Request{
+		ID: j.operation, Action: op.Action, Subject: subject(op.Name), Detail: strings.TrimSpace(op.VM + " " + j.detail),
+		Prepare: func(tx *store.Tx, id string) error {
+			if err := checkIdle(tx, op); err != nil {
+				return err
 			}
-		}
-	})
-	return nil
-}
-
-// update changes the record of an operation.
-func (m *Manager) update(ctx context.Context, id string, change func(*store.Tx, *api.VMOperation)) error {
-	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if op := records().Get(tx, id); op != nil {
-			change(tx, op)
 			records().PutAs(tx, id, op)
-		}
-		return nil
-	})
-	return err
+			return nil
+		},
+	}
 }
 
-// execute runs the steps of an operation. A cancellation takes effect only between requests, because the cleanup would
-// miss the result of one that is still in progress.
-func (m *Manager) execute(ctx context.Context, op *api.VMOperation) (err error) {
-	id, timeout := op.ID, operationTimeout
-	if slices.Contains([]string{ActionCreate, ActionResize, ActionMigrate, ActionSnapshot, ActionRevert}, op.Action) {
-		timeout = copyTimeout
+// edit changes the record of an operation, if it exists.
+func edit(tx *store.Tx, id string, change func(*api.VMOperation)) {
+	if op := records().Get(tx, id); op != nil {
+		change(op)
+		records().PutAs(tx, id, op)
 	}
-	found, ok := m.pending.LoadAndDelete(id)
-	if !ok {
-		sleep.For(ctx, 10*m.config.Pause) // for the last request of the previous controller
-		return errInterrupted
-	}
-	j := found.(*job)
-	if timeout = cmp.Or(j.timeout, timeout); j.release != nil {
-		defer func() { j.release(err) }()
-	}
-	j.canceled = func(ctx context.Context) error {
-		if op, err := m.Operation(ctx, id); err == nil && op.Error != "" || j.abandoned.Load() {
-			return ErrCanceled
-		}
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	for _, s := range j.steps {
-		// Only the active controller can write, so one that was replaced stops here.
-		err := m.update(ctx, id, func(_ *store.Tx, op *api.VMOperation) { op.Step = s.name })
-		if err := cmp.Or(err, j.canceled(ctx)); err != nil {
-			return err
-		}
-		if err := s.run(ctx); err != nil && ctx.Err() != nil {
-			return fmt.Errorf("OpenStack is still %s after %.0f minutes", s.name, timeout.Minutes())
-		} else if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
-// finish cleans up after an operation, and ends its record. If ctx ends first, the next active controller does that.
-func (m *Manager) finish(ctx context.Context, op *api.VMOperation, failure error) {
-	persist := func(change func(*store.Tx, *api.VMOperation)) {
-		for ctx.Err() == nil && m.update(ctx, op.ID, change) != nil {
-			sleep.For(ctx, m.config.Pause)
-		}
+// conclude cleans up after an operation, and returns its result.
+func (m *Manager) conclude(ctx context.Context, h *operation.Handle, failure error) error {
+	op, err := m.Operation(ctx, h.ID())
+	for err != nil && sleep.For(ctx, m.config.Pause) {
+		op, err = m.Operation(ctx, h.ID())
 	}
-	if failure != nil {
-		persist(func(_ *store.Tx, op *api.VMOperation) {
-			op.Step, op.Error = "cleaning up", cmp.Or(op.Error, failure.Error())
-		})
+	if err != nil {
+		return err // the next active controller cleans up
 	}
 	complete, err := m.cleanUp(ctx, op)
-	persist(func(tx *store.Tx, op *api.VMOperation) {
-		if complete != "" { // a failure after the last step's request has changed nothing
-			op.VM, op.Error = complete, ""
-		}
-		if err != nil {
-			op.Error = strings.TrimPrefix(fmt.Sprintf("%s; its cleanup has failed: %v", op.Error, err), "; ")
-		}
-		op.State, op.Step, op.Ended = api.Done, "", tx.Now()
-		if op.Error != "" {
-			op.State = api.Failed
-			tx.AuditResult(store.Actor{Name: "operator/" + op.By}, op.Action, subject(op.Name), "failed", op.Error)
-		}
-	})
+	if complete != "" { // a failure after the last step's request has changed nothing
+		failure = nil
+		h.AtEnd(func(tx *store.Tx) { edit(tx, op.ID, func(op *api.VMOperation) { op.VM = complete }) })
+	}
+	switch {
+	case err == nil:
+		return failure
+	case failure == nil:
+		return fmt.Errorf("its cleanup has failed: %v", err)
+	}
+	return fmt.Errorf("%v; its cleanup has failed: %v", failure, err)
 }
 
 // cleanUp returns the ID of the VM that the operation has completed, if there is one.

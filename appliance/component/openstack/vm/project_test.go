@@ -58,7 +58,7 @@ func TestRestoreNamesSharedNetwork(t *testing.T) {
 		"id": "theirs", "name": "lan", "shared": true, "project_id": "another",
 	})
 	in := restorationOf(`{"ports": [{"network_id": "elsewhere"}], "names": {"elsewhere": "lan"}}`, "")
-	_, err := s.Restore(t.Context(), alice, in)
+	err := s.tryRestore(in)
 	problem, ok := errors.AsType[*api.Problem](err)
 	if !ok || !strings.Contains(problem.Detail, "project another shares") ||
 		!strings.HasSuffix(problem.Hint, "--network theirs") {

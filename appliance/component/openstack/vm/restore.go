@@ -10,15 +10,15 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
 
 // Restoration is a request to create a VM, a volume or an image in the default project from a backup, or to replace the
-// disks of a VM or volume. The context of its functions has the cause [ErrCanceled] if the operation is canceled.
+// disks of a VM or volume. The context of its functions ends if the operation is canceled.
 type Restoration struct {
 	api.DataRestoreRequest
-	Job    string // identifies the request, which a failover repeats
 	Backup *api.DataBackup
 
 	Note    func(text string)   // reports a difference from the backup
@@ -38,8 +38,10 @@ type Restoration struct {
 	PowerOff  func(context.Context, *Source) error
 	FillLocal func(ctx context.Context, to *Source, disks []string) error
 
-	Replaced  *Source                     // nil: the request creates an item
-	Overwrite func(context.Context) error // replaces its disks
+	Replaced *Source // nil: the request creates an item
+	// Overwrite replaces all its disks or none. It begins in a step that can be canceled, and announces one that cannot
+	// before it changes anything that an interruption would leave incomplete.
+	Overwrite func(context.Context) error
 }
 
 // restoration is the job of a [Restoration].
@@ -50,45 +52,113 @@ type restoration struct {
 	flavor flavor // of the new VM
 }
 
-// Restore runs an operation for a request, and returns its record. Like any creation, that completes or leaves nothing.
-// The end of ctx cancels it. If the request has had an operation before, it waits for that, which counts if it
-// has completed.
-func (m *Manager) Restore(ctx context.Context, by store.Actor, in *Restoration) (*api.VMOperation, error) {
-	prefix := fmt.Sprintf("%.4x", sha256.Sum256([]byte(in.Job))) // of the IDs of its operations
-	all, err := m.Operations(ctx, "")
+// cleanupWait is the time for which a restore waits for its cleanup. That continues during an outage of OpenStack,
+// which must not hold up the restores and backups of other data.
+const cleanupWait = 2 * outageTimeout
+
+// Restore runs the steps of a request as steps of the caller's operation. Like any creation, they complete or leave
+// nothing. If that operation has called Restore before a failover, that attempt counts if it has completed.
+//
+// Meanwhile a record among the operations on VMs is the lock of the restore. It excludes other operations, and has the
+// active controller clean up, also one of release 0.4.
+func (m *Manager) Restore(ctx context.Context, op *operation.Handle, by store.Actor, in *Restoration) error {
+	prefix := fmt.Sprintf("%.4x", sha256.Sum256([]byte(op.ID()))) // frozen: it begins the IDs of its locks
+	if complete, err := m.awaitAttempts(ctx, op, prefix); complete || err != nil {
+		return err
+	}
+	lock, j, err := m.planRestore(ctx, in)
 	if err != nil {
-		return nil, err
+		return cmp.Or(context.Cause(ctx), cannot("restore "+api.Sanitize(in.Name, maxName), err))
 	}
-	for _, earlier := range all.Items {
-		if !strings.HasPrefix(earlier.ID, prefix) {
-			continue
-		}
-		if op, err := m.awaitEnd(ctx, earlier.ID); op == nil || err == nil {
-			return op, err
-		}
-	}
-	op, j, err := m.planRestore(ctx, in)
-	if err == nil {
-		j.operation = prefix + j.operation[len(prefix):]
-		err = m.begin(ctx, by, op, j)
-	}
+	j.operation = prefix + j.operation[len(prefix):]
+	lock.PartOf = op.ID()
+	m.restores.Store(j.operation, op)
+	defer m.restores.Delete(j.operation)
+	release, err := m.acquire(ctx, by, lock, j)
 	if err != nil {
-		return nil, cmp.Or(ctx.Err(), cannot("restore "+api.Sanitize(in.Name, maxName), err))
+		return cmp.Or(context.Cause(ctx), cannot("restore "+api.Sanitize(in.Name, maxName), err))
 	}
-	defer j.abandoned.Store(true)
-	return m.awaitEnd(ctx, op.ID)
+	failure := j.work(ctx, op)
+	last := "finishing"
+	if failure != nil {
+		failure = cmp.Or(op.Err(), failure)
+		last = operation.StepCleaningUp
+	}
+	_ = op.Step(ctx, last) // the wait is necessary also after a cancellation
+	release(failure)
+
+	ctx, stop := op.Shield(ctx)
+	defer stop()
+	ctx, cancel := context.WithTimeout(ctx, cleanupWait)
+	defer cancel()
+	ended, err := m.awaitEnd(ctx, j.operation)
+	switch {
+	case err != nil:
+		return failure
+	case ended.State == api.Done:
+		return nil
+	}
+	return ended.ErrorCode.Wrap(errors.New(ended.Error))
 }
 
-// awaitEnd returns an operation that has ended, and its error. Otherwise it returns nil, and why it cannot wait.
+// awaitAttempts waits for the locks whose IDs have a prefix, and reports whether one of their attempts has completed.
+func (m *Manager) awaitAttempts(ctx context.Context, op *operation.Handle, prefix string) (complete bool, err error) {
+	all, err := m.Operations(ctx, "")
+	if err != nil {
+		return false, err
+	}
+	for _, lock := range all.Items {
+		if !strings.HasPrefix(lock.ID, prefix) {
+			continue
+		}
+		if err := op.CancelableStep(ctx, "waiting for the cleanup of an earlier attempt"); err != nil {
+			return false, err
+		}
+		ended, err := m.awaitEnd(ctx, lock.ID)
+		if err != nil || ended.State == api.Done {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+// acquire records the lock of a restore, and has the steps of its job copy their names there, for roost vm list. The
+// cleanup begins when release gets the result of the steps.
+func (m *Manager) acquire(
+	ctx context.Context, by store.Actor, lock *api.VMOperation, j *job,
+) (release func(failure error), err error) {
+	for i, s := range j.steps {
+		j.steps[i].run = func(ctx context.Context) error {
+			_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+				edit(tx, j.operation, func(lock *api.VMOperation) { lock.Step = s.name })
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+			return s.run(ctx)
+		}
+	}
+	result := make(chan error, 1)
+	_, err = m.runner.Start(ctx, by, requestFor(lock, j), func(ctx context.Context, _ *operation.Handle) error {
+		select {
+		case failure := <-result:
+			return failure
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	})
+	return func(failure error) { result <- failure }, err
+}
+
+// awaitEnd returns an operation once it has ended.
 func (m *Manager) awaitEnd(ctx context.Context, id string) (*api.VMOperation, error) {
 	for {
 		switch op, err := m.Operation(ctx, id); {
 		case err != nil:
 			return nil, cmp.Or(ctx.Err(), err)
-		case op.State == api.Done:
-			return op, nil
 		case hasEnded(op):
-			return op, errors.New(op.Error)
+			return op, nil
 		case !sleep.For(ctx, m.config.Pause/2):
 			return nil, ctx.Err()
 		}
@@ -113,10 +183,10 @@ func (m *Manager) planRestore(ctx context.Context, in *Restoration) (*api.VMOper
 	return op, r.job, r.planCreation(ctx, op)
 }
 
-// planReplacement adds the only step of an operation whose record keeps other operations from starting the VM.
+// planReplacement adds the step that replaces the disks. The lock keeps other operations from starting the VM.
 func (r *restoration) planReplacement(ctx context.Context, op *api.VMOperation) error {
 	op.Action = ActionRestoreDisks
-	r.add("restoring the disks", func(ctx context.Context) error { return r.copy(ctx, r.in.Overwrite) })
+	r.addCancelable("restoring the disks", func(ctx context.Context) error { return r.copy(ctx, r.in.Overwrite) })
 	if r.in.Replaced.Kind == KindVolume {
 		if op.Name = KindVolume + "/" + r.in.Replaced.ID; !r.in.Replaced.Idle {
 			return conflict("detach it first", "it is attached to a VM")

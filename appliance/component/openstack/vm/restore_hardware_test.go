@@ -114,7 +114,7 @@ func TestReplacementNeedsSameFirmware(t *testing.T) {
 	in.Replaced = &Source{
 		Kind: KindVM, ID: "other", Disks: []SourceDisk{{Name: "sda"}}, Definition: fmt.Appendf(nil, definition, "bios"),
 	}
-	if _, err := s.Restore(t.Context(), alice, in); !api.Conflict.In(err) {
+	if err := s.tryRestore(in); !api.Conflict.In(err) {
 		t.Errorf("got %v", err)
 	}
 }

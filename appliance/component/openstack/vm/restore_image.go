@@ -44,16 +44,15 @@ func (r *restoration) planImage(ctx context.Context) error {
 	if err == nil && r.volumes {
 		err = freeRoom(r.checkPool(ctx, gibibytes(r.in.Backup.Disks[0].Size)))
 	}
-	r.add("restoring the image", func(ctx context.Context) error {
-		id, err := r.createImage(ctx, request, nil)
-		if err == nil {
-			err = r.copyImage(ctx, id)
-		}
+	var id string
+	r.addCancelable("restoring the image", func(ctx context.Context) (err error) {
+		id, err = r.createImage(ctx, request, nil)
 		if err != nil {
 			return err
 		}
-		return r.finishImage(ctx, id)
+		return r.copyImage(ctx, id)
 	})
+	r.add("finishing", func(ctx context.Context) error { return r.finishImage(ctx, id) })
 	return err
 }
 

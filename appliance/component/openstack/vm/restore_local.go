@@ -1,7 +1,6 @@
 package vm
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 
@@ -22,7 +21,7 @@ func (r *restoration) addLocalServer(disks []restoredDisk) {
 		r.in.Note("the VM boots from its disk, and not from the ISO, whose installer could erase that")
 	}
 	names := append([]string{root.name}, r.addLocalDisks(disks[1:])...)
-	r.add("preparing the image", func(ctx context.Context) error {
+	r.addCancelable("preparing the image", func(ctx context.Context) error {
 		id, err := r.imageWith(ctx, r.hardware, nil)
 		if r.server["imageRef"] = id; len(r.devices) > 0 {
 			r.devices = append([]object{{
@@ -32,10 +31,10 @@ func (r *restoration) addLocalServer(disks []restoredDisk) {
 		}
 		return err
 	})
-	r.add("connecting to the networks", r.restorePorts)
-	r.add("creating the VM", r.restoreServer)
-	r.add("restoring the disks", func(ctx context.Context) error { return r.fillLocalDisks(ctx, names) })
-	r.add("starting", func(ctx context.Context) error {
+	r.addCancelable("connecting to the networks", r.restorePorts)
+	r.addCancelable("creating the VM", r.restoreServer)
+	r.addCancelable("restoring the disks", func(ctx context.Context) error { return r.fillLocalDisks(ctx, names) })
+	r.addCancelable("starting", func(ctx context.Context) error {
 		return r.act(ctx, &r.created, object{"os-start": nil}, "active")
 	})
 	r.add("finishing", r.finishServer)
@@ -76,7 +75,10 @@ func (r *restoration) fillLocalDisks(ctx context.Context, names []string) error 
 	if err := r.post(ctx, nova, s.path("action"), object{"os-stop": nil}, nil); err != nil {
 		return err
 	}
-	if err := cmp.Or(r.in.PowerOff(ctx, to), r.awaitState(ctx, s.ID, "stopped")); err != nil {
+	if err := r.copy(ctx, func(ctx context.Context) error { return r.in.PowerOff(ctx, to) }); err != nil {
+		return err
+	}
+	if err := r.awaitState(ctx, s.ID, "stopped"); err != nil {
 		return err
 	}
 	return r.copy(ctx, func(ctx context.Context) error { return r.in.FillLocal(ctx, to, names) })

@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"roost/appliance/api"
 )
 
 const swapDisk = "swap" // its name in a backup
@@ -79,14 +81,14 @@ func (r *restoration) addVolumeServer(disks []restoredDisk) {
 		r.flavor.Disk = 0
 	}
 	for _, d := range slices.Concat(disks[:1], ephemeral, volumes) { // the order in which nova attaches them
-		r.add("restoring disk "+d.name, func(ctx context.Context) error {
+		r.addCancelable("restoring disk "+d.name, func(ctx context.Context) error {
 			id, err := r.restoreVolume(ctx, d, r.rename(d.volume.Name, r.in.Name+"-"+d.name))
 			r.addVolume(id, d)
 			return err
 		})
 	}
-	r.add("connecting to the networks", r.restorePorts)
-	r.add("starting", r.restoreServer)
+	r.addCancelable("connecting to the networks", r.restorePorts)
+	r.addCancelable("starting", r.restoreServer)
 	r.add("finishing", r.finishServer)
 }
 
@@ -190,7 +192,7 @@ func (r *restoration) restoreServer(ctx context.Context) (err error) {
 		return err
 	}
 	err = r.boot(ctx, slices.DeleteFunc(slices.Clone(was.Tags), isMark))
-	if err != nil && ctx.Err() == nil && err != ErrCanceled && len(r.flavor.ExtraSpecs) > 0 {
+	if err != nil && ctx.Err() == nil && !api.CodeCanceled.In(err) && len(r.flavor.ExtraSpecs) > 0 {
 		return fmt.Errorf("%w; if the site cannot provide the extra specs of its flavor, add --no-extra-specs", err)
 	}
 	return err

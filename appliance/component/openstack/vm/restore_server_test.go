@@ -44,20 +44,22 @@ func (s *site) restore(in *Restoration) (report string) {
 	s.t.Helper()
 	in.Note = func(text string) { report += "note: " + text + "\n" }
 	in.Missing = func(text string) { report += "missing: " + text + "\n" }
-	in.PowerOff = func(_ context.Context, to *Source) error {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		maps.Copy(s.find("servers", to.ID), object{"OS-EXT-STS:task_state": nil, "OS-EXT-STS:vm_state": "stopped"})
-		return nil
-	}
+	in.PowerOff = s.powerOff
 	in.FillLocal = func(_ context.Context, _ *Source, disks []string) error {
 		report += fmt.Sprintln("local:", disks)
 		return nil
 	}
-	if _, err := s.Restore(s.t.Context(), alice, in); err != nil {
+	if err := s.tryRestore(in); err != nil {
 		s.t.Fatal(err)
 	}
 	return report
+}
+
+func (s *site) powerOff(_ context.Context, to *Source) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.Copy(s.find("servers", to.ID), object{"OS-EXT-STS:task_state": nil, "OS-EXT-STS:vm_state": "stopped"})
+	return nil
 }
 
 func checkReport(t *testing.T, report string, want ...string) {
@@ -115,7 +117,7 @@ func TestDuplicateRuleIsRestoredOnce(t *testing.T) {
 func TestFailedRestoreLeavesNoIncompleteGroup(t *testing.T) {
 	s := newSite(t, true)
 	s.onChange(func(n int) bool { return strings.HasPrefix(s.requests[n-1], "POST /security-group-rules") })
-	_, err := s.Restore(t.Context(), alice, richRestoration())
+	err := s.tryRestore(richRestoration())
 	if groups := s.resources["security_groups"]; err == nil || len(groups) > 0 {
 		t.Errorf("%v leaves %v", err, groups)
 	}
@@ -173,7 +175,7 @@ func TestVMOfAnotherProject(t *testing.T) {
 	s := newSite(t, true)
 	s.resources["security_groups"] = []object{{"id": "admins", "name": "default"}}
 	in := restorationOf(fmt.Sprintf(definition, "own"), "")
-	if _, err := s.Restore(t.Context(), alice, in); !api.Conflict.In(err) {
+	if err := s.tryRestore(in); !api.Conflict.In(err) {
 		t.Fatalf("with a network of its project: %v", err)
 	}
 	checkReport(t, s.restore(restorationOf(fmt.Sprintf(definition, "n"), "")), "note: the original belonged to another")

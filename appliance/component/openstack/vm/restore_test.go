@@ -2,14 +2,17 @@ package vm
 
 import (
 	"context"
-	"crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 )
 
 // savedVM has one port whose MAC address is free, and one whose address is in use. The second network and a
@@ -26,7 +29,7 @@ const savedVM = `{
 
 func restorationOf(definition, failingDisk string) *Restoration {
 	return &Restoration{
-		DataRestoreRequest: api.DataRestoreRequest{Name: "web"}, Definition: []byte(definition), Job: rand.Text(),
+		DataRestoreRequest: api.DataRestoreRequest{Name: "web"}, Definition: []byte(definition),
 		Note: func(string) {}, Missing: func(string) {},
 		Backup: &api.DataBackup{
 			Kind: KindVM, Disks: []api.DataBackupDisk{{Name: "sda", Size: 1}, {Name: "sdb", Size: 1}},
@@ -37,6 +40,44 @@ func restorationOf(definition, failingDisk string) *Restoration {
 	}
 }
 
+// restores stands for the runner of package backup/data.
+type restores struct {
+	*operation.Runner
+	site *site
+}
+
+func (s *site) newRestores() restores {
+	return restores{operation.NewRunner(s.config.Store, operation.Kind{Name: "restore"}), s}
+}
+
+func (r restores) index() *operation.Index {
+	return operation.NewIndex(r.site.config.Store, r.Source(), r.site.OperationSource())
+}
+
+func (r restores) begin() (id string) {
+	r.site.t.Helper()
+	op, err := r.Start(r.site.t.Context(), alice, operation.Request{Action: "restore data", Subject: "vm/web"}, nil)
+	if err != nil {
+		r.site.t.Fatal(err)
+	}
+	return op.ID
+}
+
+// execute runs a restoration in an operation, and returns its error.
+func (r restores) execute(ctx context.Context, id string, in *Restoration) (err error) {
+	r.Execute(ctx, id, func(ctx context.Context, op *operation.Handle) error {
+		err = r.site.Restore(ctx, op, alice, in)
+		return err
+	})
+	return err
+}
+
+// tryRestore runs a restoration in a new operation.
+func (s *site) tryRestore(in *Restoration) error {
+	r := s.newRestores()
+	return r.execute(s.t.Context(), r.begin(), in)
+}
+
 func TestRestore(t *testing.T) {
 	s := newSite(t, true)
 	empty := s.inventory()
@@ -44,16 +85,16 @@ func TestRestore(t *testing.T) {
 	for _, disk := range []string{"", "sdb"} { // the VM, and a volume
 		in := restorationOf(savedVM, "sdb")
 		in.Disk = disk
-		if _, err := s.Restore(t.Context(), alice, in); fmt.Sprint(err) != "it is damaged" || s.inventory() != empty {
+		if err := s.tryRestore(in); fmt.Sprint(err) != "it is damaged" || s.inventory() != empty {
 			t.Errorf("%v leaves %s", err, s.inventory())
 		}
 	}
-	_, err := s.Restore(t.Context(), alice, restorationOf(strings.ReplaceAll(savedVM, `"n"`, `"gone"`), ""))
+	err := s.tryRestore(restorationOf(strings.ReplaceAll(savedVM, `"n"`, `"gone"`), ""))
 	if !api.Conflict.In(err) {
 		t.Errorf("without its network: %v", err)
 	}
-	if op := s.await(s.Restore(t.Context(), alice, restorationOf(savedVM, ""))); op.Error != "" {
-		t.Fatal(op.Error)
+	if err := s.tryRestore(restorationOf(savedVM, "")); err != nil {
+		t.Fatal(err)
 	}
 	server, ports := s.resources["servers"][1], s.resources["ports"][2:]
 	got := fmt.Sprintln(s.inventory(), server["flavorRef"], server["metadata"], s.resources["volumes"][2]["name"],
@@ -67,52 +108,150 @@ func TestRestore(t *testing.T) {
 
 func TestRestoreAfterFailover(t *testing.T) {
 	s, in := newSite(t, true), restorationOf(savedVM, "")
+	r := s.newRestores()
+	id := r.begin()
 	ctx, deactivate := context.WithCancel(t.Context())
-	first, filling := *in, make(chan struct{})
+	first := *in
 	first.Fill = func(ctx context.Context, _ *api.DataBackup, _, _ string) error {
-		close(filling)
+		s.stop()
+		deactivate()
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	go func() {
-		<-filling
-		s.stop()
-		deactivate()
-	}()
-	if _, err := s.Restore(ctx, alice, &first); err != context.Canceled {
+	if err := r.execute(ctx, id, &first); err != operation.ErrInterrupted {
 		t.Fatal(err)
 	}
-	s.start()
-	for _, after := range []string{"an interrupted operation", "a completed one"} {
-		_, err := s.Restore(t.Context(), alice, in)
-		if got := s.inventory(); err != nil || !strings.HasPrefix(got, "2 servers, 3 volumes, 4 ports") {
-			t.Errorf("after %s: %s, %v", after, got, err)
-		}
+	// This is all that release 0.4 needs for the cleanup.
+	locks, err := s.running(t.Context())
+	if prefix := fmt.Sprintf("%x", sha256.Sum256([]byte(id)))[:8]; err != nil || len(locks) != 1 ||
+		locks[0].Action != ActionCreate || !strings.HasPrefix(locks[0].ID, prefix) {
+		t.Fatalf("%+v, %v", locks, err)
 	}
+	s.start()
+	r.Execute(t.Context(), id, func(ctx context.Context, op *operation.Handle) error {
+		for _, after := range []string{"an interrupted attempt", "a completed one"} {
+			err := s.Restore(ctx, op, alice, in)
+			if got := s.inventory(); err != nil || !strings.HasPrefix(got, "2 servers, 3 volumes, 4 ports") {
+				t.Errorf("after %s: %s, %v", after, got, err)
+			}
+		}
+		return nil
+	})
 }
 
+// TestCanceledRestore cancels a copy. The restore is one operation, and its lock leads to it.
 func TestCanceledRestore(t *testing.T) {
-	for _, by := range []string{"its job", "its operation"} {
+	for _, by := range []string{"its ID", "the ID of its lock", "roost vm delete"} {
 		s, in := newSite(t, true), restorationOf(savedVM, "")
-		empty, ids := s.inventory(), make(chan string, 1)
-		ctx, cancel := context.WithCancel(t.Context())
+		r := s.newRestores()
+		empty, id := s.inventory(), r.begin()
+		var lock *api.VMOperation
 		in.Fill = func(step context.Context, _ *api.DataBackup, _, _ string) error {
-			running, _ := s.running(step)
-			if ids <- running[0].ID; by == "its job" {
-				cancel()
-			} else {
-				s.Cancel(step, alice, running[0].ID)
+			vm, err := s.Show(step, "web")
+			if err != nil {
+				return err
+			}
+			lock = vm.Operation
+			all, err := r.index().List(step)
+			if err != nil || len(all.Items) != 1 || all.Items[0].Step != "restoring disk sda" ||
+				lock.Step != all.Items[0].Step {
+				return fmt.Errorf("%+v has the operations %+v: %v", lock, all, err)
+			}
+			switch by {
+			case "its ID":
+				_, err = r.index().Cancel(t.Context(), alice, id)
+			case "the ID of its lock":
+				_, err = r.index().Cancel(t.Context(), alice, lock.ID)
+			default:
+				_, err = s.Cancel(t.Context(), alice, lock.ID)
+			}
+			if err != nil {
+				return err
 			}
 			<-step.Done()
 			return errors.New("the worker has stopped")
 		}
-		_, err := s.Restore(ctx, alice, in)
-		op := s.await(s.Operation(t.Context(), <-ids))
-		if err == nil || op.Error != api.VMCanceled || s.inventory() != empty {
-			t.Errorf("canceled by %s: %v, %+v, %s", by, err, op, s.inventory())
+		if err := r.execute(t.Context(), id, in); !api.CodeCanceled.In(err) || s.inventory() != empty {
+			t.Fatalf("canceled by %s: %v leaves %s", by, err, s.inventory())
 		}
-		cancel()
+		if lock, err := s.Operation(t.Context(), lock.ID); err != nil || lock.Error != api.VMCanceled {
+			t.Errorf("canceled by %s: %+v, %v", by, lock, err)
+		}
 	}
+}
+
+// TestCancelEachStep cancels restores after each change in OpenStack and during each copy. A restore must leave nothing,
+// or refuse the cancellation and complete.
+func TestCancelEachStep(t *testing.T) {
+	image := &api.DataBackup{Kind: KindImage, Disks: []api.DataBackupDisk{{Name: "disk", Size: 5}}}
+	for name, test := range map[string]struct {
+		ceph       bool
+		change     func(*Restoration)
+		cancelable string // steps
+	}{
+		"VM": {true, func(*Restoration) {},
+			"restoring disk sda, restoring disk sdb, connecting to the networks, starting"},
+		"local VM": {false, func(*Restoration) {},
+			"preparing the image, connecting to the networks, creating the VM, restoring the disks, starting"},
+		"volume": {true, func(in *Restoration) { in.Disk = "sdb" }, "restoring the volume"},
+		"image": {true, func(in *Restoration) {
+			in.Backup = image
+			in.Definition = []byte(`{"image": {"disk_format": "raw"}}`)
+		}, "restoring the image"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, test.ceph)
+			empty := s.inventory()
+			var canceled []string
+			for n := int64(1); ; n++ {
+				in := restorationOf(savedVM, "")
+				test.change(in)
+				step, refusal, err := s.cancelRestore(in, n)
+				if refusal != nil {
+					if !api.CodeNotCancelable.In(refusal) || step != "finishing" || err != nil || s.inventory() == empty {
+						t.Errorf("in step %q, %v: %v leaves %s", step, refusal, err, s.inventory())
+					}
+					break
+				}
+				if !api.CodeCanceled.In(err) || s.inventory() != empty {
+					t.Fatalf("in step %q after event %d: %v leaves %s", step, n, err, s.inventory())
+				}
+				canceled = append(canceled, step)
+			}
+			if got := strings.Join(slices.Compact(canceled), ", "); got != test.cancelable {
+				t.Errorf("got  %s\nwant %s", got, test.cancelable)
+			}
+		})
+	}
+}
+
+// cancelRestore runs a restoration in an empty cloud, and cancels it at the nth change or copy.
+func (s *site) cancelRestore(in *Restoration, n int64) (step string, refusal, err error) {
+	s.reset()
+	r := s.newRestores()
+	id := r.begin()
+	var events atomic.Int64
+	answered := make(chan struct{})
+	event := func() error {
+		if events.Add(1) == n {
+			defer close(answered)
+			op, _ := r.index().Get(s.t.Context(), id)
+			step = op.Step
+			_, refusal = r.index().Cancel(s.t.Context(), alice, id)
+		}
+		return nil
+	}
+	s.onChange(func(int) bool { return event() != nil })
+	in.Fill = func(context.Context, *api.DataBackup, string, string) error { return event() }
+	in.FillLocal = func(context.Context, *Source, []string) error { return event() }
+	in.Read = func(context.Context, string, io.WriterAt) error { return event() }
+	in.PowerOff = s.powerOff
+	err = r.execute(s.t.Context(), id, in)
+	if events.Load() < n {
+		s.t.Fatalf("it has ended before event %d: %v", n, err)
+	}
+	<-answered
+	return step, refusal, err
 }
 
 func TestReplaceDisks(t *testing.T) {
@@ -126,7 +265,7 @@ func TestReplaceDisks(t *testing.T) {
 	}
 	for _, state := range []string{"active", "suspended", "stopped"} {
 		s.find("servers", "other")["OS-EXT-STS:vm_state"] = state
-		if _, err := s.Restore(t.Context(), alice, in); (err == nil) != (state == "stopped") {
+		if err := s.tryRestore(in); (err == nil) != (state == "stopped") {
 			t.Errorf("it is %s: %v", state, err)
 		}
 	}
@@ -142,7 +281,7 @@ func TestRestoreImage(t *testing.T) {
 			_, err := to.WriteAt([]byte("ab"), 2)
 			return errors.Join(err, failure)
 		}
-		if _, err := s.Restore(t.Context(), alice, in); fmt.Sprint(err) != fmt.Sprint(failure) {
+		if err := s.tryRestore(in); fmt.Sprint(err) != fmt.Sprint(failure) {
 			t.Errorf("got %v, want %v", err, failure)
 		}
 	}

@@ -31,7 +31,7 @@ func (r *restoration) isRoot(d restoredDisk) bool {
 	return r.in.Backup.Kind == KindVM && d.name == r.in.Backup.Disks[0].Name
 }
 
-// planVolume adds the step that restores one disk as a volume.
+// planVolume adds the steps that restore one disk as a volume.
 func (r *restoration) planVolume(ctx context.Context) error {
 	disks := r.savedDisks()
 	i := slices.IndexFunc(disks, func(d restoredDisk) bool { return d.name == r.in.Disk || r.in.Disk == "" })
@@ -43,11 +43,12 @@ func (r *restoration) planVolume(ctx context.Context) error {
 	case r.isRoot(disks[i]):
 		r.hardware, _ = r.saved.hardware(disks[i].name)
 	}
-	r.add("restoring the volume", func(ctx context.Context) error {
-		id, err := r.restoreVolume(ctx, disks[i], r.in.Name)
-		if err != nil {
-			return err
-		}
+	var id string
+	r.addCancelable("restoring the volume", func(ctx context.Context) (err error) {
+		id, err = r.restoreVolume(ctx, disks[i], r.in.Name)
+		return err
+	})
+	r.add("finishing", func(ctx context.Context) error {
 		return r.remove(ctx, cinder, "volumes/"+id+"/metadata/"+markKey) // the cleanup then leaves it
 	})
 	return freeRoom(r.checkPool(ctx, gibibytes(disks[i].data.Size)))

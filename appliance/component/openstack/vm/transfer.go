@@ -206,8 +206,9 @@ func (m *Manager) Commit(
 				return conflict("send the chunks that differ", "the site's copy of disk %s has another digest", d.Name)
 			}
 		}
-		err := m.update(ctx, id, func(tx *store.Tx, op *api.VMOperation) {
-			tx.Audit(by, ActionCommit, subject(op.Name), "")
+		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+			tx.Audit(by, ActionCommit, subject(n.in.Name), "")
+			return nil
 		})
 		if err != nil {
 			return api.Busy.Wrap(err)
