@@ -2,7 +2,9 @@ package openstack
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +27,7 @@ func TestRestore(t *testing.T) {
 	l := &ledger{site: s}
 	s.Step("a further VM writes numbered records", l.create)
 	s.Step("back them up", s.EnableBackups)
+	s.Step("the restore of a VM is one operation, and leaves nothing if it is canceled", s.cancelRestore)
 	o.restoreBeside()
 	s.Step("each VM is restored in its place, and equals what it was", o.restoreInPlace)
 	s.Step("a restore in place keeps a later disk", o.keepLaterDisk)
@@ -46,6 +49,52 @@ func TestRestore(t *testing.T) {
 			return s.Roost(ctx, "backup", "restore", item, name,
 				"--from", s.Path("target.yaml"), "--root-key", s.Path("first", "root.key"))
 		})
+}
+
+// cancelRestore cancels a restore of "web" through roost operation, once it creates its VM.
+func (s *site) cancelRestore(ctx context.Context) error {
+	const listImages = `rbd ls cinder | grep -v roost-restore | sort` // the next backup removes those with temporary names
+	before, err := s.Exec(ctx, s.Controller, listImages)
+	if err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	restored := make(chan error, 1)
+	go func() { restored <- s.Run(s.Command(ctx, words("backup restore vm/web abandoned")...)) }()
+
+	var vm api.VM
+	if err := s.Poll(ctx, time.Second, func() error { return s.Query(ctx, &vm, "vm", "show", "abandoned") }); err != nil {
+		return err
+	}
+	var all []api.Operation
+	if err := s.Query(ctx, &all, "operation", "list"); err != nil {
+		return err
+	}
+	all = slices.DeleteFunc(all, func(op api.Operation) bool {
+		return op.HasEnded() || op.Kind != "vm" && op.Kind != "restore"
+	})
+	if len(all) != 1 || all[0].Kind != "restore" || all[0].Subject != "vm/web" || !all[0].Cancelable {
+		return fmt.Errorf("the operations are %+v", all)
+	}
+	id := all[0].ID
+	if err := s.Roost(ctx, "operation", "cancel", id); err != nil {
+		return err
+	}
+	if err := s.Refused(ctx, []string{"canceled"}, "operation", "wait", id); err != nil {
+		return err
+	}
+	if <-restored == nil {
+		return errors.New("roost backup restore has succeeded although it was canceled")
+	}
+	if err := s.Refused(ctx, []string{"abandoned"}, "vm", "show", "abandoned"); err != nil {
+		return err
+	}
+	after, err := s.Exec(ctx, s.Controller, listImages)
+	if err == nil && after != before {
+		err = fmt.Errorf("the pool had the images\n%s\nand now has\n%s", before, after)
+	}
+	return err
 }
 
 // inOrder runs steps until one fails.
