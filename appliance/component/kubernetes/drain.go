@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -21,20 +22,16 @@ const cordonAnnotation = "roost/locked"
 // without a controller, as well as stranded ones. With force, it deletes them all. The kubelet's certificate is
 // sufficient for its own node.
 func (a *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
+	var blocked []string
 	err = a.asNode(c, func(client *kube.Client) (err error) {
-		left, err = drain(ctx, client, a.Node, force, func(pods []nodePod) (map[string]string, error) {
+		left, blocked, err = drain(ctx, client, a.Node, force, func(pods []nodePod) (map[string]string, error) {
 			return a.findStranded(ctx, c, client, pods)
 		})
 		return err
 	})
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.blocked = blockedEvictions{at: a.Now()}
-	for _, pod := range left {
-		if !strings.HasSuffix(pod, terminatingSuffix) {
-			a.blocked.pods = append(a.blocked.pods, pod)
-		}
-	}
+	a.blocked = blockedEvictions{at: a.Now(), pods: blocked}
 	return left, err
 }
 
@@ -43,16 +40,17 @@ func (a *Agent) Uncordon(ctx context.Context, c *spec.Config) error {
 	return a.asNode(c, func(client *kube.Client) error { return uncordon(ctx, client, a.Node) })
 }
 
+// drain returns why each pod is still on the node. blocked has the reasons of those that are not terminating.
 func drain(
 	ctx context.Context, client *kube.Client, name string, force bool,
 	findStranded func([]nodePod) (map[string]string, error),
-) (left []string, err error) {
+) (left, blocked []string, err error) {
 	err = cordonNode(ctx, client, name)
 	if errors.Is(err, kube.ErrNotFound) {
-		return nil, nil // it has not joined the cluster, so it has no pods
+		return nil, nil, nil // it has not joined the cluster, so it has no pods
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	pods, err := podsOf(ctx, client, name)
 	pods = slices.DeleteFunc(pods, nodePod.skipsDrain)
@@ -61,17 +59,21 @@ func drain(
 		stranded, err = findStranded(pods)
 	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	for _, p := range pods {
-		reason := stranded[p.String()]
-		if reason == "" {
-			reason = p.evict(ctx, client, force)
+		blocker := stranded[p.String()]
+		if blocker == "" {
+			blocker = p.evict(ctx, client, force)
 		}
-		left = append(left, reason)
+		if blocker != "" {
+			blocked = append(blocked, blocker)
+		}
+		left = append(left, cmp.Or(blocker, p.terminating()))
 	}
 	slices.Sort(left)
-	return left, nil
+	slices.Sort(blocked)
+	return left, blocked, nil
 }
 
 // cordonNode cordons a node, unless it is cordoned already.
@@ -143,9 +145,10 @@ func (g nodePod) skipsDrain() bool {
 
 func (g nodePod) finished() bool { return g.Status.Phase == "Succeeded" || g.Status.Phase == "Failed" }
 
-const terminatingSuffix = " is terminating" // suffix of evict's result for a pod that accepted the eviction
+// terminating returns the reason why a pod that has accepted its eviction is still on the node.
+func (g nodePod) terminating() string { return "pod " + g.String() + " is terminating" }
 
-// evict evicts or deletes a pod, and returns why it is still on the node.
+// evict evicts or deletes a pod. It returns why that is not possible, or "" if the pod is terminating.
 func (g nodePod) evict(ctx context.Context, client *kube.Client, force bool) string {
 	path := g.path()
 	var err error
@@ -173,5 +176,5 @@ func (g nodePod) evict(ctx context.Context, client *kube.Client, force bool) str
 		}
 		return fmt.Sprintf("pod %s cannot be evicted: %s", g, reason)
 	}
-	return "pod " + g.String() + terminatingSuffix
+	return ""
 }

@@ -54,20 +54,20 @@ func TestDrain(t *testing.T) {
 	client := kube.NewClient(server.URL, server.Client().Transport)
 	none := func([]nodePod) (map[string]string, error) { return nil, nil }
 
-	left, err := drain(t.Context(), client, "one", false, none)
+	left, blocked, err := drain(t.Context(), client, "one", false, none)
 	want := []string{
 		"pod a/alone has no controller such as a Deployment, so nothing would start it again: delete it, or lock with --force",
 		"pod a/db cannot be evicted: 429 it would violate the pod's disruption budget",
 		"pod a/old is terminating", "pod a/web is terminating",
 	}
-	if err != nil || !reflect.DeepEqual(left, want) {
-		t.Errorf("left: %q, %v", left, err)
+	if err != nil || !reflect.DeepEqual(left, want) || !reflect.DeepEqual(blocked, want[:2]) {
+		t.Errorf("left: %q, blocked: %q, %v", left, blocked, err)
 	}
 	if want := []string{"POST web/eviction", "POST db/eviction"}; !reflect.DeepEqual(calls, want) {
 		t.Errorf("the cluster was asked for %q", calls)
 	}
 	calls = nil
-	if _, err := drain(t.Context(), client, "one", true, none); err != nil ||
+	if _, _, err := drain(t.Context(), client, "one", true, none); err != nil ||
 		!reflect.DeepEqual(calls, []string{"DELETE web", "DELETE db", "DELETE alone"}) {
 		t.Errorf("forced: %q, %v", calls, err)
 	}
@@ -76,11 +76,11 @@ func TestDrain(t *testing.T) {
 		t.Errorf("uncordoned: %v, %v", node, err)
 	}
 	cordonedByOthers, node = true, nil
-	_, err = drain(t.Context(), client, "one", false, none)
+	_, _, err = drain(t.Context(), client, "one", false, none)
 	if again := uncordon(t.Context(), client, "one"); err != nil || again != nil || node != nil {
 		t.Errorf("a node that somebody else cordoned was changed: %v, %v, %v", node, err, again)
 	}
-	if left, err := drain(t.Context(), client, "unknown", false, none); err != nil || left != nil {
+	if left, _, err := drain(t.Context(), client, "unknown", false, none); err != nil || left != nil {
 		t.Errorf("a node that is not in the cluster: %v, %v", left, err)
 	}
 }

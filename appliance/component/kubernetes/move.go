@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/url"
@@ -108,7 +109,7 @@ func (m *move) step(ctx context.Context, node, cluster *kube.Client, name string
 		pods = slices.DeleteFunc(slices.Clone(pods), func(p nodePod) bool { return p.controller().UID != uid })
 		evict, waits := g.next(pods, name, m.at)
 		for _, p := range evict {
-			left = append(left, p.evict(ctx, node, false))
+			left = append(left, cmp.Or(p.evict(ctx, node, false), p.terminating()))
 		}
 		left = append(left, waits...)
 	}
@@ -138,7 +139,7 @@ func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nod
 		case !g.original[p.identity()]:
 			stuck = stuck || p.cannotStart()
 		case p.Metadata.Deleted != "":
-			waits = append(waits, "pod "+p.String()+terminatingSuffix)
+			waits = append(waits, p.terminating())
 		case p.serves():
 			serving = append(serving, p)
 		default:

@@ -69,7 +69,7 @@ func TestStrandedPods(t *testing.T) {
 			t.Errorf("%+v: the restart waits for %q, %v", test, impact.Blockers, err)
 		}
 		left, err := h.Drain(t.Context(), wanted(), false)
-		if err != nil || len(left) != 1 || strings.HasSuffix(left[0], terminatingSuffix) == test.stranded {
+		if err != nil || len(left) != 1 || strings.HasSuffix(left[0], " is terminating") == test.stranded {
 			t.Errorf("%+v: the lock waits for %q, %v", test, left, err)
 		}
 	}

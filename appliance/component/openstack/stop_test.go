@@ -41,6 +41,7 @@ func TestWhichMachinesStop(t *testing.T) {
 	got, err := h.Stop(t.Context(), nil)
 	want := api.RestartImpact{Stays: []string{"disks of virtual machines"},
 		Workloads: []string{"virtual machines by-hand, web"},
+		ShutDown:  []string{"virtual machines by-hand, web"},
 		Stops: []string{
 			"virtual machines, which shut down and start again with the host: by-hand, web",
 		}}
