@@ -90,7 +90,7 @@ func AllSitesFlag(c *cobra.Command) *bool {
 
 // explainAllSites replaces the error for an unsupported --all-sites with a hint, and returns other errors unchanged.
 func explainAllSites(err error) error {
-	if err != nil && err.Error() == "unknown flag: --"+AllSites {
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok && unknown.GetSpecifiedName() == AllSites {
 		return errors.New(
 			"--all-sites is only for read-only commands, such as roost host list --all-sites; select one site " +
 				"with --site")

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"strings"
 	"unsafe"
 
 	"github.com/vishvananda/netlink"
@@ -168,8 +167,7 @@ func (n network) setLink(name string, up bool) error {
 
 // down removes the namespace and with it every device.
 func (n network) down() error {
-	if err := netns.DeleteNamed(n.name); err != nil && !os.IsNotExist(err) &&
-		!strings.Contains(err.Error(), "no such file") {
+	if err := netns.DeleteNamed(n.name); err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("cannot remove network namespace %s: %v", n.name, err)
 	}
 	return nil

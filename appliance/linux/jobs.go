@@ -3,7 +3,6 @@ package linux
 import (
 	"context"
 	"fmt"
-	"strings"
 	"sync"
 	"syscall"
 
@@ -40,7 +39,7 @@ func (j *Jobs) Start(ctx context.Context, unit string) error {
 // Stop stops a unit, and waits for the job. A unit that is not loaded counts as stopped.
 func (j *Jobs) Stop(ctx context.Context, unit string) error {
 	err := j.run(ctx, "stop", unit, (*dbus.Conn).StopUnitContext)
-	if err != nil && strings.Contains(err.Error(), "not loaded") {
+	if isNotLoaded(err) {
 		return nil
 	}
 	return err

@@ -3,12 +3,14 @@ package linux
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os/exec"
 	"strings"
 	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
+	godbus "github.com/godbus/dbus/v5"
 
 	"roost/images/subprocess"
 )
@@ -118,7 +120,7 @@ func (m Machine) StopUnit(ctx context.Context, unit string) error {
 	defer conn.Close()
 	ended := make(chan string, 1)
 	if _, err := conn.StopUnitContext(ctx, unit, "replace", ended); err != nil {
-		if strings.Contains(err.Error(), "not loaded") {
+		if isNotLoaded(err) {
 			return nil
 		}
 		return fmt.Errorf("cannot stop %s: %w", unit, err)
@@ -145,8 +147,14 @@ func (m Machine) ResetRestarts(ctx context.Context, unit string) error {
 	return resetFailed(ctx, conn, unit)
 }
 
+// isNotLoaded reports whether systemd has refused a call because the unit is not loaded.
+func isNotLoaded(err error) bool {
+	refusal, ok := errors.AsType[godbus.Error](err)
+	return ok && refusal.Name == "org.freedesktop.systemd1.NoSuchUnit"
+}
+
 func resetFailed(ctx context.Context, conn *dbus.Conn, unit string) error {
-	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !strings.Contains(err.Error(), "not loaded") {
+	if err := conn.ResetFailedUnitContext(ctx, unit); err != nil && !isNotLoaded(err) {
 		return fmt.Errorf("cannot reset %s: %w", unit, err)
 	}
 	return nil
