@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"testing"
 
+	"roost/appliance/api"
 	"roost/appliance/spec"
 )
 
@@ -19,6 +20,17 @@ func TestTypeErrorsUseJSONTerms(t *testing.T) {
 		_, err := Operation{In: reflect.TypeFor[spec.SiteConfig]()}.Decode([]byte(body))
 		if err == nil || err.Error() != "cannot read request: "+want {
 			t.Errorf("%s: got %v, want %s", body, err, want)
+		}
+	}
+}
+
+func TestUnknownFieldHasCode(t *testing.T) {
+	for _, in := range []reflect.Type{reflect.TypeFor[spec.SiteConfig](), reflect.TypeFor[api.Update]()} {
+		for body, want := range map[string]api.Code{`{"dsn":[]}`: api.CodeUnknownField, `[]`: ""} {
+			_, err := Operation{In: in}.Decode([]byte(body))
+			if got := api.CodeOf(err); err == nil || got != want {
+				t.Errorf("%s as %s: %v has the code %q, want %q", body, in, err, got, want)
+			}
 		}
 	}
 }

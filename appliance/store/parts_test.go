@@ -272,3 +272,21 @@ func TestLast(t *testing.T) {
 		t.Errorf("after the last was removed it is %s", got)
 	}
 }
+
+// TestRecordsHaveCodes reads a record of release 0.4, and an audit entry whose detail does not name its host.
+func TestRecordsHaveCodes(t *testing.T) {
+	s := open(t, t.TempDir())
+	defer s.Close()
+	update(t, s, func(tx *store.Tx) {
+		store.Hosts().Put(tx, &api.Host{ID: "a", Name: "w", HostStatus: api.HostStatus{Reason: "rejoining the site"}})
+		tx.AuditEpoch(store.Actor{Name: "manager/site"}, "failover", "host/a", "", 4)
+	})
+	view(t, s, func(tx *store.Tx) {
+		if h := store.Hosts().Get(tx, "a"); h.ReasonCode != api.CodeRejoining {
+			t.Errorf("the host has the code %q", h.ReasonCode)
+		}
+		if list := store.Records().List(tx); len(list) != 1 || list[0].HostName != "w" || list[0].Epoch != 4 {
+			t.Errorf("the audit log is %+v", list)
+		}
+	})
+}

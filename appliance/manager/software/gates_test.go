@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/images"
 )
 
@@ -144,5 +145,16 @@ func TestServesThoughNotHealthy(t *testing.T) {
 			serves != step.serves || reason != step.reason {
 			t.Errorf("%+v: healthy %v, serves %v, %q", step, healthy, serves, reason)
 		}
+	}
+}
+
+func TestFindingsOfGatesHaveCodes(t *testing.T) {
+	g := &Gates{
+		Controller: func(context.Context) error { return api.CodeNoRoute.Errorf("a") },
+		Component:  func(string) error { return api.CodeNotStarted.Errorf("b") },
+	}
+	g.Healthy(t.Context(), []images.Gate{{Kind: "controller"}, {Kind: "component"}}, time.Now())
+	if found := g.Failed(); len(found) != 2 || found[0].Code != "" || found[1].Code != api.CodeNotStarted {
+		t.Errorf("the findings are %+v", found)
 	}
 }

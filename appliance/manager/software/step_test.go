@@ -103,7 +103,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.now = s.now.Add(pause)
 		return s.step()
 	case "pause":
-		s.update.State, s.update.PausedBy, s.update.Reason = api.Paused, "ann", "requested by ann"
+		s.update.State = api.Paused
+		s.update.PausedBy = "ann"
+		s.update.SetReason("", "requested by ann")
 		return s.step()
 	case "resume":
 		for i := range s.update.Hosts {
@@ -227,6 +229,12 @@ func (s *script) step() string {
 	fmt.Fprintf(&out, "%s", s.update.State)
 	if s.update.Reason != "" {
 		fmt.Fprintf(&out, ": %s", s.update.Reason)
+	}
+	// The code is the one that a record gets back after release 0.4 has dropped it.
+	rewritten := api.Update{State: s.update.State, Reason: s.update.Reason}
+	api.AddCodes(&rewritten)
+	if rewritten.ReasonCode != s.update.ReasonCode || rewritten.BlockedBy != s.update.BlockedBy {
+		fmt.Fprintf(&out, " (wrong code %q, blocked by %q)", s.update.ReasonCode, s.update.BlockedBy)
 	}
 	for _, hu := range s.update.Hosts {
 		fmt.Fprintf(&out, "\n  %s %s", hu.Name, hu.State)

@@ -153,6 +153,9 @@ func TestUpdateWaitsForCeph(t *testing.T) {
 	if u = stepSimulation(u, site, "1"); h.Software.Wanted != nil || !strings.Contains(u.Reason, "copies are missing") {
 		t.Fatalf("the update has started the host, or has the reason %q", u.Reason)
 	}
+	if u.ReasonCode != api.CodeBlockedByAlarm || u.BlockedBy != copiesKind {
+		t.Errorf("the code is %q, and the alarm %q", u.ReasonCode, u.BlockedBy)
+	}
 	u.Despite = []string{copiesKind}
 	if u = stepSimulation(u, site, "1"); h.Software.Wanted == nil {
 		t.Fatalf("despite the override: %s", u.Reason)
