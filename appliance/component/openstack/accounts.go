@@ -60,7 +60,7 @@ func administratorOf(accounts *api.Accounts) string {
 func (p plan) password(user string) string { return passwordOf(p.secrets, user) }
 
 // sharedUsers returns the keystone role of each user that operators share.
-func (p plan) sharedUsers() map[string]string {
+func sharedUsers(p plan) map[string]string {
 	if p.accounts.Personal() {
 		return nil
 	}
@@ -205,7 +205,7 @@ func (c *configurator) members(
 			if ids[a.User] == "" {
 				created, err := users.Create(ctx, identity, users.CreateOpts{Name: a.User, DomainID: "default",
 					Description: accountNote, DefaultProjectID: project, Password: c.plan.password(a.User),
-					Extra: c.plan.userAttributes(),
+					Extra: userAttributes(c.plan),
 					// With another password, the credentials that the site issues would not work.
 					Options: map[users.Option]any{users.IgnorePasswordExpiry: true, "lock_password": true},
 				}).Extract()

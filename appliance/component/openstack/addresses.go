@@ -106,7 +106,7 @@ func (h *Compute) PublishAddresses(ctx context.Context, config func() *spec.Conf
 }
 
 // publishAddresses calls neutron only if the NICs of a guest or their addresses have changed.
-func (h *Host) publishAddresses(
+func (h *Compute) publishAddresses(
 	ctx context.Context, file string, g *watchedGuest, logIn func(context.Context) (*novaClient, error),
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -135,7 +135,7 @@ func (h *Host) publishAddresses(
 	if err != nil {
 		return err
 	}
-	ports, err := c.tagPorts(ctx, source.ID, found)
+	ports, err := tagPorts(ctx, c, source.ID, found)
 	if err == nil {
 		g.macs, g.ports, g.published = macs, ports, found
 		maps.DeleteFunc(g.published, unknown)
@@ -144,8 +144,8 @@ func (h *Host) publishAddresses(
 }
 
 // tagPorts adds addresses to the ports of a VM that have none in neutron, and returns those ports by MAC address.
-func (c *novaClient) tagPorts(
-	ctx context.Context, vm string, addresses map[string][]string,
+func tagPorts(
+	ctx context.Context, c *novaClient, vm string, addresses map[string][]string,
 ) (map[string]string, error) {
 	var page struct {
 		Ports []struct {
@@ -176,7 +176,7 @@ func (c *novaClient) tagPorts(
 }
 
 // readAddresses returns the addresses that a guest reports, by MAC address.
-func (h *Host) readAddresses(ctx context.Context, source *addressSource) map[string][]string {
+func (h *Compute) readAddresses(ctx context.Context, source *addressSource) map[string][]string {
 	var found map[string][]string
 	hasAgent := false
 	for _, channel := range source.Channels {

@@ -30,7 +30,7 @@ func TestPublishAddresses(t *testing.T) {
 	logIn := func(context.Context) (*novaClient, error) {
 		return &novaClient{Session: client}, nil
 	}
-	h, g, log := &Host{Root: t.TempDir()}, &watchedGuest{}, ""
+	h, g, log := &Compute{Host: Host{Root: t.TempDir()}}, &watchedGuest{}, ""
 	dir := filepath.Join(h.Root, instancesDir, "id")
 	for _, test := range []struct {
 		address string // of another boot

@@ -61,7 +61,7 @@ func TestSharedBridge(t *testing.T) {
 		}
 		m := &responder{outputs: map[string]string{"-json address": "[" + host + test.links + "]", "list-br": "phy-lan",
 			"list-ports": test.ports, "trunks": test.trunks, "ovn-bridge-mappings": "lan:phy-lan"}}
-		b := &computeReconciler{reconciler{Host: &Host{Root: t.TempDir(), Machine: m}, plan: plan{spec: *o}}}
+		b := reconcilerOf(&Compute{Host: Host{Root: t.TempDir(), Machine: m}}, plan{spec: *o})
 		commands, err := b.uplinks(t.Context())
 		got := fmt.Sprint(commands, err)
 		if test.want == nil && (len(commands) > 0 || err != nil) {

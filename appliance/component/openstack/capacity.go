@@ -59,7 +59,7 @@ WHERE deleted = 0 AND host IS NOT NULL ORDER BY memory_mb DESC`
 
 // findCapacity detects hosts whose VMs the others could not take over.
 func (h *Controller) findCapacity(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	if !h.placement().Cloud.HasCeph() {
+	if !h.currentPlacement().Cloud.HasCeph() {
 		return nil
 	}
 	b, client, err := h.logIn(ctx, c)

@@ -62,7 +62,8 @@ func poolUnit(user string) string {
 
 // hasCeph reports whether images and volumes are stored in Ceph.
 func (h *Host) hasCeph(c *spec.Config) bool {
-	return c.Ceph != nil && (h.has(cephPart) && h.placement().Cloud == nil || h.placement().Cloud.HasCeph())
+	return c.Ceph != nil && (h.hasPart(cephPart) && h.currentPlacement().Cloud == nil ||
+		h.currentPlacement().Cloud.HasCeph())
 }
 
 // complete returns an error if a field or the key of a user is missing.
@@ -94,7 +95,7 @@ func (b *reconciler) cephFlags(user string) []string {
 	if b.isHypervisor() {
 		conf, keyring = hypervisorConf, hypervisorKeyring
 	}
-	id := component.CephUser(user, component.CephGeneration(b.placement().Secrets)) // some callers have no plan
+	id := component.CephUser(user, component.CephGeneration(b.currentPlacement().Secrets)) // some callers have no plan
 	return []string{"--conf", b.at(conf), "--id", id, "--keyring", b.at(keyring), "--pool", user}
 }
 
@@ -138,7 +139,7 @@ func (b *reconciler) fetchCephAccess(ctx context.Context) error {
 }
 
 // cephFiles returns the Ceph client configuration of the services.
-func (p plan) cephFiles() []component.File {
+func (p controlPlane) cephFiles() []component.File {
 	if p.ceph == nil {
 		return nil
 	}
@@ -160,7 +161,7 @@ func (p plan) cephFiles() []component.File {
 
 // useCeph adds the Ceph keyring to a unit. The configuration is no input: services read it for each connection, so a
 // change of the monitors needs no restart.
-func (p plan) useCeph(u service, user string) service {
+func (p controlPlane) useCeph(u service, user string) service {
 	if p.ceph != nil {
 		u.keys = append(slices.Clone(u.keys), cephKeyring(user))
 	}
@@ -170,7 +171,7 @@ func (p plan) useCeph(u service, user string) service {
 // imageStores returns glance's stores. Images in the file store stay there when Ceph is added; new ones go to Ceph.
 // Glance cannot make a store read-only, and this one may share a small volume with the databases, so it is removed once
 // it is empty.
-func (p plan) imageStores() []section {
+func (p controlPlane) imageStores() []section {
 	backends, first := "local:file", "local"
 	list := []section{{"local", []string{"filesystem_store_datadir", imagesDir,
 		"filesystem_thin_provisioning", "true"}}}
@@ -192,7 +193,7 @@ func (p plan) imageStores() []section {
 }
 
 // volumeBackend returns cinder's backend configuration.
-func (p plan) volumeBackend() []section {
+func (p controlPlane) volumeBackend() []section {
 	if p.ceph == nil { // make the scheduler fail at once instead of waiting for a backend
 		return []section{{"DEFAULT", []string{"scheduler_driver_init_wait_time", "1"}}}
 	}
@@ -209,7 +210,7 @@ func (p plan) volumeBackend() []section {
 
 // volumeUnit returns the cinder-volume service. Cinder runs image operations through sudo, but owns those files. It
 // therefore gets a stub sudo that only executes its arguments, and cannot become root.
-func (p plan) volumeUnit() service {
+func (p controlPlane) volumeUnit() service {
 	u := p.useCeph(worker(unitVolume, "cinder", "/usr/bin/cinder-volume"), "cinder")
 	u.lines = append(u.lines, "Environment=PATH="+stubSudoDir+":/usr/sbin:/usr/bin",
 		// To upload a volume as an image, os-brick reads the key from this fixed path.
@@ -223,7 +224,7 @@ func (b *controlReconciler) volumeLane() []component.Step {
 	if b.ceph != nil {
 		return []component.Step{b.pool("cinder"), b.start(unitVolume)}
 	}
-	return []component.Step{b.stop(unitVolume, fullPlan().cephFiles()...)}
+	return []component.Step{b.stop(unitVolume, fullControlPlane().cephFiles()...)}
 }
 
 // pool returns the step that waits until a service can write to its pool with its own key.

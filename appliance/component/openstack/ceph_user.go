@@ -24,7 +24,7 @@ var diskAuth = regexp.MustCompile("<auth username='" + cinderUsers + "'")
 // cephUser returns the current name of a service's Ceph user.
 func (p plan) cephUser(user string) string { return component.CephUser(user, p.cephGeneration) }
 
-func (p plan) currentAuth() string { return "<auth username='" + p.cephUser("cinder") + "'" }
+func currentAuth(p *plan) string { return "<auth username='" + p.cephUser("cinder") + "'" }
 
 // withCephUser returns a script with the current name of cinder's user.
 func (p plan) withCephUser(script string) string {
@@ -54,7 +54,7 @@ func (b *computeReconciler) withFormerUser(dir string) (domains []string, err er
 		if err != nil && !os.IsNotExist(err) {
 			return nil, fmt.Errorf("cannot read the definition of a VM: %w", err)
 		}
-		if diskAuth.ReplaceAllString(string(text), b.currentAuth()) != string(text) {
+		if diskAuth.ReplaceAllString(string(text), currentAuth(&b.plan)) != string(text) {
 			domains = append(domains, strings.TrimSuffix(filepath.Base(file), ".xml"))
 		}
 	}
@@ -65,9 +65,10 @@ func (b *computeReconciler) withFormerUser(dir string) (domains []string, err er
 func (b *computeReconciler) redefineDomains(ctx context.Context) error {
 	domains, err := b.withFormerUser(definitionsDir)
 	for _, domain := range domains {
-		text, failed := b.virsh(ctx, "", "dumpxml", "--inactive", "--security-info", domain)
+		text, failed := b.agent.virsh(ctx, "", "dumpxml", "--inactive", "--security-info", domain)
 		if failed == nil {
-			_, failed = b.virsh(ctx, diskAuth.ReplaceAllString(text, b.currentAuth()), "define", "/dev/stdin")
+			_, failed = b.agent.virsh(ctx, diskAuth.ReplaceAllString(text, currentAuth(&b.plan)), "define",
+				"/dev/stdin")
 		}
 		err = cmp.Or(err, failed)
 	}
@@ -76,7 +77,7 @@ func (b *computeReconciler) redefineDomains(ctx context.Context) error {
 
 // revocationSteps returns the step that holds a rotation up while a VM would lose its disks.
 func (b *computeReconciler) revocationSteps() []component.Step {
-	if b.placement().Secrets.Rotation.Stage != api.SecretsReissuing {
+	if b.currentPlacement().Secrets.Rotation.Stage != api.SecretsReissuing {
 		return nil
 	}
 	return []component.Step{{Name: "former Ceph user", Serves: component.Always, Check: func(context.Context) error {

@@ -12,7 +12,7 @@ func TestHookRenamesCephUser(t *testing.T) {
 	for _, test := range []struct{ operation, daemon, want string }{
 		{"migrate", "true", after}, {"restore", "true", after}, {"prepare", "true", ""}, {"migrate", "false", ""},
 	} {
-		script := strings.ReplaceAll(plan{cephGeneration: 2}.hookFile().Text, "/usr/bin/roostd", test.daemon)
+		script := strings.ReplaceAll(hookFile(&plan{cephGeneration: 2}).Text, "/usr/bin/roostd", test.daemon)
 		hook := exec.Command("sh", "-c", script, "qemu", "domain", test.operation)
 		hook.Stdin = strings.NewReader(before)
 		if out, err := hook.Output(); string(out) != test.want || (err == nil) != (test.daemon == "true") {

@@ -123,7 +123,7 @@ func (h *Compute) findDown(
 	kind, step string, isRegistered func(*computeReconciler, context.Context) error, units ...string,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if h.drained() || h.Locked != nil && h.Locked() || h.placement().Databases.Restore.Pending() {
+		if h.drained() || h.Locked != nil && h.Locked() || h.currentPlacement().Databases.Restore.Pending() {
 			return nil // its services are stopped
 		}
 		for _, unit := range units {
@@ -162,7 +162,7 @@ type link struct {
 	bridge    bool
 }
 
-func (h *Host) links() (list []link) {
+func (h *Compute) links() (list []link) {
 	dirs, _ := filepath.Glob(filepath.Join("/", h.Root, "sys/class/net/*")) // the pattern is well-formed
 	for _, dir := range dirs {
 		read := func(file string) string {

@@ -27,7 +27,7 @@ func newLedger(names ...string) *ledger {
 }
 
 // commit decides on a claim like Grant, without a store.
-func (l *ledger) commit(host string, c api.Claim) *api.ClaimResult {
+func commit(l *ledger, host string, c api.Claim) *api.ClaimResult {
 	result, changed := l.decide(l.host(host), &c)
 	for _, r := range changed {
 		l.records = append(slices.DeleteFunc(l.records, func(old *holding) bool { return old.Host == r.Host }), r)
@@ -54,7 +54,7 @@ func TestHeldNeedsGrant(t *testing.T) {
 		{"a", api.Claim{Start: "web"}, "it runs on b"},
 	} {
 		step.claim.BootID, step.claim.Serial = "1", int64(i+1)
-		if got := l.commit(step.host, step.claim).Refusal; got != step.refusal {
+		if got := commit(l, step.host, step.claim).Refusal; got != step.refusal {
 			t.Fatalf("step %d: got the refusal %q, want %q", i, got, step.refusal)
 		}
 	}
@@ -75,9 +75,9 @@ func TestWhoMayStart(t *testing.T) {
 		refusal string
 	}{
 		"nothing":            {func(*ledger) {}, "it runs on a"},
-		"released":           {func(l *ledger) { l.commit("a", api.Claim{BootID: "1", Serial: 6}) }, ""},
-		"delayed release":    {func(l *ledger) { l.commit("a", api.Claim{BootID: "1", Serial: 4}) }, "it runs on a"},
-		"claim of a boot":    {func(l *ledger) { l.commit("a", api.Claim{BootID: "0", Serial: 9}) }, "it runs on a"},
+		"released":           {func(l *ledger) { commit(l, "a", api.Claim{BootID: "1", Serial: 6}) }, ""},
+		"delayed release":    {func(l *ledger) { commit(l, "a", api.Claim{BootID: "1", Serial: 4}) }, "it runs on a"},
+		"claim of a boot":    {func(l *ledger) { commit(l, "a", api.Claim{BootID: "0", Serial: 9}) }, "it runs on a"},
 		"restarted":          {func(l *ledger) { l.host("a").BootID = "2" }, ""},
 		"offline":            {func(l *ledger) { l.host("a").Availability = api.Offline }, "host fence a --is-off"},
 		"not blocklisted":    {fence(api.Blocklisting, "1"), "it runs on a"},
@@ -87,13 +87,13 @@ func TestWhoMayStart(t *testing.T) {
 		"forgotten":          {forget(api.Removing), ""},
 	} {
 		l := newLedger("a", "b")
-		l.commit("a", api.Claim{BootID: "1", Serial: 5, Start: "web"})
+		commit(l, "a", api.Claim{BootID: "1", Serial: 5, Start: "web"})
 		test.event(l)
-		got := l.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web"}).Refusal
+		got := commit(l, "b", api.Claim{BootID: "1", Serial: 1, Start: "web"}).Refusal
 		if (got == "") != (test.refusal == "") || !strings.Contains(got, test.refusal) {
 			t.Errorf("%s: the refusal is %q, want %q", name, got, test.refusal)
 		}
-		if got := l.commit("b", api.Claim{BootID: "1", Serial: 2, Start: "web", Incoming: true}).Refusal; got != "" {
+		if got := commit(l, "b", api.Claim{BootID: "1", Serial: 2, Start: "web", Incoming: true}).Refusal; got != "" {
 			t.Errorf("%s: a migration is refused: %s", name, got)
 		}
 	}
@@ -107,16 +107,16 @@ func TestOwnAfterBoot(t *testing.T) {
 	}{
 		"power cut": {func(*ledger) {}, true},
 		"lock": {func(l *ledger) {
-			l.commit("a", api.Claim{BootID: "1", Serial: 2, Resume: []string{"web"}})
+			commit(l, "a", api.Claim{BootID: "1", Serial: 2, Resume: []string{"web"}})
 		}, true},
-		"stopped": {func(l *ledger) { l.commit("a", api.Claim{BootID: "1", Serial: 2}) }, false},
+		"stopped": {func(l *ledger) { commit(l, "a", api.Claim{BootID: "1", Serial: 2}) }, false},
 		"in mid-migration": {func(l *ledger) {
-			l.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web", Incoming: true})
+			commit(l, "b", api.Claim{BootID: "1", Serial: 1, Start: "web", Incoming: true})
 		}, false},
 		"ran elsewhere": {func(l *ledger) {
 			l.host("a").BootID = "2"
-			l.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
-			l.commit("b", api.Claim{BootID: "1", Serial: 2})
+			commit(l, "b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
+			commit(l, "b", api.Claim{BootID: "1", Serial: 2})
 		}, false},
 		"fenced": {func(l *ledger) {
 			l.placement.Isolations = []api.Isolation{{Host: "a", BootID: "1", State: api.Undone}}
@@ -127,11 +127,11 @@ func TestOwnAfterBoot(t *testing.T) {
 		"restored": {func(l *ledger) { l.placement.Databases.Restored = "r" }, false},
 	} {
 		l := newLedger("a", "b")
-		l.commit("a", api.Claim{BootID: "1", Serial: 1, Start: "web"})
+		commit(l, "a", api.Claim{BootID: "1", Serial: 1, Start: "web"})
 		test.event(l)
 		l.host("a").BootID = "2"
 		for serial := range int64(2) {
-			own := l.commit("a", api.Claim{BootID: "2", Serial: serial, Resume: []string{"web", "other"}}).Own
+			own := commit(l, "a", api.Claim{BootID: "2", Serial: serial, Resume: []string{"web", "other"}}).Own
 			if slices.Contains(own, "web") != test.own || slices.Contains(own, "other") {
 				t.Errorf("%s: its own VMs are %v", name, own)
 			}
@@ -210,11 +210,11 @@ func newWorld(t *testing.T, seed uint64) *world {
 			switch fate := w.random.IntN(8); {
 			case w.down:
 			case w.lossy && fate == 0:
-				w.delayed = append(w.delayed, func() { w.site.commit(h.Node, c) })
+				w.delayed = append(w.delayed, func() { commit(w.site, h.Node, c) })
 			case w.lossy && fate == 1:
-				w.site.commit(h.Node, c)
+				commit(w.site, h.Node, c)
 			default:
-				return w.site.commit(h.Node, c), nil
+				return commit(w.site, h.Node, c), nil
 			}
 			return nil, errors.New("timeout")
 		}

@@ -126,7 +126,7 @@ func (c *configurator) catalog(ctx context.Context) error {
 			return err
 		}
 	}
-	for name, role := range c.plan.sharedUsers() {
+	for name, role := range sharedUsers(c.plan) {
 		if err := c.user(ctx, identity, name, admin, role); err != nil {
 			return err
 		}
@@ -245,7 +245,7 @@ func (c *configurator) user(
 		created, err := users.Create(ctx, identity, users.CreateOpts{Name: name, DomainID: "default",
 			DefaultProjectID: project,
 			Password:         c.plan.secrets[userSecret(name)],
-			Extra:            c.plan.userAttributes(),
+			Extra:            userAttributes(c.plan),
 			Options: map[users.Option]any{users.IgnorePasswordExpiry: true,
 				users.IgnoreLockoutFailureAttempts: true}}).Extract()
 		if err == nil {

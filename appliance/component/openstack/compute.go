@@ -38,10 +38,12 @@ type Compute struct {
 	Claim  func(context.Context, api.Claim) (*api.ClaimResult, error) // sends a claim to the site
 	Notify func(context.Context, api.Notice) error                    // writes to the site's event log
 
-	// The host's mutex guards these.
-	resuming    bool      // it was uncordoned, and nova does not schedule VMs here yet
-	serving     time.Time // start of the nova-compute that has taken requests
-	silentSince time.Time // start of an outage of the APIs, as the forecasts of a restart see it
+	wasUp atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
+
+	mu          sync.Mutex // guards the fields in this group, and drain
+	resuming    bool       // it was uncordoned, and nova does not schedule VMs here yet
+	serving     time.Time  // start of the nova-compute that has taken requests
+	silentSince time.Time  // start of an outage of the APIs, as the forecasts of a restart see it
 	cpuModels   *cpuModels
 
 	config atomic.Pointer[spec.Config] // of the last steps
@@ -53,7 +55,7 @@ type Compute struct {
 
 	vms    supervisor
 	rounds sync.Mutex // serializes changes of the compute service
-	drain  *drain     // nil: none has begun; the host's mutex guards it
+	drain  *drain     // nil: none has begun; mu guards it
 }
 
 // Name returns the name of the component in the image.
@@ -61,21 +63,21 @@ func (*Compute) Name() string { return "openstack-compute" }
 
 // Wanted reports whether this host should run VMs.
 func (h *Compute) Wanted(c *spec.Config) bool {
-	cloud := h.placement().Cloud
-	return c.OpenStack != nil && h.RunsWorkloads && (cloud == nil && h.Placed() || cloud != nil && h.has(h.Name()))
+	cloud := h.currentPlacement().Cloud
+	return c.OpenStack != nil && h.RunsWorkloads && (cloud == nil && h.Placed() || cloud != nil && h.hasPart(h.Name()))
 }
 
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (h *Compute) Steps(c *spec.Config) []component.Step {
 	h.config.Store(c)
 	if h.supervise(c); !h.Wanted(c) {
-		all := fullPlan()
-		return h.uninstallSteps(hypervisor{plan: &all, sharedDisks: true})
+		return h.uninstallSteps(fullHypervisor())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	running := h.runsCompute(ctx)
-	if h.drained() || h.Locked != nil && h.Locked() && (h.placement().Cloud == nil || !running && !h.hasGuests()) {
+	if h.drained() || h.Locked != nil && h.Locked() &&
+		(h.currentPlacement().Cloud == nil || !running && !h.hasGuests()) {
 		return append([]component.Step{h.lockStep()}, h.diskMoveSteps(c)...)
 	}
 	b, err := h.newReconciler(c)
@@ -127,12 +129,13 @@ func (b *computeReconciler) hypervisor(c *spec.Config) (*hypervisor, error) {
 	space, err := b.Machine.Space()
 	return &hypervisor{
 		plan:           &b.plan,
+		deviceSet:      &b.deviceSet,
 		reserved:       reserved,
 		space:          reservedDisk(int(space>>20), c.Kubernetes != nil),
 		cpus:           cpus,
 		kvm:            b.exists("dev/kvm"),
 		kernelDatapath: b.hasKernelDatapath(),
-		sharedDisks:    b.ceph != nil && b.cloud.HasCeph() && !b.keepsLocalDisks(),
+		sharedDisks:    b.ceph != nil && b.cloud.HasCeph() && !b.agent.keepsLocalDisks(),
 		cephClient:     b.ceph != nil && b.RunsCeph != nil && !b.RunsCeph(c),
 	}, err
 }
@@ -199,7 +202,7 @@ func (b *computeReconciler) registered(step component.Step) component.Step {
 	step = b.throttled(step)
 	check := step.Check
 	step.Limit, step.Check = 3*time.Minute, func(ctx context.Context) error {
-		wasUp := b.wasUp.Load()
+		wasUp := b.agent.wasUp.Load()
 		if wasUp { // a request to a lost host must not delay the other steps
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
@@ -209,7 +212,7 @@ func (b *computeReconciler) registered(step component.Step) component.Step {
 			return err
 		}
 		if step.Name == stepHypervisor && b.cloud != nil {
-			b.wasUp.Store(true)
+			b.agent.wasUp.Store(true)
 		}
 		return nil
 	}
@@ -225,10 +228,14 @@ const (
 // newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
 func (h *Compute) newReconciler(c *spec.Config) (*computeReconciler, error) {
 	p, err := h.newPlan(c)
-	if p.devices = c.Devices; h.hasCeph(c) {
+	if h.hasCeph(c) {
 		p.ceph = &cephAccess{}
 	}
-	return &computeReconciler{reconciler{Host: &h.Host, plan: p, user: "nova", project: "service"}}, err
+	return &computeReconciler{
+		reconciler: reconciler{Host: &h.Host, plan: p, user: "nova", project: "service"},
+		deviceSet:  deviceSet{devices: c.Devices},
+		agent:      h,
+	}, err
 }
 
 // logIn returns a reconciler with the stored secrets, and its client.
@@ -245,7 +252,11 @@ func (h *Compute) logIn(ctx context.Context, c *spec.Config) (*computeReconciler
 }
 
 // computeReconciler implements the steps of a compute host.
-type computeReconciler struct{ reconciler }
+type computeReconciler struct {
+	reconciler
+	deviceSet
+	agent *Compute
+}
 
 // exists reports whether a file exists on the running machine.
 func (b *computeReconciler) exists(name string) bool {
@@ -403,7 +414,7 @@ func (b *computeReconciler) hasHypervisor(ctx context.Context) error {
 }
 
 // virsh runs a libvirt command.
-func (h *Host) virsh(ctx context.Context, input string, args ...string) (string, error) {
+func (h *Compute) virsh(ctx context.Context, input string, args ...string) (string, error) {
 	out, err := h.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
 		args...)...)
 	return strings.TrimSpace(string(out)), err
@@ -418,7 +429,7 @@ func (b *computeReconciler) hasVolumeKey(ctx context.Context) error {
 	}
 	want := b.ceph.Keys["cinder"]
 	return b.throttle.Check("volume key", fmt.Sprint(started, b.ceph.FSID, want), b.Now, func() error {
-		key, err := b.virsh(ctx, "", "secret-get-value", b.ceph.FSID)
+		key, err := b.agent.virsh(ctx, "", "secret-get-value", b.ceph.FSID)
 		if err != nil || key != want { // setVolumeKey reports a fault of libvirt
 			return errors.New("libvirt does not have the current key for volumes yet")
 		}
@@ -430,9 +441,9 @@ func (b *computeReconciler) setVolumeKey(ctx context.Context) error {
 	secret := fmt.Sprintf(
 		"<secret ephemeral='yes' private='no'><uuid>%s</uuid><usage type='ceph'><name>volumes</name></usage></secret>",
 		b.ceph.FSID)
-	if _, err := b.virsh(ctx, secret, "secret-define", "/dev/stdin"); err != nil {
+	if _, err := b.agent.virsh(ctx, secret, "secret-define", "/dev/stdin"); err != nil {
 		return err
 	}
-	_, err := b.virsh(ctx, b.ceph.Keys["cinder"], "secret-set-value", b.ceph.FSID, "--file", "/dev/stdin")
+	_, err := b.agent.virsh(ctx, b.ceph.Keys["cinder"], "secret-set-value", b.ceph.FSID, "--file", "/dev/stdin")
 	return err
 }

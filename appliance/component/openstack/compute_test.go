@@ -21,13 +21,18 @@ import (
 	"roost/appliance/spec"
 )
 
+// reconcilerOf returns a reconciler of a host with a given plan.
+func reconcilerOf(h *Compute, p plan) *computeReconciler {
+	return &computeReconciler{reconciler: reconciler{Host: &h.Host, plan: p}, agent: h}
+}
+
 func someHypervisor() hypervisor {
 	secrets := map[string]string{}
 	for _, name := range hostSecrets() {
 		secrets[name] = "secret " + name
 	}
 	return hypervisor{plan: &plan{spec: spec.OpenStack{}.Defaults(), node: "controller-0", address: "10.0.0.2",
-		secrets: secrets}, reserved: 3072}
+		secrets: secrets}, deviceSet: &deviceSet{}, reserved: 3072}
 }
 
 // TestHypervisor checks that all that a unit is handed and reads is written, that no file has two writers on a host
@@ -35,7 +40,7 @@ func someHypervisor() hypervisor {
 func TestHypervisor(t *testing.T) {
 	p := someHypervisor()
 	there := map[string]int{caFile: 1}
-	for _, f := range append(p.files(), p.plan.files()...) {
+	for _, f := range append(p.files(), predictControlPlane(p.plan).files()...) {
 		there[f.Path]++
 		for name, secret := range p.secrets {
 			if strings.Contains(f.Text, secret) && f.Mode != 0o600 {
@@ -114,7 +119,7 @@ func TestShares(t *testing.T) {
 		os.WriteFile(online, []byte("0-3\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	b := &computeReconciler{reconciler{Host: &Host{Root: root, Machine: &machine{}}}}
+	b := reconcilerOf(&Compute{Host: Host{Root: root, Machine: &machine{}}}, plan{})
 	for _, test := range []struct {
 		kubernetes *spec.Kubernetes
 		machines   int
@@ -155,10 +160,8 @@ func TestSpace(t *testing.T) {
 	if text := p.compute().Text; !strings.Contains(text, "reserved_host_disk_mb = 40960\n") {
 		t.Errorf("nova is not told: %s", text)
 	}
-	b := &computeReconciler{
-		reconciler{Host: &Host{Root: t.TempDir(), Machine: &machine{},
-			Storage: func(*spec.Config, int64) int64 { return 4 << 30 }}},
-	}
+	b := reconcilerOf(&Compute{Host: Host{Root: t.TempDir(), Machine: &machine{},
+		Storage: func(*spec.Config, int64) int64 { return 4 << 30 }}}, plan{})
 	if reserved, _, err := b.allocate(controller().Config); err != nil || reserved != 3072+3072 {
 		t.Errorf("%d MiB of memory are kept, %v", reserved, err)
 	}
@@ -232,10 +235,11 @@ func TestRegistered(t *testing.T) {
 	}
 	s := componenttest.NewSigner(t)
 	address := serveAPIs(t, s, answers)
-	b := &computeReconciler{reconciler{Host: &Host{Keys: keep{"ca.crt": []byte(s.RootPEM())}, Now: time.Now,
-		Dial: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", address) }},
-		plan: plan{node: "controller-0", address: "10.0.0.2", secrets: map[string]string{userSecret("nova"): "word"}},
-		user: "nova", project: "service"}}
+	b := reconcilerOf(&Compute{Host: Host{Keys: keep{"ca.crt": []byte(s.RootPEM())}, Now: time.Now,
+		Dial: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", address) }}},
+		plan{node: "controller-0", address: "10.0.0.2", secrets: map[string]string{userSecret("nova"): "word"}})
+	b.user = "nova"
+	b.project = "service"
 	if err := b.hasConductor(t.Context()); err != nil {
 		t.Error(err)
 	}

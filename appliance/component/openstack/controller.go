@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -29,7 +30,9 @@ type Controller struct {
 	// Images imports the declared images.
 	Images *vmimage.Importer
 
-	// The host's mutex guards these.
+	sanRenewal component.SANRenewal
+
+	mu        sync.Mutex          // guards the fields below
 	marks     marks               // of the databases, while this host has them
 	failed    api.CloudRestore    // last restore that has failed here
 	heads     map[string][]string // Alembic heads of the image, which do not change
@@ -37,7 +40,7 @@ type Controller struct {
 }
 
 // Name returns the name of the component in the image.
-func (*Controller) Name() string { return "openstack-controller" }
+func (*Controller) Name() string { return controllerPart }
 
 // Wanted reports whether this host should run the control plane.
 func (h *Controller) Wanted(c *spec.Config) bool {
@@ -55,7 +58,7 @@ func (h *Controller) Steps(c *spec.Config) []component.Step {
 	}
 	if !h.Wanted(c) {
 		h.setMarks(marks{})
-		return h.uninstallSteps(fullPlan())
+		return h.uninstallSteps(fullControlPlane())
 	}
 	b, err := h.newReconciler(c)
 	if err != nil {
@@ -115,7 +118,7 @@ func (b *controlReconciler) workerLanes() [][]component.Step {
 	for _, user := range maintainedProjects() {
 		lanes = append(lanes, []component.Step{b.start(maintenanceUnitOf(user))})
 	}
-	if b.cloud != nil || b.has("openstack-compute") {
+	if b.cloud != nil || b.hasPart("openstack-compute") {
 		lanes = append(lanes, []component.Step{b.start(unitConsole)})
 	}
 	if b.volume {
@@ -148,7 +151,7 @@ func (h *Controller) newReconciler(c *spec.Config) (*controlReconciler, error) {
 		reconciler: reconciler{Host: &h.Host, plan: p, user: administratorOf(p.accounts), project: "admin"},
 		controller: h,
 	}
-	b.deploy(&b.plan)
+	b.deploy(controlPlane{&b.plan})
 	return b, err
 }
 
@@ -209,7 +212,7 @@ func (b *controlReconciler) hasKeys(context.Context) error {
 	if err := b.readSecrets(append(passwords(), credentialKeys()...)); err != nil {
 		return err
 	}
-	if err := b.checkTokenKeys(b.Now()); err != nil {
+	if err := checkTokenKeys(&b.plan, b.Now()); err != nil {
 		return err
 	}
 	for _, address := range []string{b.address, b.endpoint()} {

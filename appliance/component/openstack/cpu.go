@@ -24,11 +24,11 @@ func (h *Host) hasFile(name string) bool {
 
 // missesKVM reports whether this host emulates its VMs although it should not: it is a physical machine, or other
 // hypervisors have KVM. A site that consists of containers or VMs is a lab.
-func (h *Host) missesKVM() bool {
+func (h *Compute) missesKVM() bool {
 	if h.hasFile(kvmDevice) || h.hasFile("run/systemd/container") {
 		return false
 	}
-	if cloud := h.placement().Cloud; cloud != nil && cloud.KVM {
+	if cloud := h.currentPlacement().Cloud; cloud != nil && cloud.KVM {
 		return true
 	}
 	info, err := os.ReadFile(filepath.Join("/", h.Root, "proc/cpuinfo"))

@@ -23,9 +23,9 @@ func TestHostWithoutKVM(t *testing.T) {
 	} {
 		n, h, c := drainedHost(t)
 		n.placement.Cloud.KVM = test.othersHaveKVM
-		writeFile(t, &h.Host, "proc/cpuinfo", "flags\t: fpu "+test.flags+" sse\n")
+		writeFile(t, h.Root, "proc/cpuinfo", "flags\t: fpu "+test.flags+" sse\n")
 		if test.file != "" {
-			writeFile(t, &h.Host, test.file, "")
+			writeFile(t, h.Root, test.file, "")
 		}
 		b, _, _ := h.logIn(t.Context(), c)
 		f := collect()

@@ -130,7 +130,7 @@ func (s *mariadb) RunUnit(_ context.Context, unit string) error {
 			if syncOf(known) != unit {
 				continue
 			}
-			for _, name := range known.synced() {
+			for _, name := range isSynced(known) {
 				if err := s.migrate(name); err != nil {
 					return err
 				}

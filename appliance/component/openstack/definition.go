@@ -70,7 +70,7 @@ func parseDefinition(text string) (*definition, error) {
 	return d, nil
 }
 
-func (h *Host) definition(ctx context.Context, id string) (*definition, error) {
+func (h *Compute) definition(ctx context.Context, id string) (*definition, error) {
 	text, err := h.virsh(ctx, "", "dumpxml", id)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func (d *definition) needsNova() bool {
 
 // startDomain starts a VM without nova.
 func (b *computeReconciler) startDomain(ctx context.Context, d *definition) error {
-	if _, err := b.virsh(ctx, "", "start", d.ID); err != nil {
+	if _, err := b.agent.virsh(ctx, "", "start", d.ID); err != nil {
 		return err
 	}
 	return b.connectTaps(ctx, d, b.hasKernelDatapath())

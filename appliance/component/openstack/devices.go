@@ -22,6 +22,13 @@ type Function struct {
 	Netdev  string // network interface of its physical function, if that has one
 }
 
+// deviceSet has the PCI devices of a hypervisor. Only its steps have functions and dpdk.
+type deviceSet struct {
+	devices   spec.Devices
+	functions []Function // functions of its VMs and its switch
+	dpdk      *dpdk      // nil: Open vSwitch does not use DPDK in this boot
+}
+
 // devicesStep returns the step that adds the functions to the plan. It precedes nova-compute, which resumes VMs when it
 // starts. A device that the host cannot bind has an alarm, and is omitted.
 func (h *Compute) devicesStep(b *computeReconciler, c *spec.Config, running bool) component.Step {
@@ -36,8 +43,8 @@ func (h *Compute) devicesStep(b *computeReconciler, c *spec.Config, running bool
 	}
 }
 
-func (p plan) functionsFor(owner spec.Owner) []Function {
-	return slices.DeleteFunc(slices.Clone(p.functions), func(f Function) bool { return f.Device.For != owner })
+func (s *deviceSet) functionsFor(owner spec.Owner) []Function {
+	return slices.DeleteFunc(slices.Clone(s.functions), func(f Function) bool { return f.Device.For != owner })
 }
 
 // deviceTag is the key by which an alias selects functions. The image's nova accepts it (recipes/parts/openstack.yaml).
@@ -79,7 +86,7 @@ func hasExtraSpecs(have, want map[string]string) bool {
 }
 
 // scheduling returns the settings of nova's scheduler for devices and NUMA nodes.
-func (p plan) scheduling() (filters, workarounds section) {
+func (p controlPlane) scheduling() (filters, workarounds section) {
 	if !p.spec.SRIOV && !p.spec.HasPinnedFlavors() {
 		return section{}, section{}
 	}

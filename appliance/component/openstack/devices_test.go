@@ -29,8 +29,7 @@ func deviceHost(t *testing.T) (*fakeNova, *Compute, *spec.Config) {
 	n, h, c := newFakeNova(0), &Compute{RunsWorkloads: true, Placed: placed}, controller().Config
 	n.attach(t, &h.Host, "a")
 	n.placement.Cloud = nil
-	*c.OpenStack = parseCloud(t, `{"sriov": true, "physical": {"plant": ""}, "dedicatedCPUs": "4-7", "flavors":
-		{"big": {"cpus": 2, "memory": 2048, "devices": {"gpu": 1}, "hugePages": "2Mi", "dedicated": true}}}`)
+	*c.OpenStack = parseCloud(t, cloudWithDevices)
 	c.CPU = spec.CPUAllocation{Platform: "0", Machines: "1-7"}
 	c.Devices = spec.Devices{
 		{Name: "gpu", PCI: "0000:01:00.0", For: spec.ForVMs},
@@ -98,9 +97,18 @@ device_spec = {"address":"0000:02:10.1","managed":"no","physical_network":"plant
 [`)
 	wantLines(t, file(sriovConf), "physical_device_mappings = plant:eth2\n")
 	wantLines(t, file(unitDir+"/"+unitLibvirt), "After=dev-hugepages1G.mount\n")
-	control := plan{spec: c.OpenStack.Defaults()}
+}
+
+// cloudWithDevices is the JSON of settings with SR-IOV, and with a flavor that has a GPU, huge pages and dedicated
+// CPUs.
+const cloudWithDevices = `{"sriov": true, "physical": {"plant": ""}, "dedicatedCPUs": "4-7", "flavors":
+		{"big": {"cpus": 2, "memory": 2048, "devices": {"gpu": 1}, "hugePages": "2Mi", "dedicated": true}}}`
+
+func TestSchedulingOfDevices(t *testing.T) {
+	const alias = `alias = {"name":"gpu","roost_device":"gpu"}` + "\n"
+	control := plan{spec: new(parseCloud(t, cloudWithDevices)).Defaults()}
 	checkUnits(t, control)
-	files := control.files()
+	files := controlPlane{&control}.files()
 	text := func(name string) string {
 		return files[slices.IndexFunc(files, func(f component.File) bool { return filepath.Base(f.Path) == name })].Text
 	}
@@ -112,7 +120,7 @@ device_spec = {"address":"0000:02:10.1","managed":"no","physical_network":"plant
 // TestNoDevices checks that a site without these settings has nothing that would restart a service.
 func TestNoDevices(t *testing.T) {
 	p := someHypervisor()
-	for _, f := range append(p.files(), p.plan.files()...) {
+	for _, f := range append(p.files(), predictControlPlane(p.plan).files()...) {
 		for _, word := range []string{"[pci]", "filter_scheduler", "pcpu_query", "sriov", "rpc_",
 			"vhost_sock", "huge", "dpdk"} {
 			if strings.Contains(f.Path+f.Text, word) {
@@ -154,7 +162,7 @@ func TestRestartNamesVMsWithDevices(t *testing.T) {
 			n, h := newFakeNova(0, 5), &Compute{RunsWorkloads: true, Placed: placed}
 			n.attach(t, &h.Host, "a")
 			n.servers, n.placement.Cloud.Ceph = []server{vm("db", 1)}, ceph
-			writeFile(t, &h.Host, guestsDir+"/db.xml", "<domstatus><domain><name>db</name><uuid>db</uuid><devices>"+
+			writeFile(t, h.Root, guestsDir+"/db.xml", "<domstatus><domain><name>db</name><uuid>db</uuid><devices>"+
 				"<disk type='file'/>"+device+"</devices></domain></domstatus>")
 			c := controller().Config
 			impact, err := h.Stop(t.Context(), c)

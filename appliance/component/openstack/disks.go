@@ -3,7 +3,7 @@ package openstack
 import (
 	"cmp"
 	"context"
-	_ "embed" // of a script
+	_ "embed"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -109,13 +109,13 @@ const (
 	completeFile = instancesDir + "/.disks-complete" // the copies are replacing the local disks
 )
 
-func (h *Host) isConverted() bool {
+func (h *Compute) isConverted() bool {
 	_, err := h.Keys.Read(convertedFile)
 	return err == nil
 }
 
 // localDisks returns the disks of VMs that this host has yet to convert.
-func (h *Host) localDisks() []string {
+func (h *Compute) localDisks() []string {
 	if h.isConverted() {
 		return nil
 	}
@@ -126,11 +126,11 @@ func (h *Host) localDisks() []string {
 }
 
 // keepsLocalDisks reports whether VMs of this host use local disks.
-func (h *Host) keepsLocalDisks() bool { return !h.hasFile(completeFile) && len(h.localDisks()) > 0 }
+func (h *Compute) keepsLocalDisks() bool { return !h.hasFile(completeFile) && len(h.localDisks()) > 0 }
 
 // diskBlocker returns why the local disks cannot move even after a shutdown of their VMs, or "". libvirt has their
 // paths for a VM that is suspended, and nova for a resize that can be reverted.
-func (h *Host) diskBlocker() string {
+func (h *Compute) diskBlocker() string {
 	if saved, _ := filepath.Glob(filepath.Join("/", h.Root, "var/lib/libvirt/qemu/save/*.save")); len(saved) > 0 {
 		return "a VM is suspended; resume it with openstack server resume"
 	}
@@ -142,8 +142,8 @@ func (h *Host) diskBlocker() string {
 }
 
 // reportLocalDisks describes the disks that can move to Ceph. Their size is rounded, so that it seldom changes.
-func (h *Host) reportLocalDisks() (out api.LocalDisks) {
-	if !h.placement().Cloud.HasCeph() {
+func (h *Compute) reportLocalDisks() (out api.LocalDisks) {
+	if !h.currentPlacement().Cloud.HasCeph() {
 		return out
 	}
 	for _, file := range h.localDisks() {
@@ -157,7 +157,7 @@ func (h *Host) reportLocalDisks() (out api.LocalDisks) {
 
 // dataOf returns an upper bound of the bytes that a disk takes in Ceph. There, an overlay also has the data of its
 // image, which its header names (QEMU's docs/interop/qcow2).
-func (h *Host) dataOf(disk string) int64 {
+func (h *Compute) dataOf(disk string) int64 {
 	size := allocated(disk)
 	file, err := os.Open(disk)
 	if err != nil {
@@ -191,7 +191,7 @@ func allocated(file string) int64 {
 // movesDisks reports whether this host is to copy its local disks now. A trial would not outlast the copy.
 func (h *Compute) movesDisks() bool {
 	return h.MovesDisks != nil && h.MovesDisks() && (h.OnTrial == nil || !h.OnTrial()) &&
-		h.placement().Cloud.HasCeph() && len(h.localDisks()) > 0
+		h.currentPlacement().Cloud.HasCeph() && len(h.localDisks()) > 0
 }
 
 // diskMoveSteps returns the steps that move the local disks of a locked host, if an operator has requested that.
@@ -218,8 +218,8 @@ func (h *Compute) diskMoveSteps(c *spec.Config) []component.Step {
 // only completes a move whose copies are done.
 func (b *computeReconciler) convertStep(mayCopy bool) component.Step {
 	check := func(context.Context) error {
-		if !b.isConverted() {
-			return fmt.Errorf("%d disks of VMs are being copied to Ceph", len(b.localDisks()))
+		if !b.agent.isConverted() {
+			return fmt.Errorf("%d disks of VMs are being copied to Ceph", len(b.agent.localDisks()))
 		}
 		return nil
 	}
@@ -227,9 +227,9 @@ func (b *computeReconciler) convertStep(mayCopy bool) component.Step {
 		if err := errors.Join(b.Machine.StopUnit(ctx, unitCompute), b.Machine.StopUnit(ctx, unitDiscard)); err != nil {
 			return err
 		}
-		switch blocker := b.diskBlocker(); {
-		case !b.keepsLocalDisks():
-		case !mayCopy || b.hasGuests():
+		switch blocker := b.agent.diskBlocker(); {
+		case !b.agent.keepsLocalDisks():
+		case !mayCopy || b.agent.hasGuests():
 			return errors.New("a VM with a local disk has just started")
 		case blocker != "":
 			return fmt.Errorf("cannot move the disks to Ceph; unlock the host, because %s", blocker)
@@ -258,7 +258,7 @@ func (b *computeReconciler) cancelMoveStep() component.Step {
 			return err
 		case state != "inactive":
 			return errors.New("the copy of the disks to Ceph is being canceled")
-		case !b.keepsLocalDisks():
+		case !b.agent.keepsLocalDisks():
 			return errors.New("the disks have just moved to Ceph") // the next steps have the settings for that
 		}
 		return nil
@@ -318,7 +318,7 @@ func (p hypervisor) cephFiles() []component.File {
 
 // findLocalDisks detects local disks in a cloud whose other hosts have theirs in Ceph.
 func (h *Compute) findLocalDisks(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	if h.placement().Cloud.HasCeph() && h.keepsLocalDisks() {
+	if h.currentPlacement().Cloud.HasCeph() && h.keepsLocalDisks() {
 		f.Add("machine-disks-local", f.Host, nil, f.Node+" has VMs with local disks, and gets no further VMs")
 	}
 	return nil

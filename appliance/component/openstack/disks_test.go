@@ -18,7 +18,7 @@ func hostWithLocalDisk(t *testing.T) (*fakeNova, *Compute, *spec.Config) {
 	n, h, c := newFakeNova(), &Compute{RunsWorkloads: true}, controller().Config
 	c.Ceph = &spec.Ceph{}
 	n.attach(t, &h.Host, "a")
-	writeFile(t, &h.Host, instancesDir+"/old/disk", "data")
+	writeFile(t, h.Root, instancesDir+"/old/disk", "data")
 	return n, h, c
 }
 
@@ -39,7 +39,7 @@ func TestLocalDisksStay(t *testing.T) {
 	if err := applySteps(t.Context(), stale, "local disks"); err != nil || !slices.Contains(n.stopped, unitConvert) {
 		t.Errorf("a copy continues after an unlock: %v", err)
 	}
-	writeFile(t, &h.Host, completeFile, "")
+	writeFile(t, h.Root, completeFile, "")
 	if applySteps(t.Context(), stale, "local disks") == nil {
 		t.Error("VMs start from disks that are being deleted")
 	}
@@ -53,7 +53,7 @@ func TestDisksMoveOnRequest(t *testing.T) {
 		n, h, c := hostWithLocalDisk(t)
 		h.MovesDisks, h.OnTrial = func() bool { return test.requested }, func() bool { return test.trial }
 		if test.suspended {
-			writeFile(t, &h.Host, "var/lib/libvirt/qemu/save/old.save", "")
+			writeFile(t, h.Root, "var/lib/libvirt/qemu/save/old.save", "")
 		}
 		h.update(func(d *drain) { d.done = true })
 		impact, _ := h.Stop(t.Context(), c)
@@ -71,8 +71,8 @@ func TestDisksMoveOnRequest(t *testing.T) {
 func TestDataOfAnOverlay(t *testing.T) {
 	_, h, _ := hostWithLocalDisk(t)
 	const base = instancesDir + "/_base/abc" // 33 bytes, at offset 20
-	writeFile(t, &h.Host, base, strings.Repeat("x", 1<<20))
-	writeFile(t, &h.Host, instancesDir+"/old/disk",
+	writeFile(t, h.Root, base, strings.Repeat("x", 1<<20))
+	writeFile(t, h.Root, instancesDir+"/old/disk",
 		"QFI\xfb\x00\x00\x00\x03"+"\x00\x00\x00\x00\x00\x00\x00\x14"+"\x00\x00\x00\x21"+base)
 	disk := h.localDisks()[0]
 	if got, want := h.dataOf(disk), allocated(disk)+allocated(h.Root+base); got != want {
@@ -91,14 +91,14 @@ name=${9#rbd:cinder/}; cp "$8" "$POOL/${name%%:*}"; [ "${name%%_*}" != "$FAIL" ]
 
 // TestConvertScript interrupts a move while it copies, cancels it, and interrupts the next while it renames.
 func TestConvertScript(t *testing.T) {
-	h, pool := &Host{Root: t.TempDir(), Keys: keep{}}, t.TempDir()
+	h, pool := &Compute{Host: Host{Root: t.TempDir(), Keys: keep{}}}, t.TempDir()
 	for name, text := range map[string]string{"rbd": rbdOfPool, "qemu-img": qemuImgOfPool} {
 		if err := os.WriteFile(filepath.Join(h.Root, name), []byte(text), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
 	for _, vm := range []string{"a", "b"} {
-		writeFile(t, h, instancesDir+"/"+vm+"/disk.config", vm)
+		writeFile(t, h.Root, instancesDir+"/"+vm+"/disk.config", vm)
 	}
 	for _, stage := range []struct {
 		fail, option, images string

@@ -148,12 +148,12 @@ func switchDevicesUnit(functions []Function) service {
 
 // dpdkPort returns the port of a device, and the arguments of ovs-vsctl that follow its creation. The port is empty
 // while the switch cannot use the device.
-func (p plan) dpdkPort(d spec.Device) (port string, options []string) {
-	i := slices.IndexFunc(p.functions, func(f Function) bool { return f.Device == d })
-	if i < 0 || p.dpdk == nil {
+func (s *deviceSet) dpdkPort(d spec.Device) (port string, options []string) {
+	i := slices.IndexFunc(s.functions, func(f Function) bool { return f.Device == d })
+	if i < 0 || s.dpdk == nil {
 		return "", nil
 	}
-	address := p.functions[i].Address
+	address := s.functions[i].Address
 	port = "dpdk-" + address
 	return port, []string{"--", "set", "Interface", port, "type=dpdk", `options:dpdk-devargs="` + address + `"`}
 }
@@ -162,7 +162,8 @@ func (p plan) dpdkPort(d spec.Device) (port string, options []string) {
 // port only in its database.
 func (h *Compute) dpdkLink(ctx context.Context, c *spec.Config, d spec.Device) string {
 	functions, _ := h.Functions(c, spec.ForSwitch) // it then has no port
-	port, _ := plan{functions: functions, dpdk: &dpdk{}}.dpdkPort(d)
+	set := deviceSet{functions: functions, dpdk: &dpdk{}}
+	port, _ := set.dpdkPort(d)
 	if _, err := os.Stat(filepath.Join("/", h.Root, dpdkState)); err != nil {
 		return "needs DPDK, which starts with the next boot"
 	}

@@ -17,12 +17,12 @@ func enableDPDK(c *spec.Config) {
 
 // provideDPDK gives a host the program, and huge pages on the first and the last of three NUMA nodes.
 func provideDPDK(t *testing.T, h *Host) {
-	writeFile(t, h, dpdkProgram, "")
-	writeFile(t, h, "sys/module/openvswitch/refcnt", "0")
+	writeFile(t, h.Root, dpdkProgram, "")
+	writeFile(t, h.Root, "sys/module/openvswitch/refcnt", "0")
 	for node, counts := range [][2]int{{512, 0}, {511, 0}, {4096, 2}} {
 		for i, size := range []int{2048, 1048576} {
 			file := fmt.Sprintf("sys/devices/system/node/node%d/hugepages/hugepages-%dkB/nr_hugepages", node, size)
-			writeFile(t, h, file, fmt.Sprintln(counts[i]))
+			writeFile(t, h.Root, file, fmt.Sprintln(counts[i]))
 		}
 	}
 }
@@ -34,7 +34,7 @@ func TestDPDK(t *testing.T) {
 		if err := applySteps(t.Context(), h.Steps(c)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
-		writeFile(t, &h.Host, dpdkProgram, "")
+		writeFile(t, h.Root, dpdkProgram, "")
 	}
 	provideDPDK(t, &h.Host)
 	for range 2 { // its removal waits for the next boot
@@ -55,7 +55,7 @@ func TestDPDKWaitsForTheNextBoot(t *testing.T) {
 	file := render(t, h, c)
 	units := func() string { return file(unitDir+"/"+unitSwitch) + file(unitDir+"/"+unitSwitchDatabase) }
 	before := units()
-	writeFile(t, &h.Host, switchDir+"/conf.db", "")
+	writeFile(t, h.Root, switchDir+"/conf.db", "")
 	enableDPDK(c)
 	if render(t, h, c); units() != before {
 		t.Errorf("the running switch changes to\n%s", units())

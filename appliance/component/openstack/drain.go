@@ -90,7 +90,7 @@ func (b *computeReconciler) survey(ctx context.Context, c *novaClient) ([]depart
 	if err != nil {
 		return nil, nil, err
 	}
-	running, err := b.guests()
+	running, err := b.agent.guests()
 	return departures(b.node, running, servers, nodes, b.exists("dev/kvm") && b.spec.CPUModel == ""), nodes, err
 }
 
@@ -105,7 +105,7 @@ func (h *Compute) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpa
 		return out, err
 	}
 	var moves, stops []string
-	if !h.placement().Cloud.HasCeph() {
+	if !h.currentPlacement().Cloud.HasCeph() {
 		for _, g := range running {
 			if g.pinned == hasDevice { // Ceph would not change that
 				g.name += " (" + g.pinned + ")"
@@ -191,7 +191,7 @@ func (h *Compute) recordOutage(down bool) time.Duration {
 
 // Move migrates the next VM before a restart, and returns those that it is waiting for.
 func (h *Compute) Move(ctx context.Context, c *spec.Config) []string {
-	if !h.placement().Cloud.HasCeph() {
+	if !h.currentPlacement().Cloud.HasCeph() {
 		return nil
 	}
 	return h.migrate(ctx, c, cordonRestart)
@@ -200,7 +200,7 @@ func (h *Compute) Move(ctx context.Context, c *spec.Config) []string {
 // Drain migrates the VMs that can move, unless force is set, and then has the steps shut the others down. It returns
 // those that remain.
 func (h *Compute) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
-	if !force && h.placement().Cloud != nil && !h.drained() && (h.runsCompute(ctx) || h.hasGuests()) {
+	if !force && h.currentPlacement().Cloud != nil && !h.drained() && (h.runsCompute(ctx) || h.hasGuests()) {
 		if left = h.migrate(ctx, c, cordonLock); len(left) > 0 {
 			return left, nil
 		}
@@ -307,12 +307,12 @@ func (h *Compute) round(ctx context.Context, c *spec.Config, reason string) (lef
 	if err != nil || len(left) > 0 {
 		return left, err
 	}
-	return client.finishing(ctx, b.node)
+	return finishingMigrations(ctx, client, b.node)
 }
 
-// finishing reports a live migration whose VM has left a host that has yet to release its resources. If nova-compute
-// stopped now, they would stay allocated. Nova never ends the record of one that was interrupted.
-func (c *novaClient) finishing(ctx context.Context, host string) (left []string, err error) {
+// finishingMigrations reports a live migration whose VM has left a host that has yet to release its resources. If
+// nova-compute stopped now, they would stay allocated. Nova never ends the record of one that was interrupted.
+func finishingMigrations(ctx context.Context, c *novaClient, host string) (left []string, err error) {
 	var page struct {
 		Migrations []struct {
 			Updated string `json:"updated_at"`
@@ -403,7 +403,7 @@ func (h *Compute) setResumed() {
 
 // Report adds this host's part in the cloud.
 func (h *Compute) Report(c *spec.Config, status *api.ServiceStatus) {
-	if c == nil || c.OpenStack == nil || !h.RunsWorkloads || !h.has(h.Name()) {
+	if c == nil || c.OpenStack == nil || !h.RunsWorkloads || !h.hasPart(h.Name()) {
 		return
 	}
 	out := cmp.Or(status.OpenStack, &api.OpenStackStatus{})

@@ -216,8 +216,8 @@ func TestCapacity(t *testing.T) {
 
 func TestPortThatIsDown(t *testing.T) {
 	n, h, c := drainedHost(t)
-	writeFile(t, &h.Host, "sys/class/net/tapdown/flags", "0x1102\n")
-	writeFile(t, &h.Host, "sys/class/net/tapup/flags", "0x1103\n")
+	writeFile(t, h.Root, "sys/class/net/tapdown/flags", "0x1102\n")
+	writeFile(t, h.Root, "sys/class/net/tapup/flags", "0x1103\n")
 	b, _ := h.newReconciler(c)
 	if err := b.ensureTapsUp(t.Context()); err != nil || fmt.Sprint(n.ran) != "[ip link set dev tapdown up]" {
 		t.Errorf("it ran %v: %v", n.ran, err)
@@ -226,7 +226,7 @@ func TestPortThatIsDown(t *testing.T) {
 
 func TestPortWithoutDevice(t *testing.T) {
 	n, h, c := drainedHost(t)
-	writeFile(t, &h.Host, "sys/class/net/tapused/flags", "0x1103\n")
+	writeFile(t, h.Root, "sys/class/net/tapused/flags", "0x1103\n")
 	n.ports = "1\ntapused\n\n2\ntapstale\n"
 	b, _ := h.newReconciler(c)
 	err := b.removeStalePorts(t.Context())
@@ -241,7 +241,7 @@ func TestHookReplacesUserspacePorts(t *testing.T) {
 	if err := h.reconnectTaps(t.Context(), d); err != nil || len(n.ran) != 0 {
 		t.Errorf("with the kernel's datapath, it ran %v: %v", n.ran, err)
 	}
-	writeFile(t, &h.Host, "sys/class/net/ovs-netdev/flags", "0x1102\n")
+	writeFile(t, h.Root, "sys/class/net/ovs-netdev/flags", "0x1102\n")
 	err := h.reconnectTaps(t.Context(), d)
 	if err != nil || len(n.ran) != 2 || !strings.HasSuffix(n.ran[0], "del-port tap0a1b2c3d-4e") ||
 		!strings.Contains(n.ran[1], "iface-id=0a1b2c3d-4e5f-web") {

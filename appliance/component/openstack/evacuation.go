@@ -65,9 +65,9 @@ func (h *Controller) evacuateAll(ctx context.Context) (err error) {
 	h.mu.Lock()
 	last := h.evacuator
 	h.mu.Unlock()
-	restored := h.placement().Databases.Restored
+	restored := h.currentPlacement().Databases.Restored
 	next := evacuator{restored: restored, tried: map[string]attempt{}, stranded: map[string]stranded{}}
-	if cloud := h.placement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
+	if cloud := h.currentPlacement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
 		if last.restored != restored {
 			last.absent = nil
 		}
@@ -127,7 +127,7 @@ func (h *Controller) evacuate(ctx context.Context, e api.Evacuation, last, next 
 		return err == nil && len(active) == 0, err
 	case len(servers) == 0 && e.State == api.Removing:
 		err := c.nova(ctx, http.MethodDelete, "os-services/"+service.ID, nil, nil)
-		return err == nil, errors.Join(err, c.removeAgents(ctx, e.Name))
+		return err == nil, errors.Join(err, removeAgents(ctx, c, e.Name))
 	case len(servers) == 0:
 		return true, nil
 	}
@@ -189,7 +189,7 @@ const inUse = "another host has its disk open"
 var errUnanswered = errors.New("nova has not responded to the request to evacuate it")
 
 // restart requests the evacuation of a VM, or returns why it must stay.
-func (b *reconciler) restart(ctx context.Context, c *novaClient, s server) (why string, err error) {
+func (b *controlReconciler) restart(ctx context.Context, c *novaClient, s server) (why string, err error) {
 	if b.ceph == nil {
 		return "it has a local disk", nil
 	}
@@ -243,7 +243,7 @@ func (c *novaClient) evacuating(ctx context.Context, host string, statuses ...st
 }
 
 // removeAgents deletes the agents of a forgotten host from neutron, and with them its chassis.
-func (c *novaClient) removeAgents(ctx context.Context, host string) error {
+func removeAgents(ctx context.Context, c *novaClient, host string) error {
 	var page struct{ Agents []struct{ ID string } }
 	network := c.Service("network")
 	_, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+host, &page, nil)

@@ -66,7 +66,7 @@ func rotateTokenKeys(secrets map[string][]byte, now time.Time, add func(name str
 }
 
 // checkTokenKeys returns nil if the newest token key is recent.
-func (p plan) checkTokenKeys(now time.Time) error {
+func checkTokenKeys(p *plan, now time.Time) error {
 	names := tokenNames(p.secrets)
 	if len(names) < 3 {
 		return fmt.Errorf("this host has only %d token keys", len(names))
@@ -78,7 +78,7 @@ func (p plan) checkTokenKeys(now time.Time) error {
 }
 
 // fernetKey returns the content of one of keystone's key files.
-func (p plan) fernetKey(file string) string {
+func fernetKey(p *plan, file string) string {
 	names := tokenNames(p.secrets)
 	if !strings.HasPrefix(file, tokenKeys) || len(names) < 3 {
 		return p.secrets[file]

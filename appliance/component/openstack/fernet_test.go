@@ -22,10 +22,10 @@ func TestTokenKeys(t *testing.T) {
 		for name, secret := range have {
 			p.secrets[name] = string(secret)
 		}
-		if err := p.checkTokenKeys(now); err != nil {
+		if err := checkTokenKeys(&p, now); err != nil {
 			t.Error(err)
 		}
-		return p.fernetKey("fernet-keys/0"), p.fernetKey("fernet-keys/2"), p.fernetKey("fernet-keys/1")
+		return fernetKey(&p, "fernet-keys/0"), fernetKey(&p, "fernet-keys/2"), fernetKey(&p, "fernet-keys/1")
 	}
 	next, makes, made := files()
 	if want := []string{"fernet-keys/2026-09-23", "fernet-keys/2026-10-23", "fernet-keys/2026-11-22"}; !slices.Equal(
@@ -55,7 +55,7 @@ func TestTokenKeys(t *testing.T) {
 func TestDated(t *testing.T) {
 	p := plan{secrets: map[string]string{}}
 	day := time.Date(2026, 11, 22, 0, 0, 0, 0, time.UTC)
-	if p.checkTokenKeys(day) == nil {
+	if checkTokenKeys(&p, day) == nil {
 		t.Error("content without keys")
 	}
 	for _, name := range []string{"2026-09-23", "2026-10-23", "2026-11-22"} {
@@ -63,7 +63,7 @@ func TestDated(t *testing.T) {
 	}
 	for later, want := range map[time.Duration]bool{0: true, -time.Hour: true, tokenPeriod + time.Hour: true,
 		tokenPeriod + 25*time.Hour: false} {
-		if err := p.checkTokenKeys(day.Add(later)); (err == nil) != want {
+		if err := checkTokenKeys(&p, day.Add(later)); (err == nil) != want {
 			t.Errorf("after %s: %v", later, err)
 		}
 	}

@@ -51,7 +51,7 @@ func (h *Compute) PublishGateway(ctx context.Context) error {
 // time, because a restart of the switch's database resets them.
 func (h *Compute) publishGateway(ctx context.Context, published string) string {
 	c := h.config.Load()
-	if c == nil || h.placement().Cloud == nil || !h.Wanted(c) {
+	if c == nil || h.currentPlacement().Cloud == nil || !h.Wanted(c) {
 		return ""
 	}
 	options := optionGateway
@@ -98,7 +98,7 @@ func (h *Controller) chassisOptions(ctx context.Context) map[string]string {
 	h.mu.Lock()
 	c := h.evacuator.config
 	h.mu.Unlock()
-	if c == nil || h.placement().Cloud == nil || !h.Wanted(c) {
+	if c == nil || h.currentPlacement().Cloud == nil || !h.Wanted(c) {
 		return nil
 	}
 	tables, err := h.queryOVN(ctx, "sb", "--columns=name,other_config list Chassis")
@@ -168,7 +168,7 @@ func (g gateway) sorted(options map[string]string, owner string) []candidate {
 }
 
 // gateways reads the gateways of all routers.
-func (h *Host) gateways(ctx context.Context) (list []gateway, err error) {
+func (h *Controller) gateways(ctx context.Context) (list []gateway, err error) {
 	tables, err := h.queryOVN(ctx, "nb",
 		"--columns=_uuid,chassis_name,priority list Gateway_Chassis",
 		"--columns=_uuid,options find Logical_Switch_Port type=localnet",
@@ -208,7 +208,9 @@ func ovnFlags(database string) []string {
 
 // queryOVN runs queries in one transaction of the database nb or sb, and returns the rows of each. A query begins with
 // --columns.
-func (h *Host) queryOVN(ctx context.Context, database string, queries ...string) (tables [][][]string, err error) {
+func (h *Controller) queryOVN(
+	ctx context.Context, database string, queries ...string,
+) (tables [][][]string, err error) {
 	args := append(ovnFlags(database), "--format=csv", "--data=bare")
 	for _, query := range queries {
 		args = append(append(args, "--"), strings.Fields(query)...)

@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -57,8 +58,8 @@ lrp-1,neutron:is_ext_gw=True neutron:network_name=neutron-1 neutron:subnet_ids=s
 lrp-2,neutron:network_name=neutron-2,
 `
 
-// TestGatewayFollowsUplink moves a gateway away from a host that loses its carrier, or is locked.
-func TestGatewayFollowsUplink(t *testing.T) {
+// TestPublishGateway has a host that loses its carrier, or is locked.
+func TestPublishGateway(t *testing.T) {
 	m, cordoned, published := &machine{}, false, ""
 	placement := func() *api.Placement { return &api.Placement{Cloud: &api.Cloud{}} }
 	h := &Compute{Host: Host{Root: t.TempDir(), Machine: m, Placement: placement}, RunsWorkloads: true,
@@ -69,13 +70,12 @@ func TestGatewayFollowsUplink(t *testing.T) {
 		carrier  string
 		cordoned bool
 		options  string // that the host writes
-		moves    bool
 	}{
-		{"1", false, "enable-chassis-as-gw", false},
-		{"1", false, "", false},
-		{"0", false, "enable-chassis-as-gw,roost-cut=lan", true},
-		{"1", true, "enable-chassis-as-gw,roost-leaving", true},
-		{"1", false, "enable-chassis-as-gw", false},
+		{"1", false, "enable-chassis-as-gw"},
+		{"1", false, ""},
+		{"0", false, "enable-chassis-as-gw,roost-cut=lan"},
+		{"1", true, "enable-chassis-as-gw,roost-leaving"},
+		{"1", false, "enable-chassis-as-gw"},
 	} {
 		plugBridge(t, h.Root, step.carrier)
 		m.ran, cordoned = nil, step.cordoned
@@ -84,13 +84,26 @@ func TestGatewayFollowsUplink(t *testing.T) {
 		if strings.Trim(options, `"`) != step.options {
 			t.Errorf("%+v: the host ran %q", step, m.ran)
 		}
+		if want := cmp.Or(step.options, "enable-chassis-as-gw"); published != want {
+			t.Errorf("%+v: the chassis has %q", step, published)
+		}
+	}
+}
+
+// TestGatewayFollowsUplink moves a gateway away from a host that has lost its carrier, or is locked.
+func TestGatewayFollowsUplink(t *testing.T) {
+	for published, want := range map[string]bool{
+		"enable-chassis-as-gw":               false,
+		"enable-chassis-as-gw,roost-cut=lan": true,
+		"enable-chassis-as-gw,roost-leaving": true,
+	} {
 		ovn := &responder{outputs: map[string]string{"list Gateway_Chassis": northbound}}
 		owner := &Controller{Host: Host{Machine: ovn}}
 		moves, err := owner.placeGateways(t.Context(), map[string]string{"a": published})
 		const swap = "-- set Gateway_Chassis g2 priority=2 -- set Gateway_Chassis g1 priority=1"
 		swapped := strings.Contains(fmt.Sprint(ovn.ran), swap)
-		if err != nil || (moves["lrp-1"] == "b") != step.moves || swapped != step.moves {
-			t.Errorf("%+v: the control plane ran %q, and moved %v: %v", step, ovn.ran, moves, err)
+		if err != nil || (moves["lrp-1"] == "b") != want || swapped != want {
+			t.Errorf("%s: the control plane ran %q, and moved %v: %v", published, ovn.ran, moves, err)
 		}
 	}
 }

@@ -35,7 +35,7 @@ const (
 )
 
 // guests lists the running VMs, sorted by their display names.
-func (h *Host) guests() (list []guest, err error) {
+func (h *Compute) guests() (list []guest, err error) {
 	files, _ := filepath.Glob(filepath.Join("/", h.Root, guestsDir, "*.xml")) // the pattern is well-formed
 	for _, file := range files {
 		text, err := os.ReadFile(file)
@@ -54,7 +54,7 @@ func (h *Host) guests() (list []guest, err error) {
 }
 
 // hasGuests reports whether VMs may be running.
-func (h *Host) hasGuests() bool {
+func (h *Compute) hasGuests() bool {
 	running, err := h.guests()
 	return err != nil || len(running) > 0
 }

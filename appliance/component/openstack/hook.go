@@ -41,10 +41,10 @@ const (
 	arrivalExpiry = 20 * time.Second
 )
 
-func (p plan) hookFile() component.File {
+func hookFile(p *plan) component.File {
 	starts := `migrate | prepare) exec /usr/bin/roostd vm-hook "$2" ;;`
 	if p.cephGeneration > 0 { // libvirt uses the XML that the hook prints for these operations; see ceph_user.go
-		rename := `sed -E "s/` + diskAuth.String() + "/" + p.currentAuth() + `/g"`
+		rename := `sed -E "s/` + diskAuth.String() + "/" + currentAuth(p) + `/g"`
 		starts = lines("migrate) xml=$("+rename+")",
 			`  printf %s "$xml" | /usr/bin/roostd vm-hook migrate && printf %s "$xml" ;;`,
 			"restore) exec "+rename+" ;;") + "prepare) exec /usr/bin/roostd vm-hook prepare ;;"
@@ -200,8 +200,8 @@ func (h *Compute) noteArrival(id string, arriving bool) (before bool) {
 }
 
 // isShared reports whether another host could run a VM from the same disks.
-func (h *Host) isShared(d *definition) bool {
-	return len(d.images()) > 0 && h.placement().Cloud.HasCeph()
+func (h *Compute) isShared(d *definition) bool {
+	return len(d.images()) > 0 && h.currentPlacement().Cloud.HasCeph()
 }
 
 // take makes this host a holder of a VM, or returns why the VM must not start now.
@@ -277,7 +277,7 @@ func (h *Compute) sendClaim(ctx context.Context, c api.Claim) (own []string, err
 }
 
 // held returns the IDs of the VMs that are starting or running. It reads them in that order, so that it misses none.
-func (h *Host) held() (ids []string, err error) {
+func (h *Compute) held() (ids []string, err error) {
 	files, _ := filepath.Glob(filepath.Join("/", h.Root, startingDir, "*")) // the pattern is well-formed
 	for _, file := range files {
 		id, readErr := os.ReadFile(file)

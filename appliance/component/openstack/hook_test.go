@@ -39,7 +39,7 @@ func FuzzDefinition(f *testing.F) {
 // TestHookSocket passes libvirt's calls through the socket.
 func TestHookSocket(t *testing.T) {
 	site := newLedger("a", "b")
-	site.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
+	commit(site, "b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
 	f, h := newFakeHypervisor(t, site)
 	listener, err := h.listenForHook()
 	if err != nil {
@@ -62,7 +62,7 @@ func TestHookSocket(t *testing.T) {
 
 func TestHookWaits(t *testing.T) {
 	elsewhere := func(f *fakeHypervisor, _ *Compute) {
-		f.site.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
+		commit(f.site, "b", api.Claim{BootID: "1", Serial: 1, Start: "web"})
 	}
 	for name, test := range map[string]struct {
 		prepare func(*fakeHypervisor, *Compute)

@@ -12,6 +12,7 @@ import (
 // hypervisor has all inputs for rendering the files of a compute host.
 type hypervisor struct {
 	*plan
+	*deviceSet
 	reserved       int    // MiB of memory that are not available to VMs
 	space          int    // MiB of the state partition that are not available for VM disks
 	cpus           string // CPUs that VMs share; empty: all, unless some are dedicated
@@ -21,6 +22,14 @@ type hypervisor struct {
 	cephClient     bool   // the host has no daemon of Ceph, whose component would write /etc/ceph
 
 	libvirtKeys [3]string // contents of its [peerFiles]
+}
+
+// fullHypervisor returns a hypervisor with all optional parts.
+func fullHypervisor() hypervisor {
+	return hypervisor{plan: fullPlan(), sharedDisks: true, deviceSet: &deviceSet{
+		devices:   spec.Devices{{For: spec.ForVMs, Physical: "any"}},
+		functions: []Function{{Device: spec.Device{For: spec.ForSwitch}}},
+	}}
 }
 
 // Units of a compute host.

@@ -18,7 +18,7 @@ const metadataScriptPath = runDir + "/metadata_agent.py"
 
 // files returns the configuration and units of a compute host, except the CA certificate.
 func (p hypervisor) files() []component.File {
-	list := append([]component.File{p.compute(), p.metadata(), p.hookFile(), {
+	list := append([]component.File{p.compute(), p.metadata(), hookFile(p.plan), {
 		Path: graceFile, Mode: 0o644, Text: lines(p.spec.Grace().String()),
 	}, {
 		Path: metadataScriptPath, Mode: 0o644, Text: metadataScript,
@@ -56,7 +56,7 @@ func (p hypervisor) libvirtFiles() (list []component.File) {
 		daemon += lines(`listen_tls = 1`, `listen_addr = "`+p.address+`"`, `cert_file = "/`+names[0]+`"`,
 			`key_file = "/`+names[1]+`"`, `ca_file = "/`+names[2]+`"`,
 			`host_uuid_source = "machine-id"`) // some boards share their SMBIOS UUID
-		daemon += p.allowedNames()
+		daemon += allowedNames(p.plan)
 		qemu += lines(`default_tls_x509_cert_dir = "`+qemuPKI+`"`, `default_tls_x509_verify = 1`, `vnc_tls = 1`,
 			`vnc_tls_x509_verify = 1`, `migrate_tls_force = 1`)
 	}
@@ -93,14 +93,14 @@ func (p hypervisor) driver() section {
 // transportURL returns the URL at which this host reaches the message queue.
 func (p hypervisor) transportURL() string {
 	if p.cloud != nil {
-		return p.queue(relayedQueue)
+		return p.queueURL(relayedQueue)
 	}
-	return p.queue(localQueue)
+	return p.queueURL(localQueue)
 }
 
 // compute returns nova-compute's configuration.
 func (p hypervisor) compute() component.File {
-	listen, console, reserved := p.consoleAddress(), p.consoleAddress(), p.space
+	listen, console, reserved := consoleAddress(p.plan), consoleAddress(p.plan), p.space
 	if p.sharedDisks {
 		reserved = 0
 	}

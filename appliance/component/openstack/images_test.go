@@ -105,7 +105,8 @@ func TestFileStoreEndsWithItsImages(t *testing.T) {
 	}
 	for _, want := range []string{"local:file,ceph:rbd", "ceph:rbd"} {
 		err := b.loadCephAccess(t.Context())
-		if text := settings("", b.imageStores()...).Text; err != nil || !strings.Contains(text, "backends = "+want) {
+		if text := settings("", controlPlane{&b.plan}.imageStores()...).Text; err != nil ||
+			!strings.Contains(text, "backends = "+want) {
 			t.Errorf("got %v, %s; want %s", err, text, want)
 		}
 		os.Remove(file)

@@ -14,7 +14,7 @@ import (
 // neither if the source is lost, and then cannot evacuate the VM.
 
 // removeLeftovers removes both as the user nova, because neutron allows only services to delete a binding.
-func (b *reconciler) removeLeftovers(ctx context.Context, s server) error {
+func (b *controlReconciler) removeLeftovers(ctx context.Context, s server) error {
 	service, err := b.openSession(ctx, "nova", "service")
 	if err != nil {
 		return err

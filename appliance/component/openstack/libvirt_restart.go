@@ -58,7 +58,7 @@ func (h *Compute) delaysLibvirt(ctx context.Context, b *computeReconciler) bool 
 }
 
 // hasBusyGuests reports whether libvirt is known to be starting or migrating a VM.
-func (h *Host) hasBusyGuests() bool {
+func (h *Compute) hasBusyGuests() bool {
 	held, heldErr := h.held()
 	running, err := h.guests()
 	if heldErr != nil || err != nil {

@@ -22,9 +22,9 @@ import (
 const localVM, localID = "00000000-0000-0000-0000-000000000001", localVM + "/instance-1"
 
 // qemuMachine runs QEMU's tools, and the scripts of transient units for the user root.
-type qemuMachine struct{ Machine }
+type qemuMachine struct{ machine }
 
-func (qemuMachine) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
+func (*qemuMachine) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	if program == "systemd-run" {
 		program, args = "sh", slices.Clone(args[slices.Index(args, "/bin/sh")+1:])
 		for i := 2; i < len(args); i += 3 {
@@ -39,7 +39,7 @@ func newLocalDisks(t *testing.T) (LocalDisks, string) {
 	if _, err := exec.LookPath("qemu-nbd"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs qemu-utils, and root to change owners")
 	}
-	h := &Compute{Host: Host{Root: t.TempDir(), Machine: qemuMachine{}}}
+	h := &Compute{Host: Host{Root: t.TempDir(), Machine: &qemuMachine{}}}
 	dir := filepath.Join(h.Root, instancesDir, localVM)
 	shell(t, h.Root, `mkdir -p `+dir+" "+nvramDir+`; printf variables >`+nvramFile("instance-1")+`; cd `+dir+`
 		printf image >../base; truncate -s 1M ../base
@@ -63,7 +63,7 @@ func TestLocalDisksAreRestoredOnBlankHost(t *testing.T) {
 	if err := from.Read(t.Context(), localID, &sparse.Writer{To: &stream}); err != nil || stream.Len() > 7<<20 {
 		t.Fatalf("the stream has %d bytes: %v", stream.Len(), err)
 	}
-	to := LocalDisks{&Compute{Host: Host{Root: t.TempDir(), Machine: qemuMachine{}}}}
+	to := LocalDisks{&Compute{Host: Host{Root: t.TempDir(), Machine: &qemuMachine{}}}}
 	err := to.Write(t.Context(), localID, 0, bytes.NewReader(stream.Bytes()[:stream.Len()-1]))
 	if _, missing := to.Size(t.Context(), localID); !errors.Is(err, sparse.ErrInterrupted) || !os.IsNotExist(missing) {
 		t.Fatalf("a truncated stream: got %v, and then %v", err, missing)
@@ -136,15 +136,19 @@ func TestVMStartsDuringRestore(t *testing.T) {
 }
 
 func TestImageFiles(t *testing.T) {
-	l, _ := newLocalDisks(t)
-	images, stream := ImageFiles{&l.Compute.Host}, &bytes.Buffer{}
-	shell(t, l.Compute.Root, "mkdir -p ."+imagesDir+"; seq 999999 | tee saved >."+imagesDir+"/"+localVM)
-	err := images.Read(t.Context(), localVM, &sparse.Writer{To: stream})
-	shell(t, l.Compute.Root, "rm -r ."+imagesDir)
-	if err := errors.Join(err, images.Write(t.Context(), localVM, 0, stream)); err != nil {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root to change owners")
+	}
+	const id = "0b9c6f1e-52a7-4d38-9e41-7f2a8c5d3b60"
+	h := &Host{Root: t.TempDir(), Machine: &qemuMachine{}}
+	images, stream := ImageFiles{h}, &bytes.Buffer{}
+	shell(t, h.Root, "mkdir -p ."+imagesDir+"; seq 999999 | tee saved >."+imagesDir+"/"+id)
+	err := images.Read(t.Context(), id, &sparse.Writer{To: stream})
+	shell(t, h.Root, "rm -r ."+imagesDir)
+	if err := errors.Join(err, images.Write(t.Context(), id, 0, stream)); err != nil {
 		t.Fatal(err)
 	}
-	if shell(t, l.Compute.Root, "cmp saved ."+imagesDir+"/"+localVM); images.Write(t.Context(), "../x", 0, nil) == nil {
+	if shell(t, h.Root, "cmp saved ."+imagesDir+"/"+id); images.Write(t.Context(), "../x", 0, nil) == nil {
 		t.Error("a path is accepted as an ID")
 	}
 }

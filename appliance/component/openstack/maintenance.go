@@ -1,7 +1,7 @@
 package openstack
 
 import (
-	_ "embed" // of a script
+	_ "embed"
 	"strings"
 )
 
@@ -19,7 +19,7 @@ func maintenanceUnitOf(user string) string { return "openstack-" + user + "-upke
 
 // maintenance returns the service that does this work 15 minutes after each start, and then weekly. Soft-deleted rows
 // are kept for 30 days. Nothing waits for it: failures are logged to the journal and retried.
-func (p plan) maintenance(user string) service {
+func (p controlPlane) maintenance(user string) service {
 	manage := "/usr/bin/" + user + "-manage --config-file=%d/" + user + ".conf db "
 	work := []string{"sleep 15m", "while :", "do " + manage + "online_data_migrations"}
 	switch user {

@@ -35,7 +35,7 @@ func TestUpkeep(t *testing.T) {
 		if err := os.RemoveAll(called); err != nil {
 			t.Fatal(err)
 		}
-		u := fullPlan().maintenance(user)
+		u := fullControlPlane().maintenance(user)
 		script := strings.Trim(u.exec[2], "'")
 		script = strings.NewReplacer("$$", "$", "%%", "%", "%d", "/keys", "/usr/bin/"+user+"-manage",
 			filepath.Join(dir, "manage"),
@@ -70,7 +70,7 @@ func TestUpkeep(t *testing.T) {
 // TestNovaServesTwo holds that nova's API answers while one of its requests waits for a hypervisor.
 func TestNovaServesTwo(t *testing.T) {
 	for _, x := range allProjects() {
-		line := strings.Join((plan{}).api(x).exec, " ")
+		line := strings.Join(controlPlane{&plan{}}.api(x).exec, " ")
 		if strings.Contains(line, "--processes 1 --threads 1 ") && x.name != "nova-metadata" {
 			t.Errorf("%s serves one request at a time: %s", x.name, line)
 		}

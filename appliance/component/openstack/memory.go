@@ -27,11 +27,11 @@ func Offered(h *api.Host, p *api.Placement, c *spec.Config, storage int64) int {
 // withOverhead adds the overhead to the MiB that this host reserves for the platform and for pods.
 func (h *Compute) withOverhead(c *spec.Config, reserved int) (int, error) {
 	total, err := h.Machine.Memory()
-	return reserved + memoryOverhead(c, h.placement(), int(total>>20)-reserved, h.mayRunControlPlane()), err
+	return reserved + memoryOverhead(c, h.currentPlacement(), int(total>>20)-reserved, h.mayRunControlPlane()), err
 }
 
 func (h *Compute) mayRunControlPlane() bool {
-	return h.RunsControlPlane && h.has((*Controller)(nil).Name())
+	return h.RunsControlPlane && h.hasPart(controllerPart)
 }
 
 // findOvercommitted detects VMs that have taken the memory of the overhead, whether or not that is withheld.
@@ -66,7 +66,7 @@ func (h *Compute) findOvercommitted(ctx context.Context, c *spec.Config, f *comp
 // measureLoad records the VMs of this host while a reserve of memory waits for room. It raises no alarm.
 func (h *Compute) measureLoad(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
 	var load *api.HypervisorLoad
-	if p := h.placement(); !p.AutoOSDMemory || !p.AutoMemoryOverhead {
+	if p := h.currentPlacement(); !p.AutoOSDMemory || !p.AutoMemoryOverhead {
 		load, err = h.readLoad(ctx, c)
 	}
 	h.load.Store(load)

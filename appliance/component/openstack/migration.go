@@ -28,9 +28,9 @@ func (b *controlReconciler) withDatabase(f func(context.Context, Database) error
 	}
 }
 
-// synced returns the schemas that this schema's sync migrates. Nova's sync first migrates cell0, which holds instances
-// that could not be scheduled.
-func (s schema) synced() []string {
+// isSynced returns the schemas that this schema's sync migrates. Nova's sync first migrates cell0, which holds
+// instances that could not be scheduled.
+func isSynced(s schema) []string {
 	if s.name == "nova" {
 		return []string{"nova_cell0", "nova"}
 	}
@@ -48,7 +48,7 @@ func (b *controlReconciler) hasSchema(s schema) func(context.Context) error {
 		if err != nil {
 			return err
 		}
-		for _, name := range s.synced() {
+		for _, name := range isSynced(s) {
 			if slices.Contains(incomplete, name) {
 				return fmt.Errorf("the first migration of database %s has not finished yet", name)
 			}
@@ -73,7 +73,7 @@ func (b *controlReconciler) migrateSchema(s schema) func(context.Context) error 
 		if err != nil {
 			return err
 		}
-		for _, name := range s.synced() {
+		for _, name := range isSynced(s) {
 			if !slices.Contains(incomplete, name) || hasRevision(ctx, db, name, want) == nil {
 				continue
 			}
@@ -89,7 +89,7 @@ func (b *controlReconciler) migrateSchema(s schema) func(context.Context) error 
 		if err := b.Machine.RunUnit(ctx, syncOf(s)); err != nil {
 			return err
 		}
-		for _, name := range s.synced() {
+		for _, name := range isSynced(s) {
 			if err := hasRevision(ctx, db, name, want); err != nil {
 				return err
 			}
@@ -102,8 +102,8 @@ func (b *controlReconciler) migrateSchema(s schema) func(context.Context) error 
 }
 
 func (b *controlReconciler) headsOf(dir string) ([]string, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.controller.mu.Lock()
+	defer b.controller.mu.Unlock()
 	if list, ok := b.controller.heads[dir]; ok {
 		return list, nil
 	}
@@ -148,10 +148,6 @@ func (b *controlReconciler) hasAdministrator(ctx context.Context) error {
 }
 
 // fullPlan returns a plan with all optional parts.
-func fullPlan() plan {
-	return plan{
-		spec: spec.OpenStack{SRIOV: true}, ceph: &cephAccess{}, cloud: &api.Cloud{},
-		devices:   spec.Devices{{For: spec.ForVMs, Physical: "any"}},
-		functions: []Function{{Device: spec.Device{For: spec.ForSwitch}}},
-	}
+func fullPlan() *plan {
+	return &plan{spec: spec.OpenStack{SRIOV: true}, ceph: &cephAccess{}, cloud: &api.Cloud{}}
 }

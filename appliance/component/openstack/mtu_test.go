@@ -28,7 +28,7 @@ func TestMTUs(t *testing.T) {
 		if err := json.Unmarshal([]byte("{"+config+"}"), &c); err != nil {
 			t.Fatal(err)
 		}
-		general, ml2 := plan{spec: *c.OpenStack, mtus: mtusOf(&c)}.neutron()
+		general, ml2 := controlPlane{&plan{spec: *c.OpenStack, mtus: mtusOf(&c)}}.neutron()
 		text, values := settings("", general, ml2).Text, strings.Split(want, " ")
 		for i, key := range []string{"global_physnet_mtu", "path_mtu", "physical_network_mtus"} {
 			if line := key + " = " + values[i] + "\n"; !strings.Contains(text, line) {

@@ -44,7 +44,7 @@ type fakeNova struct {
 
 func newFakeNova(free ...int) *fakeNova {
 	n := &fakeNova{service: computeService{ID: "s", Status: "enabled"}, disks: map[string]int{}, now: time.Unix(1e9, 0)}
-	n.running, n.placement = map[string]time.Time{unitCompute: n.now}, placement()
+	n.running, n.placement = map[string]time.Time{unitOf("nova-compute"): n.now}, placement()
 	n.placement.Cloud, n.nodes = &api.Cloud{Ceph: true}, nodesWith(free...)
 	return n
 }
@@ -168,8 +168,8 @@ func (n *fakeNova) attach(t *testing.T, h *Host, name string) {
 }
 
 // writeFile creates a file below a host's root.
-func writeFile(t *testing.T, h *Host, name, text string) {
-	path := filepath.Join(h.Root, name)
+func writeFile(t *testing.T, root, name, text string) {
+	path := filepath.Join(root, name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o600)); err != nil {
 		t.Fatal(err)
 	}
@@ -177,6 +177,6 @@ func writeFile(t *testing.T, h *Host, name, text string) {
 
 // runGuest makes libvirt's state of a VM with one disk, whose type is network or file.
 func runGuest(t *testing.T, h *Host, name, disk string) {
-	writeFile(t, h, guestsDir+"/"+name+".xml", fmt.Sprintf("<domstatus><domain><name>%s</name><uuid>%[1]s</uuid>"+
+	writeFile(t, h.Root, guestsDir+"/"+name+".xml", fmt.Sprintf("<domstatus><domain><name>%s</name><uuid>%[1]s</uuid>"+
 		"<devices><disk type='%s'/></devices></domain></domstatus>", name, disk))
 }

@@ -65,7 +65,7 @@ func (h *Compute) copyNVRAM(ctx context.Context, _ *spec.Config) error {
 	if err != nil {
 		return err
 	}
-	shared := h.placement().Cloud.HasCeph()
+	shared := h.currentPlacement().Cloud.HasCeph()
 	for _, g := range running {
 		var failure error
 		for _, n := range g.firmware.nvram() {

@@ -101,14 +101,14 @@ func newUEFIHost(t *testing.T, name string, images map[string][]byte) uefiHost {
 func (h uefiHost) set(content string) {
 	h.pool.now = h.pool.now.Add(time.Second)
 	for file, end := range nvramFiles {
-		writeFile(h.t, &h.Host, file, content+end)
+		writeFile(h.t, h.Root, file, content+end)
 		noError(h.t, os.Chtimes(filepath.Join(h.Root, file), h.pool.now, h.pool.now))
 	}
 }
 
 // poll runs the watcher while the domain has a state.
 func (h uefiHost) poll(state, job string) error {
-	writeFile(h.t, &h.Host, guestsDir+"/web.xml",
+	writeFile(h.t, h.Root, guestsDir+"/web.xml",
 		"<domstatus state='"+state+"'><job async='"+job+"'/>"+uefiXML()+"</domstatus>")
 	return h.copyNVRAM(h.t.Context(), nil)
 }
@@ -205,7 +205,7 @@ func TestNVRAMOfStoppedVM(t *testing.T) {
 	for _, name := range []string{"last", "earlier"} {
 		h := newUEFIHost(t, name, images)
 		h.set(name)
-		writeFile(t, &h.Host, definitionsDir+"/web.xml", uefiXML())
+		writeFile(t, h.Root, definitionsDir+"/web.xml", uefiXML())
 		noError(t, h.copyNVRAM(t.Context(), nil))
 		newUEFIHost(t, "next", images).startsWith("last", "cold migration")
 	}

@@ -80,14 +80,14 @@ func (b *computeReconciler) admission(ctx context.Context) error {
 // migrationsHaveEnded returns nil unless a start of nova-compute would lose track of a live migration. libvirt would
 // complete that alone, so one that nova-compute has left behind is aborted.
 func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *novaClient) error {
-	running, err := b.guests()
+	running, err := b.agent.guests()
 	state, stateErr := b.Machine.UnitState(ctx, unitCompute)
 	if err := errors.Join(err, stateErr); err != nil {
 		return err
 	}
 	for _, g := range running {
 		if g.job == jobOutgoing && state != "active" {
-			_, _ = b.virsh(ctx, "", "domjobabort", g.id) // it fails if the migration has just ended
+			_, _ = b.agent.virsh(ctx, "", "domjobabort", g.id) // it fails if the migration has just ended
 		}
 		if g.job == jobOutgoing || g.job == jobIncoming && state == "active" {
 			return fmt.Errorf("VM %s is migrating", g.name)
@@ -96,7 +96,7 @@ func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *novaClie
 	if state != "active" {
 		return nil
 	}
-	left, err := c.finishing(ctx, b.node)
+	left, err := finishingMigrations(ctx, c, b.node)
 	if len(left) > 0 {
 		return errors.New(left[0])
 	}
@@ -107,7 +107,7 @@ func (b *computeReconciler) migrationsHaveEnded(ctx context.Context, c *novaClie
 func (b *computeReconciler) claim(ctx context.Context, c *novaClient, free func(server) error) error {
 	servers, serversErr := c.servers(ctx, b.node)
 	nodes, nodesErr := c.nodes(ctx)
-	running, err := b.guests()
+	running, err := b.agent.guests()
 	if err := errors.Join(serversErr, nodesErr, err); err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (h *Compute) compareWithNova(ctx context.Context, config *spec.Config) erro
 		switch {
 		case isNotFound(failure) && !h.roster()[g.id].Unverified: // it is not nova's, or nova-compute removes it
 			continue
-		case failure == nil && s.Host != h.Node && c.mustYield(ctx, s):
+		case failure == nil && s.Host != h.Node && mustYield(ctx, c, s):
 			// Nova refuses to evacuate a VM to a host that has its domain. This fails for one that is transient.
 			_, _ = h.virsh(ctx, "", "undefine", "--keep-nvram", g.id)
 			fallthrough
@@ -205,14 +205,14 @@ func (h *Compute) destroyStray(ctx context.Context, g guest) error {
 
 // mustYield reports whether a VM that nova has on another host is about to start there or elsewhere. It has arrived
 // here by a migration or an evacuation that nova will never complete.
-func (c *novaClient) mustYield(ctx context.Context, s server) bool {
+func mustYield(ctx context.Context, c *novaClient, s server) bool {
 	starts := []string{"rebooting_hard", "reboot_pending_hard", "reboot_started_hard", "powering-on"}
-	return s.Host != "" && (slices.Contains(starts, s.Task) || c.isStray(ctx, s))
+	return s.Host != "" && (slices.Contains(starts, s.Task) || isStray(ctx, c, s))
 }
 
 // isStray reports whether a VM's host is down, and the VM is not arriving from there. An evacuation records the new
 // host last, so the VM is read again after the evacuations.
-func (c *novaClient) isStray(ctx context.Context, s server) bool {
+func isStray(ctx context.Context, c *novaClient, s server) bool {
 	service, err := c.computeService(ctx, s.Host)
 	if err != nil || service == nil || service.State != "down" {
 		return false

@@ -57,7 +57,7 @@ func (p plan) peerNames() []string {
 }
 
 // allowedNames returns the line of libvirtd.conf with the peers, or "".
-func (p plan) allowedNames() string {
+func allowedNames(p *plan) string {
 	names := p.peerNames()
 	if names == nil {
 		return ""
@@ -68,7 +68,7 @@ func (p plan) allowedNames() string {
 	return lines("tls_allowed_dn_list = [" + strings.Join(names, ", ") + "]")
 }
 
-func (p plan) relayPeers() component.File {
+func relayPeers(p *plan) component.File {
 	text, _ := json.Marshal(p.peerNames()) // only strings
 	return component.File{Path: peersFile, Mode: 0o644, Text: string(text) + "\n"}
 }

@@ -30,11 +30,6 @@ type plan struct {
 	cloud  *api.Cloud // nil: all of OpenStack is on this host
 	owner  string     // address of the control plane's host; empty if that is this one
 	volume bool       // the control plane runs in its service group
-
-	// Only a hypervisor has these, and only its steps have functions and dpdk.
-	devices   spec.Devices
-	functions []Function // of its VMs and its switch
-	dpdk      *dpdk      // nil: Open vSwitch does not use DPDK in this boot
 }
 
 // Paths on the machine, relative to its root.
@@ -125,7 +120,7 @@ func (p plan) endpoint() string {
 }
 
 // serviceHost returns the host that the services of the control plane register as.
-func (p plan) serviceHost() string {
+func (p controlPlane) serviceHost() string {
 	if p.volume {
 		return siteHost
 	}

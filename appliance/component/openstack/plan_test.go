@@ -98,9 +98,9 @@ func TestIssue(t *testing.T) {
 	}
 	out, err := a.Issue(have, component.Requester{Role: "reader", Account: &api.Account{User: "bob-1"},
 		Placement: placement()}, &api.CredentialRequest{}, time.Now())
-	host := plan{secrets: map[string]string{credentialKeys()[0]: string(have[credentialKeys()[0]])}}
-	if err != nil || len(out.Secrets) != 1 || string(out.Secrets["user.bob-1"]) != host.password("bob-1") ||
-		host.password("bob-1") == host.password("bob-2") {
+	stored := map[string]string{credentialKeys()[0]: string(have[credentialKeys()[0]])}
+	if err != nil || len(out.Secrets) != 1 || string(out.Secrets["user.bob-1"]) != passwordOf(stored, "bob-1") ||
+		passwordOf(stored, "bob-1") == passwordOf(stored, "bob-2") {
 		t.Errorf("a reader does not get only the password that the controller sets for them: %v", err)
 	}
 }
@@ -120,7 +120,7 @@ func TestSecrets(t *testing.T) {
 		secrets[user] = p.ceph.Keys[user]
 	}
 	found := map[string]bool{}
-	for _, f := range p.files() {
+	for _, f := range (controlPlane{&p}).files() {
 		for name, secret := range secrets {
 			if !strings.Contains(f.Text, secret) {
 				continue
@@ -145,7 +145,7 @@ func TestPolicies(t *testing.T) {
 	p := plan{spec: spec.OpenStack{}.Defaults(), node: "controller-0", address: "10.0.0.2",
 		secrets: map[string]string{}}
 	files := map[string]string{}
-	for _, f := range p.files() {
+	for _, f := range (controlPlane{&p}).files() {
 		files[filepath.Base(f.Path)] = f.Text
 	}
 	for _, name := range []string{"cinder.conf", "glance-api.conf", "keystone.conf", "neutron.conf",
@@ -168,7 +168,7 @@ func TestUnits(t *testing.T) {
 func checkUnits(t *testing.T, p plan) {
 	t.Helper()
 	there := map[string]int{caFile: 1, keyDir + "/server.crt": 1, keyDir + "/server.key": 1}
-	for _, f := range p.files() {
+	for _, f := range (controlPlane{&p}).files() {
 		there[f.Path]++
 	}
 	for path, n := range there {
@@ -176,7 +176,7 @@ func checkUnits(t *testing.T, p plan) {
 			t.Errorf("/%s is written %d times", path, n)
 		}
 	}
-	for _, u := range p.units() {
+	for _, u := range (controlPlane{&p}).units() {
 		for _, path := range u.unit().Inputs() {
 			if there[path] == 0 {
 				t.Errorf("%s reads /%s, which nobody writes", u.name, path)
@@ -352,7 +352,8 @@ func TestCutDatabase(t *testing.T) {
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		first := strings.Fields(strings.ReplaceAll(strings.Join((plan{}).ovsdb(unitNorth, "nb").before[0], " "),
+		first := strings.Fields(strings.ReplaceAll(strings.Join(controlPlane{&plan{}}.ovsdb(unitNorth, "nb").before[0],
+			" "),
 			"/var/lib/ovn", dir))
 		out, err := exec.Command(strings.TrimPrefix(first[0], "-"), first[1:]...).CombinedOutput()
 		if _, gone := os.Stat(file); err != nil || (gone == nil) != stays {

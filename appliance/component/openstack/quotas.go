@@ -71,7 +71,7 @@ func (c *configurator) tenant(ctx context.Context, name string, desired map[stri
 	if err != nil {
 		return err
 	}
-	for user, role := range c.plan.sharedUsers() {
+	for user, role := range sharedUsers(c.plan) {
 		if err := c.user(ctx, identity, user, id, role); err != nil {
 			return err
 		}

@@ -15,7 +15,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -24,6 +23,9 @@ import (
 	"roost/appliance/spec"
 	"roost/images"
 )
+
+// controllerPart is the component of the release that has the control plane.
+const controllerPart = "openstack-controller"
 
 // Machine is the host interface that OpenStack needs; linux.Machine implements it.
 type Machine interface {
@@ -58,14 +60,11 @@ type Host struct {
 	// inspect replaces the queries of the message broker; nil outside of tests.
 	inspect func(queues []string) ([]backlog, error)
 
-	mu       sync.Mutex // guards the fields below
-	throttle component.Throttle
+	throttle component.Throttle // results of the checks that are expensive for the services
+	sessions session.Cache
 
+	mu        sync.Mutex           // guards responded
 	responded map[string]time.Time // time of the last response of each API
-
-	sessions   session.Cache
-	sanRenewal component.SANRenewal
-	wasUp      atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
 }
 
 // advertisedAddress returns the address at which others reach this host.
@@ -77,21 +76,21 @@ func (h *Host) advertisedAddress(c *spec.Config) (string, error) {
 	return address.String(), nil
 }
 
-func (h *Host) placement() *api.Placement {
+func (h *Host) currentPlacement() *api.Placement {
 	if h.Placement == nil {
 		return &api.Placement{}
 	}
 	return h.Placement()
 }
 
-// has reports whether the running release has a component.
-func (h *Host) has(name string) bool {
+// hasPart reports whether the running release has a component.
+func (h *Host) hasPart(name string) bool {
 	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
 }
 
 // newPlan returns a plan without secrets.
 func (h *Host) newPlan(c *spec.Config) (p plan, err error) {
-	placement := h.placement()
+	placement := h.currentPlacement()
 	p = plan{spec: c.OpenStack.Defaults(), node: h.Node, dns: c.DNS, mtus: mtusOf(c), cloud: placement.Cloud}
 	p.accounts = placement.Accounts
 	p.generation = placement.Secrets.Generation(Name, api.SecretsSwitching)
@@ -301,8 +300,6 @@ func (b *reconciler) transport() (*http.Transport, error) {
 
 // forgetResponses discards the cached responses of the services, because their data has changed.
 func (h *Host) forgetResponses() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	h.sessions.Forget()
 	h.throttle.Reset()
 }

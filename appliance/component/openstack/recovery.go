@@ -15,8 +15,8 @@ import (
 const recoveredFile = "recovered"
 
 // awaitsData reports whether Ceph has started empty, and this host has yet to follow that.
-func (h *Host) awaitsData() bool {
-	emptied := h.placement().Emptied
+func (h *Compute) awaitsData() bool {
+	emptied := h.currentPlacement().Emptied
 	if emptied == 0 {
 		return false
 	}

@@ -11,7 +11,7 @@ import (
 func TestHypervisorAwaitsData(t *testing.T) {
 	site := newLedger("a")
 	f, h := newFakeHypervisor(t, site)
-	b := &computeReconciler{reconciler{Host: &h.Host}}
+	b := reconcilerOf(h, plan{})
 	noError(t, f.boot("web", "running", ""))
 	if noError(t, h.checkData(t.Context())); b.restoring() || !h.runs("web") {
 		t.Fatal("the host waits although Ceph has its data")
@@ -20,7 +20,7 @@ func TestHypervisorAwaitsData(t *testing.T) {
 	if err := h.checkData(t.Context()); !strings.Contains(fmt.Sprint(err), "restore --all") || h.runs("web") {
 		t.Errorf("without the data: %v, after %v", err, f.commands)
 	}
-	if site.commit("a", api.Claim{BootID: "1", Serial: 1 << 62, Start: "web"}).Refusal == "" || !b.restoring() {
+	if commit(site, "a", api.Claim{BootID: "1", Serial: 1 << 62, Start: "web"}).Refusal == "" || !b.restoring() {
 		t.Error("a VM may start without its data")
 	}
 	f.site = newLedger("a")

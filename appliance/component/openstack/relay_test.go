@@ -25,16 +25,18 @@ func hypervisorAt(address string) component.Requester {
 	return by
 }
 
-func siteSecrets(t *testing.T) (Authority, component.Secrets) {
-	a, have := Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
+// siteSecrets returns the secrets that an authority generates for a new site.
+func siteSecrets(t *testing.T, a component.Authority) component.Secrets {
+	have := component.Secrets{}
 	if _, err := a.EnsureSecrets(have, site(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	return a, have
+	return have
 }
 
 func TestIssueToHypervisor(t *testing.T) {
-	a, have := siteSecrets(t)
+	a := Authority{Signer: componenttest.NewSigner(t)}
+	have := siteSecrets(t, a)
 	_, request, _ := certificate.NewRequest()
 	issue := func(by component.Requester, name string) (*api.Credentials, error) {
 		return a.Issue(have, by, &api.CredentialRequest{Requests: map[string]string{name: request}}, time.Now())
@@ -61,7 +63,8 @@ func TestIssueToHypervisor(t *testing.T) {
 
 // TestRelay connects only the site's hypervisors, with a certificate for relays.
 func TestRelay(t *testing.T) {
-	a, have := siteSecrets(t)
+	a := Authority{Signer: componenttest.NewSigner(t)}
+	have := siteSecrets(t, a)
 	open := func(cert string, r Relay) *Relay {
 		key, request, _ := certificate.NewRequest()
 		out, err := a.Issue(have, hypervisorAt("127.0.0.1"),
@@ -69,13 +72,13 @@ func TestRelay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		h, files := &Host{Root: t.TempDir()}, peerFiles(certRelay)
+		dir, files := t.TempDir(), peerFiles(certRelay)
 		for name, text := range map[string]string{files[0]: out.Certificates[cert], files[1]: string(key),
 			files[2]: out.Authorities[certRelay], "routes": relayFile("", r).Text} {
-			writeFile(t, h, name, text)
+			writeFile(t, dir, name, text)
 		}
-		t.Setenv("CREDENTIALS_DIRECTORY", h.Root)
-		relay, err := OpenRelay(h.Root+"/routes", slog.New(slog.DiscardHandler))
+		t.Setenv("CREDENTIALS_DIRECTORY", dir)
+		relay, err := OpenRelay(dir+"/routes", slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -114,7 +117,7 @@ func TestRelay(t *testing.T) {
 		"replaced":                {certRelay, []api.CloudPeer{{Name: host.Name, Key: "sha256:ff", Reused: true}}, ""},
 		"release 0.4 leads":       {certRelay, nil, "AMQP"},
 	} {
-		if err := (plan{cloud: &api.Cloud{Peers: test.peers}}).relayPeers().Write(root); err != nil {
+		if err := relayPeers(&plan{cloud: &api.Cloud{Peers: test.peers}}).Write(root); err != nil {
 			t.Fatal(err)
 		}
 		client := open(test.cert, Relay{})
@@ -128,7 +131,7 @@ func TestRelay(t *testing.T) {
 	// The removal of a host ends its open connection.
 	echo := listen(func(conn net.Conn) { _, _ = io.Copy(conn, conn); conn.Close() })
 	owner = listen(func(conn net.Conn) { _ = server.forward(ctx, conn, echo) })
-	if err := (plan{cloud: &api.Cloud{Peers: present}}).relayPeers().Write(root); err != nil {
+	if err := relayPeers(&plan{cloud: &api.Cloud{Peers: present}}).Write(root); err != nil {
 		t.Fatal(err)
 	}
 	client := open(certRelay, Relay{})
@@ -140,7 +143,7 @@ func TestRelay(t *testing.T) {
 	if _, err := io.ReadFull(local, make([]byte, 1)); err != nil {
 		t.Fatal(err)
 	}
-	if err := (plan{cloud: &api.Cloud{Peers: []api.CloudPeer{}}}).relayPeers().Write(root); err != nil {
+	if err := relayPeers(&plan{cloud: &api.Cloud{Peers: []api.CloudPeer{}}}).Write(root); err != nil {
 		t.Fatal(err)
 	}
 	_ = local.SetReadDeadline(time.Now().Add(time.Minute)) // it fails only if the pipe is closed

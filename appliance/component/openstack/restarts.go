@@ -46,25 +46,16 @@ func predict(
 	if c.OpenStack == nil {
 		return out
 	}
-	p := plan{spec: c.OpenStack.Defaults(), node: h.Name, dns: c.DNS, mtus: mtusOf(c), devices: c.Devices}
+	p := plan{spec: c.OpenStack.Defaults(), node: h.Name, dns: c.DNS, mtus: mtusOf(c)}
 	if c.Ceph != nil {
 		p.ceph = &cephAccess{}
 	}
 	var parts []layout
 	if owner {
-		parts = append(parts, p)
+		parts = append(parts, predictControlPlane(&p))
 	}
 	if h.Personality.RunsWorkloads() {
-		for _, d := range c.Devices.For(spec.ForVMs) { // placeholders, like the CPUs
-			address := d.PCI + " " + strconv.Itoa(d.Functions)
-			p.functions = append(p.functions, Function{Device: d, Address: address, Netdev: d.PCI})
-		}
-		parts = append(parts, hypervisor{
-			plan: &p, reserved: reservedMemory(c, h.Memory, cephMemory(c, h.Memory)),
-			cpus: string(c.CPU.Machines) + " " + string(c.CPU.Platform) + " " +
-				c.OpenStack.MemoryOverhead + " " +
-				strconv.FormatBool(c.Kubernetes != nil), // placeholder for the values that the host derives
-		})
+		parts = append(parts, predictHypervisor(&p, c, h.Memory, cephMemory(c, h.Memory)))
 	}
 	for _, part := range parts {
 		out.Files = append(out.Files, part.files()...)
@@ -75,4 +66,22 @@ func predict(
 		}
 	}
 	return out
+}
+
+// predictControlPlane returns the units and files of the control plane for a plan.
+func predictControlPlane(p *plan) layout { return controlPlane{p} }
+
+// predictHypervisor returns the units and files of a hypervisor, of whose memory Ceph needs storage bytes. They have
+// placeholders for the values that only the host can derive, which change whenever those values would.
+func predictHypervisor(p *plan, c *spec.Config, memory, storage int64) layout {
+	set := &deviceSet{devices: c.Devices}
+	for _, d := range c.Devices.For(spec.ForVMs) {
+		address := d.PCI + " " + strconv.Itoa(d.Functions)
+		set.functions = append(set.functions, Function{Device: d, Address: address, Netdev: d.PCI})
+	}
+	return hypervisor{
+		plan: p, deviceSet: set, reserved: reservedMemory(c, memory, storage),
+		cpus: string(c.CPU.Machines) + " " + string(c.CPU.Platform) + " " + c.OpenStack.MemoryOverhead + " " +
+			strconv.FormatBool(c.Kubernetes != nil),
+	}
 }

@@ -2,7 +2,7 @@ package openstack
 
 import (
 	"context"
-	_ "embed" // of a script
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -54,12 +54,12 @@ func (b *controlReconciler) script(ctx context.Context, unit string, args ...str
 // stopServices stops the control plane, and forgets what it has responded.
 func (b *controlReconciler) stopServices(ctx context.Context) error {
 	var workers errgroup.Group // each takes seconds to stop
-	for _, u := range fullPlan().units() {
+	for _, u := range fullControlPlane().units() {
 		if !slices.Contains(vmDependencies(), u.name) {
 			workers.Go(func() error { return b.Machine.StopUnit(ctx, u.name) })
 		}
 	}
-	err := errors.Join(workers.Wait(), b.stopAll(ctx, fullPlan()))
+	err := errors.Join(workers.Wait(), b.stopAll(ctx, fullControlPlane()))
 	b.forgetResponses()
 	return err
 }
@@ -96,7 +96,7 @@ func (h *Controller) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, e
 
 // restoreStep returns the step that carries out the site's order to restore the databases.
 func (b *controlReconciler) restoreStep() component.Step {
-	h, order := b.controller, b.placement().Databases.Restore
+	h, order := b.controller, b.currentPlacement().Databases.Restore
 	check := func(context.Context) error {
 		m, err := b.marks()
 		if err == nil && order.Pending() && m.restored != order.ID && h.failedRestore().ID != order.ID {
@@ -109,7 +109,7 @@ func (b *controlReconciler) restoreStep() component.Step {
 		if err != nil {
 			return err
 		}
-		if order.From == api.FromSnapshot && m.series == b.series() || order.IfMissing && m.exists {
+		if order.From == api.FromSnapshot && m.series == b.controller.series() || order.IfMissing && m.exists {
 			return b.script(ctx, unitDatabases, "keep", order.ID)
 		}
 		dir, err := b.stage(ctx, order, m)
@@ -150,8 +150,8 @@ func (h *Controller) failedRestore() api.CloudRestore {
 // stage prepares the restored databases while the services keep running, and returns their directory.
 func (b *controlReconciler) stage(ctx context.Context, order api.CloudRestore, m marks) (string, error) {
 	if order.From == api.FromSnapshot {
-		if m.snapshot != b.series() {
-			return "", failedRestore{fmt.Errorf("the volume has no snapshot of OpenStack %s", b.series())}
+		if m.snapshot != b.controller.series() {
+			return "", failedRestore{fmt.Errorf("the volume has no snapshot of OpenStack %s", b.controller.series())}
 		}
 		return "before", nil
 	}
@@ -167,7 +167,7 @@ func (b *controlReconciler) stage(ctx context.Context, order api.CloudRestore, m
 	if err != nil {
 		return "", err
 	}
-	if err := b.script(ctx, unitDatabases, "load", string(b.series()), "/"+fetchedDump); err != nil {
+	if err := b.script(ctx, unitDatabases, "load", string(b.controller.series()), "/"+fetchedDump); err != nil {
 		return "", failedRestore{fmt.Errorf("cannot load the dump; see roost host logs %s --unit %s", b.node,
 			unitDatabases)}
 	}

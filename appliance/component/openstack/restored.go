@@ -27,8 +27,8 @@ const (
 // restoring reports whether the databases are being restored, or this host has yet to follow a restore of them or
 // of the data in Ceph.
 func (b *computeReconciler) restoring() bool {
-	d := b.placement().Databases
-	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(b.read(restoredFile)) || b.awaitsData()
+	d := b.currentPlacement().Databases
+	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(b.read(restoredFile)) || b.agent.awaitsData()
 }
 
 // restoreSteps returns the steps that precede nova-compute.
@@ -51,7 +51,7 @@ func (b *computeReconciler) restoreSteps(h *Compute) []component.Step {
 			if !b.restoring() {
 				return nil
 			}
-			d, emptied := b.placement().Databases, b.placement().Emptied
+			d, emptied := b.currentPlacement().Databases, b.currentPlacement().Emptied
 			if d.Restore.Pending() {
 				return errors.New("OpenStack's databases are being restored")
 			}
@@ -78,7 +78,7 @@ func (b *computeReconciler) restoreSteps(h *Compute) []component.Step {
 }
 
 func (b *computeReconciler) followRestore(ctx context.Context, c *novaClient) error {
-	domains, err := b.virsh(ctx, "", "list", "--all", "--uuid")
+	domains, err := b.agent.virsh(ctx, "", "list", "--all", "--uuid")
 	if err != nil {
 		return err
 	}
@@ -91,7 +91,7 @@ func (b *computeReconciler) followRestore(ctx context.Context, c *novaClient) er
 		if err != nil {
 			unknown = append(unknown, id)
 		}
-		definition, err := b.virsh(ctx, "", "dumpxml", id)
+		definition, err := b.agent.virsh(ctx, "", "dumpxml", id)
 		if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (b *computeReconciler) followRestore(ctx context.Context, c *novaClient) er
 			returned = append(returned, s.ID)
 		}
 		if !b.cloud.HasCeph() {
-			if err := b.replaceScratchDisks(ctx, s); err != nil {
+			if err := b.agent.replaceScratchDisks(ctx, s); err != nil {
 				return err
 			}
 		}
@@ -137,7 +137,7 @@ func (b *computeReconciler) returnedStep() component.Step {
 			case !slices.Contains(ids, s.ID) || s.Task != "":
 			case s.State == "error":
 				err = errors.Join(err, c.request(ctx, s, "reboot", object{"type": "HARD"}))
-			case s.State == "active" && !b.runs(s.ID):
+			case s.State == "active" && !b.agent.runs(s.ID):
 				return fmt.Errorf("VM %s is starting", s.Name)
 			}
 		}
@@ -149,7 +149,7 @@ func (b *computeReconciler) returnedStep() component.Step {
 }
 
 // runs reports whether a VM may be running on this host.
-func (h *Host) runs(id string) bool {
+func (h *Compute) runs(id string) bool {
 	list, err := h.guests()
 	return err != nil || slices.ContainsFunc(list, func(g guest) bool { return g.id == id })
 }
@@ -162,14 +162,14 @@ func (b *computeReconciler) allDisksAreFree(ctx context.Context, c *novaClient, 
 		if !strings.HasPrefix(image, s.ID+"_disk") && !slices.Contains(s.Volumes, struct{ ID string }{id}) {
 			continue
 		}
-		if open, err := b.isOpen(ctx, image); err != nil || open && !(isVolume && c.isShared(ctx, id)) {
+		if open, err := b.isOpen(ctx, image); err != nil || open && !(isVolume && isSharedServer(ctx, c, id)) {
 			return cmp.Or(err, errDiskOpen)
 		}
 	}
 	return err
 }
 
-func (c *novaClient) isShared(ctx context.Context, volume string) bool {
+func isSharedServer(ctx context.Context, c *novaClient, volume string) bool {
 	v, err := volumes.Get(ctx, c.Service("volumev3"), volume).Extract()
 	return err == nil && v.Multiattach
 }
@@ -187,7 +187,9 @@ func hasVolumes(definition string, s server) bool {
 // removeDomains shuts VMs down, and frees their names in libvirt. Nova gives the names of the unknown ones to new VMs,
 // which must not inherit their UEFI variables.
 func (b *computeReconciler) removeDomains(ctx context.Context, ids, unknown []string) error {
-	if err := b.shutDown(ctx, b.spec.Grace(), func(g guest) bool { return slices.Contains(ids, g.id) }); err != nil {
+	if err := b.agent.shutDown(ctx, b.spec.Grace(), func(g guest) bool {
+		return slices.Contains(ids, g.id)
+	}); err != nil {
 		return err
 	}
 	for _, id := range ids {
@@ -195,7 +197,7 @@ func (b *computeReconciler) removeDomains(ctx context.Context, ids, unknown []st
 		if slices.Contains(unknown, id) {
 			variables = "--nvram"
 		}
-		if _, err := b.virsh(ctx, "", "undefine", "--managed-save", variables, id); err != nil {
+		if _, err := b.agent.virsh(ctx, "", "undefine", "--managed-save", variables, id); err != nil {
 			return err
 		}
 	}

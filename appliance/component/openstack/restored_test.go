@@ -54,7 +54,7 @@ func TestHypervisorFollowsRestore(t *testing.T) {
 		runGuest(t, &h.Host, name, "network")
 	}
 	h.Machine = l
-	b := &computeReconciler{reconciler{Host: &h.Host, plan: plan{node: "a", ceph: &cephAccess{}}}}
+	b := reconcilerOf(h, plan{node: "a", ceph: &cephAccess{}})
 	c := &novaClient{Session: n.session}
 	if err := b.followRestore(t.Context(), c); err == nil || !strings.Contains(err.Error(), "VM left") {
 		t.Errorf("while another host runs one of its VMs: %v", err)

@@ -16,7 +16,7 @@ import (
 
 // resumeStep returns the step that starts these VMs, once after each start of libvirt's units.
 func (h *Compute) resumeStep(b *computeReconciler, p *hypervisor, c *spec.Config, running bool) component.Step {
-	converts := p.sharedDisks && !b.isConverted() // the definitions name the local files
+	converts := p.sharedDisks && !b.agent.isConverted() // the definitions name the local files
 	return component.Step{Name: "VMs", Limit: 10 * time.Minute, Check: func(ctx context.Context) error {
 		if h.hasResumed(ctx) {
 			return nil
@@ -64,7 +64,7 @@ func (h *Compute) resume(ctx context.Context, b *computeReconciler, c *spec.Conf
 			continue
 		}
 		d, err := h.definition(ctx, id)
-		if err != nil || d.needsNova() || d.Console.Address != b.consoleAddress() {
+		if err != nil || d.needsNova() || d.Console.Address != consoleAddress(&b.plan) {
 			continue
 		}
 		switch own, err := h.mayResume(ctx, b, d); {
@@ -116,7 +116,7 @@ func (h *Compute) listServers(ctx context.Context, c *spec.Config) ([]server, bo
 
 // consoleAddress returns the address at which QEMU serves the screens of VMs. Nova must rewrite a definition that has
 // another.
-func (p plan) consoleAddress() string {
+func consoleAddress(p *plan) string {
 	if p.cloud != nil {
 		return p.address
 	}

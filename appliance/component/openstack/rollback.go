@@ -27,7 +27,7 @@ type liveMigration struct {
 // rollBackMigrations rolls back, once each, the incomplete migrations whose VMs run on this host.
 func (h *Compute) rollBackMigrations(ctx context.Context, config *spec.Config) error {
 	running, err := h.guests()
-	if err != nil || len(running) == 0 || h.placement().Cloud == nil {
+	if err != nil || len(running) == 0 || h.currentPlacement().Cloud == nil {
 		return err
 	}
 	b, c, err := h.logIn(ctx, config)
@@ -42,7 +42,7 @@ func (h *Compute) rollBackMigrations(ctx context.Context, config *spec.Config) e
 		if !here || m.Status == "completed" || slices.Contains(h.vms.rolledBack, m.ID) {
 			continue
 		}
-		switch failure := c.rollBack(ctx, m, h.Node); {
+		switch failure := rollBack(ctx, c, m, h.Node); {
 		case failure == nil:
 			h.vms.rolledBack = append(h.vms.rolledBack, m.ID)
 		case err == nil || err == errUnsettled:
@@ -53,7 +53,7 @@ func (h *Compute) rollBackMigrations(ctx context.Context, config *spec.Config) e
 }
 
 // rollBack removes what a migration has left. It returns errUnsettled unless the VM is idle on the source.
-func (c *novaClient) rollBack(ctx context.Context, m liveMigration, source string) error {
+func rollBack(ctx context.Context, c *novaClient, m liveMigration, source string) error {
 	idle := func() (server, error) {
 		s, err := c.server(ctx, m.Server)
 		if err == nil && (s.Host != source || s.Task != "") {
@@ -66,8 +66,8 @@ func (c *novaClient) rollBack(ctx context.Context, m liveMigration, source strin
 		return err
 	}
 	bindings, bindingsErr := c.inactiveBindings(ctx, s)
-	held, heldErr := c.allocations(ctx, m.ID)
-	own, ownErr := c.allocations(ctx, s.ID)
+	held, heldErr := readAllocations(ctx, c, m.ID)
+	own, ownErr := readAllocations(ctx, c, s.ID)
 	if err := errors.Join(bindingsErr, heldErr, ownErr); err != nil {
 		return err
 	}
@@ -75,13 +75,13 @@ func (c *novaClient) rollBack(ctx context.Context, m liveMigration, source strin
 		return err
 	}
 	if slices.ContainsFunc(bindings, func(b binding) bool { return b.host == source }) {
-		return cmp.Or(c.activateBindings(ctx, bindings, source), errUnsettled) // the next round deletes the others
+		return cmp.Or(activateBindings(ctx, c, bindings, source), errUnsettled) // the next round deletes the others
 	}
-	return errors.Join(c.deleteBindings(ctx, bindings), c.returnAllocations(ctx, m, held, own),
+	return errors.Join(c.deleteBindings(ctx, bindings), returnAllocations(ctx, c, m, held, own),
 		c.removeUnusedAttachments(ctx, s))
 }
 
-func (c *novaClient) activateBindings(ctx context.Context, list []binding, host string) error {
+func activateBindings(ctx context.Context, c *novaClient, list []binding, host string) error {
 	network := c.Service("network")
 	for _, b := range list {
 		if b.host != host {
@@ -103,14 +103,14 @@ type allocations struct {
 	Generation *int           `json:"consumer_generation"` // nil if it has none
 }
 
-func (c *novaClient) placementAPI() *gophercloud.ServiceClient {
+func placementAPI(c *novaClient) *gophercloud.ServiceClient {
 	client := c.Service("placement")
 	client.Microversion = "1.28" // the first with generations of consumers
 	return client
 }
 
-func (c *novaClient) allocations(ctx context.Context, consumer string) (a allocations, err error) {
-	client := c.placementAPI()
+func readAllocations(ctx context.Context, c *novaClient, consumer string) (a allocations, err error) {
+	client := placementAPI(c)
 	if _, err := client.Get(ctx, client.ServiceURL("allocations", consumer), &a, nil); err != nil {
 		return a, fmt.Errorf("cannot read the allocations of %s: %w", consumer, err)
 	}
@@ -119,7 +119,7 @@ func (c *novaClient) allocations(ctx context.Context, consumer string) (a alloca
 
 // returnAllocations gives a VM the resources that its migration holds on the source, in place of those on the target.
 // A VM that has got others on the source since keeps those.
-func (c *novaClient) returnAllocations(ctx context.Context, m liveMigration, held, own allocations) error {
+func returnAllocations(ctx context.Context, c *novaClient, m liveMigration, held, own allocations) error {
 	if len(held.Providers) == 0 {
 		return nil
 	}
@@ -130,7 +130,7 @@ func (c *novaClient) returnAllocations(ctx context.Context, m liveMigration, hel
 		}
 	}
 	next.Generation, held.Providers = own.Generation, map[string]any{}
-	client := c.placementAPI()
+	client := placementAPI(c)
 	if _, err := client.Post(ctx, client.ServiceURL("allocations"), object{m.ID: held, m.Server: next}, nil,
 		&gophercloud.RequestOpts{OkCodes: []int{http.StatusNoContent}}); err != nil {
 		return fmt.Errorf("cannot return the allocations of migration %s: %w", m.ID, err)

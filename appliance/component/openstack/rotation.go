@@ -42,7 +42,7 @@ func (b *reconciler) keyStep(name string, check, apply func(context.Context) err
 }
 
 // userAttributes returns those of a user that gets its current password.
-func (p plan) userAttributes() map[string]any {
+func userAttributes(p plan) map[string]any {
 	if p.generation == 0 {
 		return nil
 	}
@@ -65,7 +65,7 @@ func (c *configurator) rotatePasswords(ctx context.Context) error {
 		if !managed || u.Name == administratorOf(c.plan.accounts) || u.Extra[generationField] == want {
 			continue
 		}
-		change := users.UpdateOpts{Password: c.plan.password(u.Name), Extra: c.plan.userAttributes()}
+		change := users.UpdateOpts{Password: c.plan.password(u.Name), Extra: userAttributes(c.plan)}
 		update := func() error { return users.Update(ctx, identity, u.ID, change).Err }
 		if err := c.ensure("the password of "+u.Name, update); err != nil {
 			return err

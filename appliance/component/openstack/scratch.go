@@ -2,7 +2,7 @@ package openstack
 
 import (
 	"context"
-	_ "embed" // of a script
+	_ "embed"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,7 +14,7 @@ var scratchScript string
 
 // replaceScratchDisks creates the missing local swap and ephemeral disks of a VM that boots from a volume. No backup
 // has them, and nova creates them only with the VM, which could not start on a new host.
-func (h *Host) replaceScratchDisks(ctx context.Context, s server) error {
+func (h *Compute) replaceScratchDisks(ctx context.Context, s server) error {
 	if s.Image != "" { // its backup has all its local disks
 		return nil
 	}

@@ -75,7 +75,7 @@ func (h *Controller) setMarks(m marks) {
 }
 
 // series returns the series of OpenStack in the running release.
-func (h *Host) series() images.Version {
+func (h *Controller) series() images.Version {
 	if s := images.Declare(h.Image).Of(images.OpenStack); s != nil {
 		return s.Name
 	}
@@ -112,7 +112,7 @@ func (m marks) needs(own images.Version, boot string) preparation {
 
 // seriesStep returns the step that prepares the databases for the running release.
 func (b *controlReconciler) seriesStep() component.Step {
-	h, own := b.controller, b.series()
+	h, own := b.controller, b.controller.series()
 	check := func(context.Context) error {
 		m, err := b.marks()
 		if err != nil {
@@ -140,7 +140,7 @@ func (b *controlReconciler) seriesStep() component.Step {
 func (b *controlReconciler) prepare(ctx context.Context, need preparation, m marks) error {
 	if need == needsUndo {
 		return fmt.Errorf("the databases are of OpenStack %s, and this release has %s; update this host, or run "+
-			"roost update undo", m.series, b.series())
+			"roost update undo", m.series, b.controller.series())
 	}
 	if err := b.stopServices(ctx); err != nil {
 		return err
@@ -155,7 +155,7 @@ func (b *controlReconciler) prepare(ctx context.Context, need preparation, m mar
 			return err
 		}
 	}
-	return b.script(ctx, unitDatabases, "begin", string(b.series()), b.controller.BootID)
+	return b.script(ctx, unitDatabases, "begin", string(b.controller.series()), b.controller.BootID)
 }
 
 // listStep returns the step that records the contents before a migration, so that an undo can list what it loses.
@@ -166,8 +166,8 @@ func (b *controlReconciler) listStep() component.Step {
 // commitStep returns the step that ends a migration, or records the series for the first time.
 func (b *controlReconciler) commitStep() component.Step {
 	step := b.markStep("commit", func(m marks) bool {
-		return m.exists && b.series() != "" && (m.series == "" || m.boot != "" && !b.controller.onTrial())
-	}, "commit", string(b.series()))
+		return m.exists && b.controller.series() != "" && (m.series == "" || m.boot != "" && !b.controller.onTrial())
+	}, "commit", string(b.controller.series()))
 	step.Serves = component.Always
 	return step
 }
@@ -197,8 +197,8 @@ func (h *Controller) onTrial() bool { return h.OnTrial != nil && h.OnTrial() }
 
 // Trial returns an error while this host's trial waits for the control plane: a standby proves nothing about OpenStack.
 func (h *Controller) Trial(host string) error {
-	switch trial := h.placement().Databases.Trial; {
-	case trial.Host != host || !h.onTrial() || !h.has(h.Name()) || !h.has(cephPart):
+	switch trial := h.currentPlacement().Databases.Trial; {
+	case trial.Host != host || !h.onTrial() || !h.hasPart(h.Name()) || !h.hasPart(cephPart):
 		return nil
 	case trial.Failed:
 		return errors.New("OpenStack's control plane did not start with this release")

@@ -59,7 +59,7 @@ func TestMarks(t *testing.T) {
 		"data/mysql/db.frm": "", "data/roost-series": "2025.1 boot\n", "before/roost-series": "2024.2\n",
 		"data/roost-restored": "id\n", "data/roost-nb.db": "",
 	} {
-		writeFile(t, &h.Host, volumeDir+"/mysql/"+name, text)
+		writeFile(t, h.Root, volumeDir+"/mysql/"+name, text)
 	}
 	want := marks{exists: true, series: "2025.1", boot: "boot", restored: "id", swapped: true, snapshot: "2024.2"}
 	for volume, want := range map[bool]marks{true: want, false: {}} {
@@ -83,7 +83,7 @@ func TestReadOnlyFront(t *testing.T) {
 	if !passes("8774 POST /v2.1/servers client") {
 		t.Error("a change is refused without a migration")
 	}
-	writeFile(t, h, readOnlyFlag, "")
+	writeFile(t, h.Root, readOnlyFlag, "")
 	for request, want := range map[string]bool{
 		"8774 POST /v2.1/servers client": false, "8774 GET /v2.1/servers client": true,
 		"5000 POST /v3/auth/tokens client": true, "5000 DELETE /v3/users/a client": false,

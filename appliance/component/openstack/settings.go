@@ -42,7 +42,7 @@ func secret(name, text string) component.File {
 }
 
 // files returns the settings and units of a controller.
-func (p plan) files() []component.File {
+func (p controlPlane) files() []component.File {
 	list := p.projectFiles()
 	list = append(list, p.storeFiles()...)
 	list = append(list, p.cephFiles()...)
@@ -50,7 +50,7 @@ func (p plan) files() []component.File {
 		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
 			p.password(administratorOf(p.accounts)) + "\n"})
 	if p.cloud != nil {
-		list = append(list, p.relayPeers(), relayFile(unitRelayServer, Relay{Server: true, Peers: "/" + peersFile,
+		list = append(list, relayPeers(p.plan), relayFile(unitRelayServer, Relay{Server: true, Peers: "/" + peersFile,
 			Routes: map[string]string{":" + portQueue: localQueue, ":" + portSouth: "/" + ovnSocket("sb")}}))
 	}
 	for _, u := range p.units() {
@@ -76,7 +76,7 @@ func (p plan) access(name, user string, more ...string) section {
 }
 
 // tokens returns the keystonemiddleware section with which a service validates tokens.
-func (p plan) tokens(user, kind string) section {
+func (p controlPlane) tokens(user, kind string) section {
 	return p.access("keystone_authtoken", user, "www_authenticate_uri", p.keystone(), "service_type", kind,
 		"service_token_roles_required", "true",
 		"token_cache_time", "30", // a removed operator's token works this much longer
@@ -84,8 +84,8 @@ func (p plan) tokens(user, kind string) section {
 		p.secrets[secretCache])
 }
 
-// queue returns the transport URL of the message queue.
-func (p plan) queue(address string) string {
+// queueURL returns the transport URL of the message queue.
+func (p plan) queueURL(address string) string {
 	return "rabbit://openstack:" + p.secrets[secretQueue] + "@" + address + "/"
 }
 
@@ -95,10 +95,10 @@ func policies() section {
 	return section{"oslo_policy", []string{"enforce_new_defaults", "true", "enforce_scope", "true"}}
 }
 
-func (p plan) projectFiles() []component.File {
+func (p controlPlane) projectFiles() []component.File {
 	proxied := section{"oslo_middleware", []string{"enable_proxy_headers_parsing", "true"}}
 	noNotifications := section{"oslo_messaging_notifications", []string{"driver", "noop"}}
-	queue := []string{"transport_url", p.queue(localQueue)}
+	queue := []string{"transport_url", p.queueURL(localQueue)}
 	locks := func(user string) section {
 		return section{"oslo_concurrency", []string{"lock_path", "/var/lib/" + user + "/tmp"}}
 	}
@@ -168,14 +168,14 @@ func (p plan) projectFiles() []component.File {
 	// OVN's hash ring of workers is rebuilt when the start time changes, which uwsgi fills in.
 	list = append(list, component.File{Path: neutronIni, Mode: 0o644, Text: "[uwsgi]\nstart-time = %t\n"})
 	for _, name := range fernetFiles() {
-		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: p.fernetKey(name)})
+		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: fernetKey(p.plan, name)})
 	}
 	return list
 }
 
 // neutron returns its general settings, and those of its core plugin.
-func (p plan) neutron() (general, ml2 section) {
-	general = section{"DEFAULT", []string{"transport_url", p.queue(localQueue), "core_plugin", "ml2",
+func (p controlPlane) neutron() (general, ml2 section) {
+	general = section{"DEFAULT", []string{"transport_url", p.queueURL(localQueue), "core_plugin", "ml2",
 		// Nova accepts a port without addresses only by its field ip_allocation, which the segments plugin adds.
 		"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
 		"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
@@ -195,7 +195,7 @@ func (p plan) neutron() (general, ml2 section) {
 }
 
 // ovn returns the settings of neutron's OVN driver.
-func (p plan) ovn() section {
+func (p controlPlane) ovn() section {
 	s := section{"ovn", []string{"ovn_nb_connection", "unix:/" + ovnSocket("nb"), "ovn_sb_connection", "unix:/" +
 		ovnSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(p.guestDNS(), ","),
 		// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
@@ -212,7 +212,7 @@ func (p plan) ovn() section {
 
 // guestDNS returns the name servers for subnets that have none. Without one for IPv4, neutron would announce the host's
 // stub resolver, 127.0.0.53; with 0.0.0.0 it announces none.
-func (p plan) guestDNS() (servers []string) {
+func (p controlPlane) guestDNS() (servers []string) {
 	hasIPv4 := false
 	for _, server := range p.dns {
 		if a, err := netip.ParseAddr(server); err == nil && a.IsGlobalUnicast() && a.Zone() == "" {
@@ -226,7 +226,7 @@ func (p plan) guestDNS() (servers []string) {
 }
 
 // consoleProxy returns the settings of nova-novncproxy.
-func (p plan) consoleProxy() section {
+func (p controlPlane) consoleProxy() section {
 	s := section{"vnc", []string{"novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal)}}
 	if files := peerPaths("/run/credentials/"+unitConsole, certQEMU); p.cloud != nil {
 		s.values = append(s.values, "auth_schemes", "vencrypt", "vencrypt_client_cert", files[0],
@@ -236,9 +236,9 @@ func (p plan) consoleProxy() section {
 }
 
 // physical returns the names of the configured physical networks.
-func (p plan) physical() []string { return slices.Sorted(maps.Keys(p.spec.Physical)) }
+func (p controlPlane) physical() []string { return slices.Sorted(maps.Keys(p.spec.Physical)) }
 
-func (p plan) storeFiles() []component.File {
+func (p controlPlane) storeFiles() []component.File {
 	definitions, err := json.MarshalIndent(withNovaQueues(map[string]any{
 		"users": []any{map[string]any{"name": "openstack", "password_hash": rabbitHash(p.secrets[secretQueue]),
 			"hashing_algorithm": "rabbit_password_hashing_sha256",
@@ -282,7 +282,7 @@ func rabbitHash(password string) string {
 }
 
 // dashboard returns horizon's settings, a Python file. Strings are quoted as JSON, which is also valid Python.
-func (p plan) dashboard() component.File {
+func (p controlPlane) dashboard() component.File {
 	quote := func(s string) string {
 		b, err := json.Marshal(s)
 		if err != nil {
@@ -315,7 +315,7 @@ func (p plan) dashboard() component.File {
 }
 
 // dashboardOrigins returns the origins of horizon's pages, which upload images directly to glance.
-func (p plan) dashboardOrigins() string {
+func (p controlPlane) dashboardOrigins() string {
 	var list []string
 	for _, host := range []string{p.address, p.endpoint(), p.node, "localhost"} {
 		list = append(list, strings.TrimSuffix(plan{address: host}.url(443, ""), ":443"))
@@ -324,7 +324,7 @@ func (p plan) dashboardOrigins() string {
 }
 
 // frontFile returns the routes of the TLS proxy.
-func (p plan) frontFile() component.File {
+func (p controlPlane) frontFile() component.File {
 	var routes []Route
 	for _, x := range allProjects() {
 		routes = append(routes, Route{Port: x.port, Socket: "/" + socketOf(x.name)})

@@ -21,7 +21,8 @@ func TestGuestDNS(t *testing.T) {
 		c := controller().Config
 		c.DNS = strings.Fields(servers)
 		p, err := (&Host{Machine: &machine{}}).newPlan(c)
-		if text := settings("", p.ovn()).Text; err != nil || !strings.Contains(text, "dns_servers = "+want+"\n") {
+		if text := settings("", (controlPlane{&p}).ovn()).Text; err != nil ||
+			!strings.Contains(text, "dns_servers = "+want+"\n") {
 			t.Errorf("%q: got %q, %v; want %s", servers, text, err, want)
 		}
 	}
@@ -43,7 +44,7 @@ func TestNovaFailsWithItsCell(t *testing.T) {
 		t.Fatal(err)
 	}
 	const want = "[api]\nauth_strategy = keystone\nlist_records_by_skipping_down_cells = false\n"
-	if !slices.ContainsFunc(p.projectFiles(), func(f component.File) bool {
+	if !slices.ContainsFunc((controlPlane{&p}).projectFiles(), func(f component.File) bool {
 		return strings.HasSuffix(f.Path, "nova.conf") && strings.Contains(f.Text, want)
 	}) {
 		t.Error("nova omits a cell that is down")

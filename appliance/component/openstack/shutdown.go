@@ -30,14 +30,14 @@ const (
 )
 
 // ShutDownGuests shuts all VMs of this host down, and powers off those that exceed the grace period.
-func (h *Host) ShutDownGuests(ctx context.Context) error {
+func (h *Compute) ShutDownGuests(ctx context.Context) error {
 	text, _ := os.ReadFile(filepath.Join("/", h.Root, graceFile)) // without it, the default applies
 	grace := spec.OpenStack{ShutdownGracePeriod: strings.TrimSpace(string(text))}.Grace()
 	return h.shutDown(ctx, grace, func(guest) bool { return true })
 }
 
 // shutDown asks the selected VMs to shut down, all at once and repeatedly, and powers off those that remain.
-func (h *Host) shutDown(ctx context.Context, grace time.Duration, selected func(guest) bool) error {
+func (h *Compute) shutDown(ctx context.Context, grace time.Duration, selected func(guest) bool) error {
 	var asked time.Time
 	for end := time.Now().Add(grace); ; {
 		left, err := h.guests()
@@ -61,14 +61,14 @@ func (h *Host) shutDown(ctx context.Context, grace time.Duration, selected func(
 }
 
 // isPoweringOff reports whether the deadline of a power-off is running.
-func (h *Host) isPoweringOff(ctx context.Context) bool {
+func (h *Compute) isPoweringOff(ctx context.Context) bool {
 	out, _ := h.Machine.Run(ctx, nil, "systemctl", "list-units", "--no-legend", "--state=active,activating",
 		"roost-poweroff@*.service") // on failure, the VMs keep their time
 	return strings.Contains(string(out), "roost-poweroff@")
 }
 
 // forEach runs a command of libvirt for VMs in parallel, so that one that hangs delays no other.
-func (h *Host) forEach(ctx context.Context, list []guest, timeout time.Duration, command string) error {
+func (h *Compute) forEach(ctx context.Context, list []guest, timeout time.Duration, command string) error {
 	var group errgroup.Group
 	group.SetLimit(16) // libvirtd has 20 workers
 	for _, g := range list {
@@ -85,7 +85,7 @@ func (h *Host) forEach(ctx context.Context, list []guest, timeout time.Duration,
 }
 
 // powerOff destroys VMs, and leaves an event for each.
-func (h *Host) powerOff(ctx context.Context, list []guest) error {
+func (h *Compute) powerOff(ctx context.Context, list []guest) error {
 	if len(list) == 0 {
 		return nil
 	}

@@ -34,7 +34,7 @@ func vmDependencies() []string {
 // it back, so an interrupted one may need manual repair.
 func (h *Controller) Stop(ctx context.Context, _ *spec.Config) (api.RestartImpact, error) {
 	out := api.RestartImpact{Stops: []string{"OpenStack's APIs and dashboard"}}
-	if h.placement().Cloud.FailsOver() {
+	if h.currentPlacement().Cloud.FailsOver() {
 		out.Stops = nil // its service group reports that
 	}
 	for _, x := range allProjects() {
@@ -67,7 +67,7 @@ func (b *computeReconciler) shutdownStep() component.Step {
 		return err
 	}
 	return component.Step{Name: "host", Check: check, Apply: func(ctx context.Context) error {
-		if err := b.stopVMs(ctx); err != nil {
+		if err := b.agent.stopVMs(ctx); err != nil {
 			return err
 		}
 		return check(ctx)
@@ -77,7 +77,7 @@ func (b *computeReconciler) shutdownStep() component.Step {
 // vmUnits returns the units that run VMs, in stop order.
 func vmUnits() []string { return []string{unitCompute, unitGuests, unitLibvirt} }
 
-func (h *Host) stopVMs(ctx context.Context) error {
+func (h *Compute) stopVMs(ctx context.Context) error {
 	for _, name := range vmUnits() {
 		if name == unitLibvirt {
 			if err := h.destroyGuests(ctx); err != nil {
@@ -92,7 +92,7 @@ func (h *Host) stopVMs(ctx context.Context) error {
 }
 
 // destroyGuests powers off the VMs that their unit has left running. They would outlive libvirt.
-func (h *Host) destroyGuests(ctx context.Context) error {
+func (h *Compute) destroyGuests(ctx context.Context) error {
 	running, err := h.guests()
 	if len(running) > 0 {
 		err = h.Machine.RunUnit(ctx, unitLibvirt)

@@ -60,10 +60,10 @@ func FuzzGuestName(f *testing.F) {
 // TestStopOrder follows After= through the units of a host that has all of OpenStack: systemd stops in the reverse
 // order.
 func TestStopOrder(t *testing.T) {
-	p := fullPlan()
-	p.cloud = &api.Cloud{}
+	compute := fullHypervisor()
+	compute.sharedDisks = false
 	after := map[string][]string{}
-	for _, u := range append(p.units(), hypervisor{plan: &p}.units()...) {
+	for _, u := range append(predictControlPlane(compute.plan).units(), compute.units()...) {
 		for line := range strings.Lines(u.unit().File().Text) {
 			if list, ok := strings.CutPrefix(strings.TrimSpace(line), "After="); ok {
 				after[u.name] = append(after[u.name], strings.Fields(list)...)
@@ -85,9 +85,10 @@ func TestStopOrder(t *testing.T) {
 		{unitGuests, unitDeregister, unitChassis, unitSwitch}, {unitDeregister, unitRelayClient},
 		{unitGuests, unitDatabase}, {unitGuests, unitQueue}, {unitGuests, unitNorth}, {unitGuests, unitSouth},
 		{unitGuests, unitNorthd},
-		{unitOf("nova"), unitDatabase}, {unitOf("keystone"), unitDatabase}, {unitWorkers, unitQueue},
-		{unitWorkers, unitDatabase},
-		{unitWorkers, unitOf("placement")}, {unitWorkers, unitFront}, {unitWorkers, unitRelayServer},
+		{unitOf("nova"), unitDatabase}, {unitOf("keystone"), unitDatabase}, {unitOf("nova-workers"), unitQueue},
+		{unitOf("nova-workers"), unitDatabase},
+		{unitOf("nova-workers"), unitOf("placement")}, {unitOf("nova-workers"), unitFront},
+		{unitOf("nova-workers"), unitRelayServer},
 	} {
 		for i := range chain[1:] {
 			if !before(chain[i], chain[i+1], 0) {
@@ -126,7 +127,7 @@ func TestMachinesGoFirst(t *testing.T) {
 
 // TestStopIsBounded: the APIs are down until the slowest service has stopped.
 func TestStopIsBounded(t *testing.T) {
-	for _, u := range fullPlan().units() {
+	for _, u := range fullControlPlane().units() {
 		text := u.unit().File().Text
 		bounded := regexp.MustCompile(`KillSignal=SIGKILL|TimeoutStopSec=1?[0-9]s`).MatchString(text)
 		if mayWait := u.oneshot || len(u.writes) > 0 && slices.Contains(Databases(), u.writes[0]); bounded == mayWait {

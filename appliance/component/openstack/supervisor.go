@@ -37,7 +37,7 @@ type supervisor struct {
 	restarts   map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
 	rolledBack []string               // IDs of migrations; only rollBackMigrations uses it
 
-	// The host's mutex guards these.
+	// The agent's mutex guards these.
 	config    *spec.Config         // nil unless this host runs VMs
 	arriving  map[string]time.Time // see noteArrival
 	misplaced map[string]server    // running VMs that nova has on another host, by ID
@@ -102,7 +102,7 @@ func (h *Compute) watch(ctx context.Context, log *slog.Logger, w watcher) {
 }
 
 // guestFiles returns a text that changes with the state of any VM, without reading that.
-func (h *Host) guestFiles() (text string) {
+func (h *Compute) guestFiles() (text string) {
 	for _, pattern := range []string{startingDir + "/*", guestsDir + "/*.xml"} {
 		files, _ := filepath.Glob(filepath.Join("/", h.Root, pattern)) // the pattern is well-formed
 		for _, file := range files {
@@ -125,7 +125,7 @@ func (h *Compute) supervise(c *spec.Config) {
 }
 
 func (h *Compute) syncClaim(ctx context.Context, _ *spec.Config) (err error) {
-	if h.placement().Cloud != nil {
+	if h.currentPlacement().Cloud != nil {
 		_, err = h.reportVMs(ctx)
 	}
 	return err

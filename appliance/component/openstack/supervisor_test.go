@@ -43,7 +43,7 @@ func newFakeHypervisor(t *testing.T, site *ledger) (*fakeHypervisor, *Compute) {
 		if f.site == nil {
 			return nil, errors.New("no quorum")
 		}
-		return f.site.commit("a", c), nil
+		return commit(f.site, "a", c), nil
 	}
 	h.Notify = func(_ context.Context, n api.Notice) error {
 		f.events = append(f.events, n.Text)
@@ -258,7 +258,7 @@ func TestShutdownOfManyVMs(t *testing.T) {
 			}
 			f.ignores["deaf"], f.powerOff = 1000, test.powerOff
 			noError(t, f.boot("deaf", "running", ""))
-			writeFile(t, &h.Host, graceFile, test.grace)
+			writeFile(t, h.Root, graceFile, test.grace)
 			began := time.Now()
 			noError(t, h.ShutDownGuests(t.Context()))
 			f.running = nil
@@ -287,7 +287,7 @@ func TestResume(t *testing.T) {
 	}
 	h.BootID, site.host("a").BootID, f.down, f.broken = "2", "2", true, "rados"
 	f.running = map[string]time.Time{unitGuests: f.now.Add(time.Hour)}
-	site.commit("b", api.Claim{BootID: "1", Serial: 1, Start: "moved"})
+	commit(site, "b", api.Claim{BootID: "1", Serial: 1, Start: "moved"})
 
 	c := cephConfig()
 	b, err := h.newReconciler(c)

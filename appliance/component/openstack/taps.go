@@ -40,7 +40,7 @@ func (b *computeReconciler) connectTaps(ctx context.Context, d *definition, kern
 // reconnectTaps gives a VM new ports before it starts on the userspace datapath. For a rescue and its end, nova
 // recreates the taps but not their ports.
 func (h *Compute) reconnectTaps(ctx context.Context, d *definition) error {
-	b := &computeReconciler{reconciler{Host: &h.Host}}
+	b := &computeReconciler{reconciler: reconciler{Host: &h.Host}, agent: h}
 	if !b.exists("sys/class/net/ovs-netdev") { // the device of that datapath
 		return nil
 	}

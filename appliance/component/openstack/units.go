@@ -46,8 +46,14 @@ const (
 	cacheGroup   = "memcache"
 )
 
+// controlPlane renders the units and files of the control plane.
+type controlPlane struct{ *plan }
+
+// fullControlPlane returns a control plane with all optional parts.
+func fullControlPlane() controlPlane { return controlPlane{fullPlan()} }
+
 // units returns the services of a controller.
-func (p plan) units() []service {
+func (p controlPlane) units() []service {
 	list := append(p.stores(), p.front())
 	for _, x := range allProjects() {
 		u := p.api(x)
@@ -102,7 +108,7 @@ func stopLines(u service) []string {
 }
 
 // stores returns the services that hold the control plane's state.
-func (p plan) stores() []service {
+func (p controlPlane) stores() []service {
 	rabbit := []string{
 		"Type=notify", "NotifyAccess=all", "TimeoutStartSec=5min", "LimitNOFILE=65536",
 		"WorkingDirectory=/var/lib/rabbitmq", "RuntimeDirectory=openstack-queue",
@@ -154,7 +160,7 @@ func ovnSocket(which string) string { return "run/openstack-ovn-" + which + "/db
 // the server, ovsdb-tool rejects a record that a power cut has torn. It also creates a file before its content is
 // durable, so a power cut may leave that empty. The files are synchronous, because neutron does not ask for durable
 // commits, and would not notice a lost one.
-func (p plan) ovsdb(name, which string) service {
+func (p controlPlane) ovsdb(name, which string) service {
 	file, schema := "/var/lib/ovn/"+which+".db", "/usr/share/ovn/ovn-"+which+".ovsschema"
 	u := service{
 		name: name, description: "OVN, database " + which, user: "neutron", writes: []string{"/var/lib/ovn"},
@@ -175,7 +181,7 @@ func (p plan) ovsdb(name, which string) service {
 }
 
 // front returns the TLS proxy, the only service that is reachable from outside.
-func (p plan) front() service {
+func (p controlPlane) front() service {
 	return service{
 		name: unitFront, description: "TLS in front of OpenStack", user: frontUser,
 		exec: []string{"/usr/bin/roostd", "front", "/" + frontConf},
@@ -187,7 +193,7 @@ func (p plan) front() service {
 }
 
 // api returns the service of a project's API, on a socket that only the TLS proxy can access.
-func (p plan) api(x project) service {
+func (p controlPlane) api(x project) service {
 	script := x.script
 	if !strings.HasPrefix(script, "/") {
 		script = "/usr/bin/" + script
@@ -279,7 +285,7 @@ func worker(name, user, program string) service {
 	}
 }
 
-func (p plan) workers() []service {
+func (p controlPlane) workers() []service {
 	list := []service{
 		worker(unitWorkers, "nova", "/usr/lib/roost/openstack/nova-workers"),
 		worker(unitMaintenance, "neutron", "/usr/lib/roost/openstack/neutron-maintenance"),
@@ -303,7 +309,7 @@ func (p plan) workers() []service {
 }
 
 // oneshots returns the units that run to completion.
-func (p plan) oneshots() []service {
+func (p controlPlane) oneshots() []service {
 	oneshot := func(name, user string, exec ...string) service {
 		return service{name: name, description: "OpenStack, once: " +
 			strings.TrimSuffix(strings.TrimPrefix(name, "openstack-"), ".service"), user: user, oneshot: true,

@@ -104,8 +104,8 @@ func TestUplinks(t *testing.T) {
 		{map[string]string{"yard": second}, "map[br-int:[patch-x] phy-yard:[eth2]]", `"yard:phy-yard"`},
 		{nil, "map[br-int:[patch-x]]", ""},
 	} {
-		b := &computeReconciler{reconciler{Host: &Host{Root: t.TempDir(), Machine: s},
-			plan: plan{spec: spec.OpenStack{Physical: step.physical}}}}
+		b := reconcilerOf(&Compute{Host: Host{Root: t.TempDir(), Machine: s}},
+			plan{spec: spec.OpenStack{Physical: step.physical}})
 		if err := b.hasUplinks(t.Context()); (err == nil) != (n == 0) {
 			t.Errorf("step %d holds before it is made: %v", n, err)
 		}
@@ -139,7 +139,7 @@ func TestNoUplink(t *testing.T) {
 		"no such network": {spec.OpenStack{Networks: plant}, "cannot create network hall"},
 	} {
 		s := &switches{bridges: map[string][]string{"br-int": {}}}
-		b := &computeReconciler{reconciler{Host: &Host{Root: t.TempDir(), Machine: s}, plan: plan{spec: test.spec}}}
+		b := reconcilerOf(&Compute{Host: Host{Root: t.TempDir(), Machine: s}}, plan{spec: test.spec})
 		for _, err := range []error{b.ensureUplinks(t.Context()), b.hasUplinks(t.Context())} {
 			if err == nil || !strings.Contains(err.Error(), test.says) || s.acts > 0 {
 				t.Errorf("%s: got %v after %d acts", name, err, s.acts)

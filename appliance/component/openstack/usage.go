@@ -35,7 +35,7 @@ func (h *Compute) MeasureGuests(ctx context.Context, report func(map[string]api.
 }
 
 // readStats returns the statistics of the running VMs by UUID, as far as libvirt provides them in time.
-func (h *Host) readStats(ctx context.Context) map[string]domainStats {
+func (h *Compute) readStats(ctx context.Context) map[string]domainStats {
 	if !h.hasGuests() {
 		return nil
 	}

@@ -2,7 +2,7 @@ package openstack
 
 import (
 	"context"
-	_ "embed" // of a script
+	_ "embed"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -74,7 +74,7 @@ func moveUnit() service {
 }
 
 // moved reports whether this host has copied its databases to the volume.
-func (h *Host) moved() bool {
+func (h *Controller) moved() bool {
 	_, err := os.Stat(filepath.Join("/", h.Root, movedDir))
 	return err == nil
 }
@@ -82,14 +82,14 @@ func (h *Host) moved() bool {
 // usesVolume reports whether the services must use the volume. Until that is mounted for the first time, they keep
 // running on the local files.
 func (h *Controller) usesVolume() bool {
-	cloud := h.placement().Cloud
+	cloud := h.currentPlacement().Cloud
 	return cloud.FailsOver() || cloud.HasVolume() && (h.moved() || h.HasGroup())
 }
 
 // moveStep returns the step that moves the databases to the volume.
 func (b *controlReconciler) moveStep() component.Step {
 	return component.Step{Name: "move to the volume", Check: func(context.Context) error {
-		if !b.moved() {
+		if !b.controller.moved() {
 			return errors.New("the databases are being copied")
 		}
 		return nil
@@ -139,14 +139,14 @@ func deleteStaleServices(ctx context.Context, db Database) error {
 
 // Report adds this host's part in the cloud.
 func (h *Controller) Report(c *spec.Config, status *api.ServiceStatus) {
-	if c == nil || c.OpenStack == nil || !h.has(h.Name()) {
+	if c == nil || c.OpenStack == nil || !h.hasPart(h.Name()) {
 		return
 	}
 	if status.OpenStack == nil {
 		status.OpenStack = &api.OpenStackStatus{}
 	}
-	out, cloud := status.OpenStack, h.placement().Cloud
-	out.Ceph, out.Databases = h.has(cephPart), h.reportDatabases(c)
+	out, cloud := status.OpenStack, h.currentPlacement().Cloud
+	out.Ceph, out.Databases = h.hasPart(cephPart), h.reportDatabases(c)
 	if cloud != nil && !cloud.FailsOver() && h.Placed() {
 		out.Moved, out.Movable = h.moved(), !cloud.HasVolume() && h.localBytes() <= maxLocal
 	}

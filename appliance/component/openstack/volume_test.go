@@ -25,8 +25,9 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 				return step.Name
 			}
 		}
-		i := slices.IndexFunc(b.units(), func(u service) bool { return u.name == unitDatabase })
-		text := b.units()[i].unit().File().Text
+		units := controlPlane{&b.plan}.units()
+		i := slices.IndexFunc(units, func(u service) bool { return u.name == unitDatabase })
+		text := units[i].unit().File().Text
 		if strings.Contains(text, "BindPaths=/var/lib/openstack/mysql:") && !strings.Contains(text, unitMakeDatabase) {
 			return "on the volume"
 		}
@@ -41,11 +42,11 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 		}
 	}
 	expect("local", "move to the volume")
-	writeFile(t, &h.Host, movedDir, "")
+	writeFile(t, h.Root, movedDir, "")
 	expect("stopped", "volume")
 	n.placement.Cloud.Volume = api.Moved
 	expect("stopped", "volume")
-	writeFile(t, &h.Host, volumeDir+"/mysql/data/mysql", "")
+	writeFile(t, h.Root, volumeDir+"/mysql/data/mysql", "")
 	expect("stopped", "on the volume")
 }
 

@@ -131,7 +131,8 @@ func VMHook(ctx context.Context, operation string, domain io.Reader) error {
 // StopVMs shuts the VMs of this host down. It also works after the daemon has stopped.
 func StopVMs(ctx context.Context) error {
 	keys := lateDir(filepath.Join("/", linux.StateDir, computeKeys))
-	h := &openstack.Host{Root: "/", Machine: linux.Machine{Root: "/"}, Keys: keys, Now: time.Now}
+	h := &openstack.Compute{Host: openstack.Host{Root: "/", Machine: linux.Machine{Root: "/"}, Keys: keys,
+		Now: time.Now}}
 	return h.ShutDownGuests(ctx)
 }
 
