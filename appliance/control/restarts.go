@@ -7,7 +7,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/kubernetes"
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/forecast"
 	"roost/appliance/spec"
 )
 
@@ -20,7 +20,7 @@ func componentRestarts(h *api.Host, p *api.Placement, before, after *spec.Config
 	return slices.Concat(
 		kubernetes.Restarts(h, p, before, after, storage),
 		ceph.Restarts(h, p, before, after),
-		openstack.Restarts(h, p, before, after, storage),
+		forecast.Restarts(h, p, before, after, storage),
 	)
 }
 

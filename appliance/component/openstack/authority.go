@@ -18,32 +18,32 @@ const Name = "openstack"
 
 // The secrets of a site.
 const (
-	secretQueue    = "queue"    // password of the services in RabbitMQ
-	secretCookie   = "cookie"   // Erlang cookie
-	secretMetadata = "metadata" // between neutron's and nova's metadata services
-	secretSession  = "session"  // signs horizon's cookies
-	secretCache    = "cache"    // encrypts tokens in memcached
+	SecretQueue    = "queue"    // password of the services in RabbitMQ
+	SecretCookie   = "cookie"   // Erlang cookie
+	SecretMetadata = "metadata" // between neutron's and nova's metadata services
+	SecretSession  = "session"  // signs horizon's cookies
+	SecretCache    = "cache"    // encrypts tokens in memcached
 )
 
-// userSecret returns the name of the secret with a keystone user's password.
-func userSecret(user string) string { return access.KeystoneUser + user }
+// UserSecret returns the name of the secret with a keystone user's password.
+func UserSecret(user string) string { return access.KeystoneUser + user }
 
-// operatorUsers maps each role of operators to its keystone role. The role is also the name of its shared user.
-func operatorUsers() map[string]string {
+// OperatorUsers maps each role of operators to its keystone role. The role is also the name of its shared user.
+func OperatorUsers() map[string]string {
 	return map[string]string{"admin": "admin", "operator": "member", "reader": "reader"}
 }
 
-// serviceUsers returns the keystone users of the services.
-func serviceUsers() []string { return []string{"cinder", "glance", "neutron", "nova", "placement"} }
+// ServiceUsers returns the keystone users of the services.
+func ServiceUsers() []string { return []string{"cinder", "glance", "neutron", "nova", "placement"} }
 
-// passwords returns the names of all secrets that are random strings.
-func passwords() []string {
-	list := []string{secretQueue, secretCookie, secretMetadata, secretSession, secretCache}
-	for user := range operatorUsers() {
-		list = append(list, userSecret(user))
+// Passwords returns the names of all secrets that are random strings.
+func Passwords() []string {
+	list := []string{SecretQueue, SecretCookie, SecretMetadata, SecretSession, SecretCache}
+	for user := range OperatorUsers() {
+		list = append(list, UserSecret(user))
 	}
-	for _, user := range serviceUsers() {
-		list = append(list, userSecret(user))
+	for _, user := range ServiceUsers() {
+		list = append(list, UserSecret(user))
 	}
 	return list
 }
@@ -66,16 +66,16 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 		rand.Read(b) // never fails
 		have[name], added = []byte(encode(b)), true
 	}
-	for _, name := range passwords() {
+	for _, name := range Passwords() {
 		generate(name, hex.EncodeToString)
 	}
 	// the format of keystone-manage (Fernet specification)
 	key := func(name string) { generate(name, base64.URLEncoding.EncodeToString) }
-	for _, name := range credentialKeys() {
+	for _, name := range CredentialKeys() {
 		key(name)
 	}
 	rotateTokenKeys(have, now, key)
-	for _, name := range hypervisorCertificates() {
+	for _, name := range HypervisorCertificates() {
 		if len(have[caSecret(name)]) == 0 && err == nil {
 			have[caSecret(name)], err = newCA(name, site.Name, now)
 			added = true
@@ -84,8 +84,8 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 	return added, err
 }
 
-// certServer is the certificate of the APIs.
-const certServer = "server"
+// CertServer is the certificate of the APIs.
+const CertServer = "server"
 
 // Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and their own to
 // operators. Hosts also get certificates.
@@ -102,12 +102,12 @@ func (a Authority) Issue(
 		if len(join.Requests) > 0 {
 			return nil, api.Denied.Errorf("cannot issue certificates for OpenStack: operators log in with passwords")
 		}
-		if operatorUsers()[by.Role] == "" {
+		if OperatorUsers()[by.Role] == "" {
 			return nil, api.Denied.Errorf("cannot issue credentials of OpenStack: role %q has no access", by.Role)
 		}
-		password := derivedPassword(string(have[credentialKeys()[0]]), by.Account.User)
+		password := derivedPassword(string(have[CredentialKeys()[0]]), by.Account.User)
 		out.Personal = true
-		out.Secrets[userSecret(by.Account.User)] = []byte(password)
+		out.Secrets[UserSecret(by.Account.User)] = []byte(password)
 		return out, nil
 	}
 	return out, a.issueToHost(out, have, by, join, now)
@@ -123,19 +123,19 @@ func (a Authority) issueToHost(
 			by.Host.Name)
 	}
 	for name, secret := range have {
-		if owner && !strings.HasPrefix(name, caSecret("")) || slices.Contains(hostSecrets(), name) {
+		if owner && !strings.HasPrefix(name, caSecret("")) || slices.Contains(HostSecrets(), name) {
 			out.Secrets[name] = secret
 		}
 	}
 	out.Certificates = map[string]string{}
 	for name, request := range join.Requests {
 		switch {
-		case name == certServer && owner:
+		case name == CertServer && owner:
 			out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now)
-		case name == admission:
+		case name == Admission:
 			err = admit(by, request)
-		case hypervisor && slices.Contains(hypervisorCertificates(), name),
-			spread && slices.Contains(controllerCertificates(), name):
+		case hypervisor && slices.Contains(HypervisorCertificates(), name),
+			spread && slices.Contains(ControllerCertificates(), name):
 			err = signPeer(out, have[caSecret(name)], name, request, by, now)
 		default:
 			err = api.Denied.Errorf("cannot issue certificate %q of OpenStack: this host has no such certificate", name)
@@ -154,3 +154,6 @@ func addressOf(p *api.Placement) (string, error) {
 	}
 	return p.CloudAddress(), nil
 }
+
+// HostSecrets returns the names of the secrets that a compute host needs.
+func HostSecrets() []string { return []string{SecretQueue, SecretMetadata, UserSecret("nova")} }

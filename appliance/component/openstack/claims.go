@@ -17,8 +17,8 @@ import (
 // A host holds a VM until it sends a claim without it, reports another boot, or is fenced or forgotten. Rejected: a
 // lease, because an outage of the site must not stop VMs; RBD's exclusive lock, which passes between live clients.
 
-// holding is the record of one hypervisor: its last claim, as far as it was granted.
-type holding struct {
+// Holding is the record of one hypervisor: its last claim, as far as it was granted.
+type Holding struct {
 	Host   string   `json:"host"` // host ID
 	BootID string   `json:"bootID"`
 	Serial int64    `json:"serial"`
@@ -26,9 +26,9 @@ type holding struct {
 	Own    []string `json:"own,omitempty"` // see [api.ClaimResult]; another host may take these
 }
 
-func holdings() store.Table[holding] { return store.TableOf[holding]("vm-holding") }
+func holdings() store.Table[Holding] { return store.TableOf[Holding]("vm-holding") }
 
-func (r *holding) has(vm string) bool {
+func (r *Holding) has(vm string) bool {
 	return slices.Contains(r.Held, vm) || slices.Contains(r.Own, vm)
 }
 
@@ -38,19 +38,19 @@ func Grant(ctx context.Context, s *store.Store, by store.Actor, c *api.Claim) (r
 		return nil, api.Invalid.Errorf("cannot claim VMs: the request has no bootID")
 	}
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
-		site := ledger{hosts: store.Hosts().Scan(tx), placement: store.Placement(tx), records: holdings().List(tx)}
-		site.awaitsData = store.AwaitsData(tx)
-		h := site.host(strings.TrimPrefix(by.Name, "host/"))
+		site := Ledger{Hosts: store.Hosts().Scan(tx), Placement: store.Placement(tx), Records: holdings().List(tx)}
+		site.AwaitsData = store.AwaitsData(tx)
+		h := site.Host(strings.TrimPrefix(by.Name, "host/"))
 		if h == nil {
 			return api.Gone.Errorf("cannot claim VMs: %s is no longer part of this site", by.Name)
 		}
-		var changed []*holding
-		result, changed = site.decide(h, c)
+		var changed []*Holding
+		result, changed = site.Decide(h, c)
 		for _, r := range changed {
 			holdings().PutAs(tx, r.Host, r)
 		}
-		for _, r := range site.records {
-			if site.host(r.Host) == nil && !site.mayRun(r) {
+		for _, r := range site.Records {
+			if site.Host(r.Host) == nil && !site.mayRun(r) {
 				holdings().Delete(tx, r.Host)
 			}
 		}
@@ -62,26 +62,26 @@ func Grant(ctx context.Context, s *store.Store, by store.Actor, c *api.Claim) (r
 	return result, err
 }
 
-// ledger has the inputs of the decision on a claim.
-type ledger struct {
-	hosts     []*api.Host
-	placement *api.Placement
-	records   []*holding
+// Ledger has the inputs of the decision on a claim.
+type Ledger struct {
+	Hosts     []*api.Host
+	Placement *api.Placement
+	Records   []*Holding
 
-	awaitsData bool // see recovery.go
+	AwaitsData bool // see recovery.go
 }
 
-func (l ledger) host(id string) *api.Host {
-	if i := slices.IndexFunc(l.hosts, func(h *api.Host) bool { return h.ID == id }); i >= 0 {
-		return l.hosts[i]
+func (l Ledger) Host(id string) *api.Host {
+	if i := slices.IndexFunc(l.Hosts, func(h *api.Host) bool { return h.ID == id }); i >= 0 {
+		return l.Hosts[i]
 	}
 	return nil
 }
 
 // split returns the record of a host, which may be empty, and those of all others.
-func (l ledger) split(host string) (own *holding, others []*holding) {
-	own = &holding{}
-	for _, r := range l.records {
+func (l Ledger) split(host string) (own *Holding, others []*Holding) {
+	own = &Holding{}
+	for _, r := range l.Records {
 		if r.Host == host {
 			own = r
 		} else {
@@ -92,19 +92,19 @@ func (l ledger) split(host string) (own *holding, others []*holding) {
 }
 
 // mayRun reports whether the boot of a record may still run VMs.
-func (l ledger) mayRun(r *holding) bool {
-	h := l.host(r.Host)
+func (l Ledger) mayRun(r *Holding) bool {
+	h := l.Host(r.Host)
 	if h == nil {
-		d := l.placement.Departure(r.Host)
+		d := l.Placement.Departure(r.Host)
 		return d != nil && d.State != api.Removing && d.State != api.Removed
 	}
-	i := l.placement.Isolation(r.Host)
+	i := l.Placement.Isolation(r.Host)
 	fenced := i.InForce() && i.State != api.Blocklisting && i.BootID == r.BootID
 	return h.BootID == r.BootID && !fenced
 }
 
-// decide returns the result of a claim, and the records that it changes.
-func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, changed []*holding) {
+// Decide returns the result of a claim, and the records that it changes.
+func (l Ledger) Decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, changed []*Holding) {
 	old, others := l.split(h.ID)
 	switch {
 	case c.BootID != h.BootID: // boot IDs have no order, so the heartbeat decides which is current
@@ -112,9 +112,9 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 	case c.BootID == old.BootID && c.Serial <= old.Serial:
 		return &api.ClaimResult{Refusal: "the site has a later claim from " + h.Name}, nil
 	}
-	next := &holding{Host: h.ID, BootID: c.BootID, Serial: c.Serial, Held: l.admitted(old, c.Held, others)}
+	next := &Holding{Host: h.ID, BootID: c.BootID, Serial: c.Serial, Held: l.admitted(old, c.Held, others)}
 	result = &api.ClaimResult{Refusal: l.refusal(h, c, others)}
-	if l.awaitsData {
+	if l.AwaitsData {
 		result.RefusalCode = api.CodeAwaitsRestore
 	}
 	granted := c.Start != "" && result.Refusal == ""
@@ -126,7 +126,7 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 	if l.keepsVMs(h, old, c.Restored) {
 		next.Own = slices.DeleteFunc(slices.Clone(c.Resume), func(vm string) bool {
 			return !old.has(vm) || slices.Contains(next.Held, vm) ||
-				slices.ContainsFunc(others, func(r *holding) bool { return r.has(vm) })
+				slices.ContainsFunc(others, func(r *Holding) bool { return r.has(vm) })
 		})
 	}
 	result.Own = next.Own
@@ -139,32 +139,32 @@ func (l ledger) decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 
 // admitted returns the VMs of a claim that its host may hold: those that it holds already, and those that no other host
 // does. Only a grant adds a second holder.
-func (l ledger) admitted(old *holding, claimed []string, others []*holding) []string {
+func (l Ledger) admitted(old *Holding, claimed []string, others []*Holding) []string {
 	return slices.DeleteFunc(slices.Clone(claimed), func(vm string) bool {
-		return !l.holds(old, vm) && slices.ContainsFunc(others, func(r *holding) bool { return l.holds(r, vm) })
+		return !l.holds(old, vm) && slices.ContainsFunc(others, func(r *Holding) bool { return l.holds(r, vm) })
 	})
 }
 
 // holds reports whether the host of a record may be running a VM.
-func (l ledger) holds(r *holding, vm string) bool { return slices.Contains(r.Held, vm) && l.mayRun(r) }
+func (l Ledger) holds(r *Holding, vm string) bool { return slices.Contains(r.Held, vm) && l.mayRun(r) }
 
 // refusal returns why a host must not start the VM of its claim or resume any, or "".
-func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
-	if l.awaitsData {
+func (l Ledger) refusal(h *api.Host, c *api.Claim, others []*Holding) string {
+	if l.AwaitsData {
 		// frozen: release 0.4 matches the command
 		return "the site has lost the disks of VMs; run roost backup restore --all"
 	}
 	if c.Start == "" {
 		return ""
 	}
-	if l.placement.Isolation(h.ID).InForce() {
+	if l.Placement.Isolation(h.ID).InForce() {
 		return h.Name + " is fenced"
 	}
 	for _, r := range others {
 		if c.Incoming || !l.holds(r, c.Start) {
 			continue
 		}
-		switch holder := l.host(r.Host); {
+		switch holder := l.Host(r.Host); {
 		case holder == nil:
 			return "it may still run on a forgotten host, which Ceph has yet to blocklist"
 		case holder.Availability == api.Offline:
@@ -178,7 +178,7 @@ func (l ledger) refusal(h *api.Host, c *api.Claim, others []*holding) string {
 }
 
 // withdraw removes a VM from the records of the hosts that no longer run it, and returns those that have changed.
-func (l ledger) withdraw(vm string, records []*holding) (changed []*holding) {
+func (l Ledger) withdraw(vm string, records []*Holding) (changed []*Holding) {
 	without := func(list []string) []string {
 		return slices.DeleteFunc(slices.Clone(list), func(id string) bool { return id == vm })
 	}
@@ -194,8 +194,24 @@ func (l ledger) withdraw(vm string, records []*holding) (changed []*holding) {
 
 // keepsVMs reports whether nova has had no reason to move the VMs of a host's record. An evacuation or a restore can do
 // that without a claim.
-func (l ledger) keepsVMs(h *api.Host, old *holding, restored string) bool {
-	i := l.placement.Isolation(h.ID)
+func (l Ledger) keepsVMs(h *api.Host, old *Holding, restored string) bool {
+	i := l.Placement.Isolation(h.ID)
 	return (i == nil || i.BootID != old.BootID) &&
-		admit(component.Requester{Host: h, Placement: l.placement}, restored) == nil
+		admit(component.Requester{Host: h, Placement: l.Placement}, restored) == nil
+}
+
+// Admission is the name of the request with which a hypervisor asks the site whether it may start nova-compute.
+const Admission = "admission"
+
+// admit is the site's response to such a request. The placement that a host has stored may predate its fence.
+// restored is the ID of the last restore that the host has followed.
+func admit(by component.Requester, restored string) error {
+	if d := by.Placement.Databases; d.Restore.Pending() || d.Restored != "" && d.Restored != restored {
+		return api.Conflict.Errorf("%s has yet to follow the restore of OpenStack's databases", by.Host.Name)
+	}
+	if by.Placement.Isolation(by.Host.ID).InForce() || by.Placement.Cloud.Evacuation(by.Host.Name) != nil {
+		return api.Conflict.Errorf("the VMs of %s are being evacuated; roost alarm list shows any that are stranded",
+			by.Host.Name)
+	}
+	return nil
 }

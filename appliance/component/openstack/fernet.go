@@ -1,7 +1,6 @@
 package openstack
 
 import (
-	"fmt"
 	"maps"
 	"path"
 	"slices"
@@ -14,33 +13,27 @@ import (
 // before it is promoted. The second is the primary key. The third is the secondary key, whose tokens expire long
 // before it is removed. Credential keys change only with all other secrets (rotation.go).
 const (
-	tokenKeys   = "fernet-keys/"
-	tokenDay    = time.DateOnly
-	tokenPeriod = 30 * 24 * time.Hour // between rotations; services accept a token for two days
-	tokenSkew   = 24 * time.Hour      // hosts wait this much longer, because their clocks may differ from the site's
+	TokenKeys   = "fernet-keys/"
+	TokenDay    = time.DateOnly
+	TokenPeriod = 30 * 24 * time.Hour // between rotations; services accept a token for two days
 )
 
-// credentialKeys returns the names of the keys that encrypt credentials in keystone's database.
-func credentialKeys() []string { return []string{"credential-keys/0", "credential-keys/1"} }
+// CredentialKeys returns the names of the keys that encrypt credentials in keystone's database.
+func CredentialKeys() []string { return []string{"credential-keys/0", "credential-keys/1"} }
 
-// fernetFiles returns the files of keystone's key repositories. Token key 0 is staged, and the highest is primary.
-func fernetFiles() []string {
-	return append(credentialKeys(), tokenKeys+"0", tokenKeys+"1", tokenKeys+"2")
-}
-
-// tokenNames returns the names of the token keys among secrets, oldest first.
-func tokenNames[V any](secrets map[string]V) (list []string) {
+// TokenNames returns the names of the token keys among secrets, oldest first.
+func TokenNames[V any](secrets map[string]V) (list []string) {
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
-		if strings.HasPrefix(name, tokenKeys) {
+		if strings.HasPrefix(name, TokenKeys) {
 			list = append(list, name)
 		}
 	}
 	return list
 }
 
-// keyDate returns the creation date of a key, or the zero time if its name has none.
-func keyDate(name string) time.Time {
-	day, err := time.Parse(tokenDay, path.Base(name))
+// KeyDate returns the creation date of a key, or the zero time if its name has none.
+func KeyDate(name string) time.Time {
+	day, err := time.Parse(TokenDay, path.Base(name))
 	if err != nil {
 		return time.Time{}
 	}
@@ -49,41 +42,18 @@ func keyDate(name string) time.Time {
 
 // rotateTokenKeys calls add for a new key if a rotation is due, and removes all but the three newest keys.
 func rotateTokenKeys(secrets map[string][]byte, now time.Time, add func(name string)) {
-	names := tokenNames(secrets)
+	names := TokenNames(secrets)
 	days := []time.Duration{0}
 	if len(names) == 0 {
 		days = []time.Duration{2, 1, 0} // as if two rotations had happened
-	} else if now.Before(keyDate(names[len(names)-1]).Add(tokenPeriod)) {
+	} else if now.Before(KeyDate(names[len(names)-1]).Add(TokenPeriod)) {
 		return
 	}
 	for _, periods := range days {
-		add(tokenKeys + now.Add(-periods*tokenPeriod).UTC().Format(tokenDay))
+		add(TokenKeys + now.Add(-periods*TokenPeriod).UTC().Format(TokenDay))
 	}
-	names = tokenNames(secrets)
+	names = TokenNames(secrets)
 	for _, old := range names[:max(0, len(names)-3)] {
 		delete(secrets, old)
 	}
-}
-
-// checkTokenKeys returns nil if the newest token key is recent.
-func checkTokenKeys(p *plan, now time.Time) error {
-	names := tokenNames(p.secrets)
-	if len(names) < 3 {
-		return fmt.Errorf("this host has only %d token keys", len(names))
-	}
-	if created := keyDate(names[len(names)-1]); now.After(created.Add(tokenPeriod + tokenSkew)) {
-		return fmt.Errorf("the newest token key is from %s and has to be rotated", created.Format(tokenDay))
-	}
-	return nil
-}
-
-// fernetKey returns the content of one of keystone's key files.
-func fernetKey(p *plan, file string) string {
-	names := tokenNames(p.secrets)
-	if !strings.HasPrefix(file, tokenKeys) || len(names) < 3 {
-		return p.secrets[file]
-	}
-	last := len(names) - 1
-	return p.secrets[map[string]string{tokenKeys + "0": names[last], tokenKeys + "1": names[last-2],
-		tokenKeys + "2": names[last-1]}[file]]
 }

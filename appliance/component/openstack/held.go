@@ -26,8 +26,8 @@ func HeldVMs(tx *store.Tx) map[string]bool {
 // OwnUsage returns the part of a host's report that it is entitled to: only a hypervisor reports the usage of VMs, and
 // only of those that it may hold.
 func OwnUsage(tx *store.Tx, host string, reported map[string]api.Usage) map[string]api.Usage {
-	site := ledger{hosts: store.Hosts().Scan(tx), placement: store.Placement(tx), records: holdings().Scan(tx)}
-	if h := site.host(host); h == nil || !h.Personality.RunsWorkloads() {
+	site := Ledger{Hosts: store.Hosts().Scan(tx), Placement: store.Placement(tx), Records: holdings().Scan(tx)}
+	if h := site.Host(host); h == nil || !h.Personality.RunsWorkloads() {
 		return nil
 	}
 	own, others := site.split(host)

@@ -1,7 +1,6 @@
 package openstack
 
 import (
-	"context"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
@@ -17,13 +16,13 @@ import (
 // Certificates between the hosts of a cloud. Each has a CA of its own, because its holders differ in privilege: libvirt
 // gives root to its clients, and a guest that escapes into QEMU can read the key of QEMU.
 const (
-	certLibvirt = "libvirt"
-	certQEMU    = "qemu"  // the memory of a migrating VM, and consoles
-	certRelay   = "relay" // see [Relay]
+	CertLibvirt = "libvirt"
+	CertQEMU    = "qemu"  // the memory of a migrating VM, and consoles
+	CertRelay   = "relay" // see [tlsproxy.Relay]
 )
 
-func hypervisorCertificates() []string { return []string{certLibvirt, certQEMU, certRelay} }
-func controllerCertificates() []string { return []string{certQEMU, certRelay} }
+func HypervisorCertificates() []string { return []string{CertLibvirt, CertQEMU, CertRelay} }
+func ControllerCertificates() []string { return []string{CertQEMU, CertRelay} }
 
 // caSecret returns the name of the secret with the certificate and key of a CA. It is issued to no host.
 func caSecret(cert string) string { return "ca." + cert }
@@ -53,12 +52,12 @@ func signPeer(out *api.Credentials, ca []byte, name, request string, by componen
 		return err
 	}
 	lifetime := certificate.LeafLifetime
-	if name == certQEMU { // it reads the certificate of its console only once
+	if name == CertQEMU { // it reads the certificate of its console only once
 		lifetime = certificate.RootLifetime / 2
 	}
 	cert, err := certificate.Issuer{Certificate: pair.Leaf, Key: pair.PrivateKey.(crypto.Signer)}.Sign(
 		&x509.Certificate{
-			Subject:     pkix.Name{CommonName: peerName(by.Host.Name, by.Host.Fingerprint)},
+			Subject:     pkix.Name{CommonName: PeerName(by.Host.Name, by.Host.Fingerprint)},
 			IPAddresses: by.Addresses(), BasicConstraintsValid: true,
 			KeyUsage:    x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment, // QEMU demands both
 			ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -70,50 +69,15 @@ func signPeer(out *api.Credentials, ca []byte, name, request string, by componen
 	return nil
 }
 
-// peerFiles returns the names of a certificate, its key and its CA.
-func peerFiles(name string) [3]string {
+// PeerFiles returns the names of a certificate, its key and its CA.
+func PeerFiles(name string) [3]string {
 	return [3]string{name + ".crt", name + ".key", name + "-ca.crt"}
 }
 
-// peerPaths returns [peerFiles] in a key directory.
-func peerPaths(dir, name string) (list []string) {
-	for _, file := range peerFiles(name) {
+// PeerPaths returns [PeerFiles] in a key directory.
+func PeerPaths(dir, name string) (list []string) {
+	for _, file := range PeerFiles(name) {
 		list = append(list, dir+"/"+file)
 	}
 	return list
-}
-
-// peerStep returns the step that requests and renews a certificate.
-func (b *reconciler) peerStep(name string) component.Step {
-	files := peerFiles(name)
-	check := func(context.Context) error {
-		err := certificate.Usable(b.read(files[0]), b.read(files[1]), b.read(files[2]), b.address, b.Now())
-		if err != nil || name == certQEMU {
-			return err
-		}
-		return b.hasPeerName(b.read(files[0]))
-	}
-	apply := func(ctx context.Context) error {
-		key, request, err := certificate.NewRequest()
-		if err != nil {
-			return err
-		}
-		material, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: map[string]string{name: request}})
-		if err != nil {
-			return err
-		}
-		return b.store(storedFile{files[2], []byte(material.Authorities[name])}, storedFile{files[1], key},
-			storedFile{files[0], []byte(material.Certificates[name])})
-	}
-	return b.keyStep("certificate "+name, check, apply)
-}
-
-// peerSteps returns the steps for certificates, which a cloud on one host does not need.
-func (b *reconciler) peerSteps(names []string) (steps []component.Step) {
-	for _, name := range names {
-		if b.cloud != nil {
-			steps = append(steps, b.peerStep(name))
-		}
-	}
-	return steps
 }

@@ -32,8 +32,8 @@ func (s *Sessions) SignIn(ctx context.Context, address string) (*session.Session
 	for name, secret := range secrets {
 		stored[name] = string(secret)
 	}
-	login := session.Login{Address: address, User: administratorOf(accounts), Project: "admin"}
-	login.Password = passwordOf(stored, login.User)
+	login := session.Login{Address: address, User: AdministratorOf(accounts), Project: "admin"}
+	login.Password = PasswordOf(stored, login.User)
 	root := s.Signer.RootPEM()
 	signed, err := s.cache.Get(address+login.Password+root, func() (*session.Session, error) {
 		return session.Open(ctx, siteTransport(root), login)

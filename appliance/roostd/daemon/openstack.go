@@ -17,6 +17,10 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
 	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/controlplane"
+	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/hypervisor"
+	"roost/appliance/component/openstack/tlsproxy"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/linux"
 	"roost/appliance/linux/device"
@@ -28,15 +32,15 @@ import (
 	"roost/updater"
 )
 
-var _ dump.Source = (*openstack.Controller)(nil)
+var _ dump.Source = (*controlplane.Agent)(nil)
 
 func newOpenStack(env *componentEnv) (component.Component, func(context.Context) error, error) {
 	keys, err := env.keys(openstack.Name)
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &openstack.Controller{
-		Host: openstackHost(env, keys), Placed: env.hasOpenStack,
+	c := &controlplane.Agent{
+		Part: openstackPart(env, keys), Placed: env.hasOpenStack,
 		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
 		BootID:   env.bootID, Fetch: env.site.DownloadDump,
 		Images: &vmimage.Importer{
@@ -63,12 +67,12 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 		uncommitted := []updater.Phase{updater.Armed, updater.Trial, updater.Healthy, updater.RollingBack}
 		return s.Target != nil && s.Target.RootHash == d.boot.RootHash && slices.Contains(uncommitted, s.Phase)
 	}
-	var cloud *openstack.Controller
+	var cloud *controlplane.Agent
 	for _, c := range agent.Components {
 		switch c := c.(type) {
-		case *openstack.Controller:
+		case *controlplane.Agent:
 			cloud, c.OnTrial = c, onTrial
-		case *openstack.Compute:
+		case *hypervisor.Agent:
 			c.OnTrial, c.Restart = onTrial, agent.Restart
 		case *ceph.Agent:
 			c.OnTrial = onTrial
@@ -94,8 +98,8 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 		return nil, nil, err
 	}
 	local := client.Local{Socket: filepath.Join(env.root, api.NoticeSocket)}
-	c := &openstack.Compute{
-		Host:          openstackHost(env, keys),
+	c := &hypervisor.Agent{
+		Part:          openstackPart(env, keys),
 		Placed:        env.hasOpenStack,
 		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Locked:        func() bool { return env.locks.Locked() || env.replaced.Load() },
@@ -125,13 +129,13 @@ func newCompute(env *componentEnv) (component.Component, func(context.Context) e
 
 // VMHook asks the daemon whether libvirt may perform an operation on the domain whose XML it reads.
 func VMHook(ctx context.Context, operation string, domain io.Reader) error {
-	return openstack.Hook(ctx, "/", operation, domain)
+	return hypervisor.Hook(ctx, "/", operation, domain)
 }
 
 // StopVMs shuts the VMs of this host down. It also works after the daemon has stopped.
 func StopVMs(ctx context.Context) error {
 	keys := lateDir(filepath.Join("/", linux.StateDir, computeKeys))
-	h := &openstack.Compute{Host: openstack.Host{Root: "/", Machine: linux.Machine{Root: "/"}, Keys: keys,
+	h := &hypervisor.Agent{Part: deployment.Part{Root: "/", Machine: linux.Machine{Root: "/"}, Keys: keys,
 		Now: time.Now}}
 	return h.ShutDownGuests(ctx)
 }
@@ -151,10 +155,10 @@ func (d lateDir) Write(name string, b []byte) error {
 	return dir.Write(name, b)
 }
 
-func (env *componentEnv) cloudFunctions(c *spec.Config, owner spec.Owner) (list []openstack.Function, err error) {
+func (env *componentEnv) cloudFunctions(c *spec.Config, owner spec.Owner) (list []deployment.Function, err error) {
 	bound, err := device.Bound(env.root, c, owner)
 	for _, f := range bound {
-		list = append(list, openstack.Function{Device: f.Entry, Address: f.Address, Group: f.Group, Netdev: f.Netdev})
+		list = append(list, deployment.Function{Device: f.Entry, Address: f.Address, Group: f.Group, Netdev: f.Netdev})
 	}
 	return list, err
 }
@@ -163,9 +167,11 @@ func (env *componentEnv) hasOpenStack() bool {
 	return env.services.Placement().OpenStack.Has(env.assignment.Host)
 }
 
-func openstackHost(env *componentEnv, keys component.Files) openstack.Host {
-	return openstack.Host{Root: env.root, Machine: env.machine, Keys: keys, Join: env.join(openstack.Name),
-		Ceph: env.join("ceph"), Image: env.image, Monitors: func() string { return env.services.Placement().MonHost() },
+func openstackPart(env *componentEnv, keys component.Files) deployment.Part {
+	return deployment.Part{Root: env.root, Machine: env.machine, Keys: keys, Join: env.join(openstack.Name),
+		JoinCeph: env.join("ceph"), Image: env.image, Monitors: func() string {
+			return env.services.Placement().MonHost()
+		},
 		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now,
 		Placement: env.services.Placement, RunsCeph: func(c *spec.Config) bool {
 			p, a := env.services.Placement(), env.assignment
@@ -175,7 +181,7 @@ func openstackHost(env *componentEnv, keys component.Files) openstack.Host {
 
 // Front terminates TLS for OpenStack until ctx ends. path is the file with its routes.
 func Front(ctx context.Context, path string, log *slog.Logger) error {
-	front, err := openstack.OpenFront(path, log)
+	front, err := tlsproxy.OpenFront(path, log)
 	if err != nil {
 		return err
 	}
@@ -185,7 +191,7 @@ func Front(ctx context.Context, path string, log *slog.Logger) error {
 
 // Relay connects OpenStack's hosts until ctx ends. path is the file with its routes.
 func Relay(ctx context.Context, path string, log *slog.Logger) error {
-	relay, err := openstack.OpenRelay(path, log)
+	relay, err := tlsproxy.OpenRelay(path, log)
 	if err != nil {
 		return err
 	}

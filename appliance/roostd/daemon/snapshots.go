@@ -8,7 +8,8 @@ import (
 	"roost/appliance/backup/data"
 	"roost/appliance/client"
 	"roost/appliance/component"
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/controlplane"
+	"roost/appliance/component/openstack/hypervisor"
 	"roost/appliance/component/volume/freeze"
 	"roost/appliance/component/volume/local"
 	"roost/appliance/linux"
@@ -24,17 +25,17 @@ func (d *daemon) takeSnapshots(
 		own, err := d.poller(id, sibling) // a connection of its own, so that it does not delay reports
 		return own.Site, err
 	}}
-	if compute := hypervisor(components); compute != nil {
+	if compute := hypervisorOf(components); compute != nil {
 		agent.Capture = compute.Capture
-		disks := openstack.LocalDisks{Compute: compute}
+		disks := hypervisor.LocalDisks{Agent: compute}
 		agent.Stores[spec.DataVM] = disks
 		if err := disks.Recover(ctx); err != nil {
 			d.log.Warn("cannot end an interrupted backup", "error", err)
 		}
 	}
 	for _, c := range components.Components {
-		if control, ok := c.(*openstack.Controller); ok && slices.Contains(components.Image, c.Name()) {
-			agent.Stores[spec.DataImage] = openstack.ImageFiles{Host: &control.Host}
+		if control, ok := c.(*controlplane.Agent); ok && slices.Contains(components.Image, c.Name()) {
+			agent.Stores[spec.DataImage] = controlplane.ImageFiles{Part: &control.Part}
 		}
 	}
 	if linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) {

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/controlplane"
 	"roost/appliance/linux"
 	"roost/images/durable"
 	"roost/updater/snapshot"
@@ -74,7 +74,7 @@ func openSnapshots(root string, started *linux.Boot, journal *durable.Dir, log *
 	}
 	store := &snapshot.Store{
 		Journal: journal, Tree: snapshot.Disk{Root: root}, Area: snapshotDir, Now: time.Now, Log: log,
-		Versioned: openstack.Databases(),
+		Versioned: controlplane.Databases(),
 	}
 	for _, c := range image {
 		store.Declared = append(store.Declared, c.State...)

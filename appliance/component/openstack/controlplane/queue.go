@@ -1,0 +1,65 @@
+package controlplane
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"roost/appliance/component"
+	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/nova"
+	"roost/appliance/spec"
+)
+
+// requiredQueues returns the queues that must always have a consumer.
+func requiredQueues() []string { return []string{"conductor", "scheduler", "cinder-scheduler"} }
+
+// withNovaQueues adds the queues of nova's conductor and scheduler to the broker's definitions, as oslo.messaging
+// declares them. Requests then wait for these services to start. Without a queue they are dropped, and the caller
+// waits for its timeout.
+func withNovaQueues(definitions map[string]any) map[string]any {
+	declare := func(kind string, o nova.Object) {
+		o["vhost"], o["arguments"] = "/", nova.Object{}
+		list, _ := definitions[kind].([]nova.Object)
+		definitions[kind] = append(list, o)
+	}
+	declare("exchanges", nova.Object{"name": "nova", "type": "topic", "durable": false, "auto_delete": false})
+	for _, name := range []string{"conductor", "scheduler"} {
+		declare("queues", nova.Object{"name": name, "durable": false, "auto_delete": false})
+		declare("bindings", nova.Object{"source": "nova", "destination": name, "destination_type": "queue",
+			"routing_key": name})
+	}
+	return definitions
+}
+
+func (h *Agent) findQueue(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	b, err := h.newReconciler(c)
+	if err != nil {
+		return err
+	}
+	if err := b.ReadSecrets([]string{openstack.SecretQueue}); err != nil {
+		return err
+	}
+	queues, err := b.Backlogs(ctx, requiredQueues()...)
+	reportQueues(f, queues, err)
+	return nil
+}
+
+func reportQueues(f *component.Faults, queues []deployment.Backlog, err error) {
+	var stuck []string
+	for _, q := range queues {
+		switch {
+		case q.Missing || q.Consumers == 0:
+			stuck = append(stuck, "queue "+q.Queue+" has no consumer")
+		case q.Messages > 0:
+			stuck = append(stuck, fmt.Sprintf("%d messages wait in queue %s", q.Messages, q.Queue))
+		}
+	}
+	if err != nil {
+		stuck = []string{"the message queue is not responding: " + err.Error()}
+	}
+	if len(stuck) > 0 {
+		f.Add("openstack-queue-stuck", "openstack", nil, strings.Join(stuck, "; "))
+	}
+}

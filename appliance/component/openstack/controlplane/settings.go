@@ -1,0 +1,338 @@
+package controlplane
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"maps"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"roost/appliance/component"
+	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/tlsproxy"
+	"roost/appliance/spec"
+)
+
+// Files returns the settings and units of a controller.
+func (p layout) Files() []component.File {
+	list := p.projectFiles()
+	list = append(list, p.storeFiles()...)
+	list = append(list, p.cephFiles()...)
+	list = append(list, p.dashboard(), p.frontFile(),
+		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
+			p.Password(openstack.AdministratorOf(p.Accounts)) + "\n"})
+	if p.Cloud != nil {
+		list = append(list, tlsproxy.RelayPeers(p.Plan),
+			tlsproxy.RelayFile(tlsproxy.UnitRelayServer, tlsproxy.Relay{Server: true, Peers: "/" + tlsproxy.PeersFile,
+				Routes: map[string]string{":" + tlsproxy.PortQueue: deployment.LocalQueue,
+					":" + tlsproxy.PortSouth: "/" + deployment.OVNSocket("sb")}}))
+	}
+	for _, u := range p.Units() {
+		list = append(list, u.Unit().File())
+	}
+	return list
+}
+
+// connection returns the URL of a database for SQLAlchemy. It has no password: the kernel identifies the caller.
+func connection(user, name string) []string {
+	return []string{"connection", "mysql+pymysql://" + user + "@localhost/" + name + "?unix_socket=/" + databaseSocket +
+		"&charset=utf8", "max_pool_size", "5"}
+}
+
+// tokens returns the keystonemiddleware section with which a service validates tokens.
+func (p layout) tokens(user, kind string) deployment.Section {
+	return p.Access("keystone_authtoken", user, "www_authenticate_uri", p.Keystone(), "service_type", kind,
+		"service_token_roles_required", "true",
+		"token_cache_time", "30", // a removed operator's token works this much longer
+		"memcached_servers", "unix:/"+cacheSocket, "memcache_security_strategy", "ENCRYPT", "memcache_secret_key",
+		p.Secrets[openstack.SecretCache])
+}
+
+// policies enforces the current default policies, under which the reader role cannot change anything. Otherwise cinder
+// would also apply its legacy rules, which give readers the permissions of members.
+func policies() deployment.Section {
+	return deployment.Section{Name: "oslo_policy",
+		Values: []string{"enforce_new_defaults", "true", "enforce_scope", "true"}}
+}
+
+func (p layout) projectFiles() []component.File {
+	proxied := deployment.Section{Name: "oslo_middleware", Values: []string{"enable_proxy_headers_parsing", "true"}}
+	noNotifications := deployment.Section{Name: "oslo_messaging_notifications", Values: []string{"driver", "noop"}}
+	queue := []string{"transport_url", p.QueueURL(deployment.LocalQueue)}
+	locks := func(user string) deployment.Section {
+		return deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/" + user + "/tmp"}}
+	}
+	filters, workarounds := p.scheduling()
+	neutron, ml2 := p.neutron()
+	list := []component.File{
+		deployment.SettingsFile("keystone.conf",
+			deployment.Section{Name: "DEFAULT", Values: []string{"public_endpoint", p.URL(5000, "")}},
+			deployment.Section{Name: "database", Values: connection("keystone", "keystone")},
+			deployment.Section{Name: "cache",
+				Values: []string{"enabled", "true", "backend", "oslo_cache.memcache_pool", "memcache_servers",
+					"unix:/" + cacheSocket}},
+			deployment.Section{Name: "fernet_tokens",
+				Values: []string{"key_repository", "/run/openstack-keystone/fernet-keys"}},
+			deployment.Section{Name: "fernet_receipts",
+				Values: []string{"key_repository", "/run/openstack-keystone/fernet-keys"}},
+			deployment.Section{Name: "identity", Values: []string{"max_password_length", "72"}}, // bcrypt's limit
+			deployment.Section{Name: "credential",
+				Values: []string{"key_repository", "/run/openstack-keystone/credential-keys"}},
+			policies(), proxied, noNotifications),
+		deployment.SettingsFile("placement.conf",
+			deployment.Section{Name: "api", Values: []string{"auth_strategy", "keystone"}},
+			deployment.Section{Name: "placement_database", Values: connection("placement", "placement")},
+			p.tokens("placement", "placement"), policies(), proxied),
+		deployment.SettingsFile("glance-api.conf", append(p.imageStores(),
+			deployment.Section{Name: "os_glance_staging_store",
+				Values: []string{"filesystem_store_datadir", "/var/lib/glance/staging"}},
+			deployment.Section{Name: "os_glance_tasks_store",
+				Values: []string{"filesystem_store_datadir", "/var/lib/glance/tasks"}},
+			// Some systems have a hybrid MBR, which glance would refuse in a raw image but not in a qcow2 one.
+			deployment.Section{Name: "image_format", Values: []string{"gpt_safety_checks_nonfatal", "mbr"}},
+			deployment.Section{Name: "database", Values: connection("glance", "glance")},
+			deployment.Section{Name: "paste_deploy",
+				Values: []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
+			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
+		deployment.SettingsFile("nova.conf",
+			deployment.Section{Name: "DEFAULT",
+				Values: append(queue, "my_ip", p.Address, "host", p.serviceHost(), "state_path", "/var/lib/nova",
+					"periodic_fuzzy_delay", "0", "service_down_time",
+					strconv.Itoa(int(deployment.ServiceDownTime.Seconds())),
+					"max_local_block_devices", "26", // without Ceph, each volume of a restored VM becomes a local disk
+					"allow_resize_to_same_host", "true")}, // it may be the only one
+			deployment.Section{Name: "api_database", Values: connection("nova", "nova_api")},
+			deployment.Section{Name: "database", Values: connection("nova", "nova")},
+			// By default, a list omits the VMs and migrations of a cell whose database fails, and still succeeds.
+			deployment.Section{Name: "api",
+				Values: []string{"auth_strategy", "keystone", "list_records_by_skipping_down_cells", "false"}},
+			deployment.Section{Name: "wsgi",
+				Values: []string{"api_paste_config", "/etc/nova/api-paste.ini", "secure_proxy_ssl_header",
+					"HTTP_X_FORWARDED_PROTO"}},
+			deployment.Section{Name: "conductor", Values: []string{"workers", "1"}},
+			deployment.Section{Name: "scheduler",
+				Values: []string{"workers", "1", "discover_hosts_in_cells_interval", "10"}},
+			filters, workarounds, p.PCI(nil), p.consoleProxy(), deployment.Reconnects(),
+			deployment.Section{Name: "glance",
+				Values: []string{"region_name", p.Spec.Region, "cafile", "/" + deployment.CAFile}},
+			p.tokens("nova", "compute"), p.Access("service_user", "nova", "send_service_user_token", "true"),
+			p.Access("placement", "placement"),
+			p.Access("neutron", "neutron", "service_metadata_proxy", "true", "metadata_proxy_shared_secret",
+				p.Secrets[openstack.SecretMetadata]),
+			p.Access("cinder", "cinder", "catalog_info", "volumev3::internalURL", "os_region_name", p.Spec.Region),
+			locks("nova"), policies(), proxied, noNotifications),
+		deployment.SettingsFile("neutron.conf", neutron, ml2,
+			deployment.Section{Name: "ml2_type_geneve",
+				Values: []string{"vni_ranges", "1:65536", "max_header_size", "38"}},
+			deployment.Section{Name: "ml2_type_flat", Values: []string{"flat_networks", "*"}},
+			deployment.Section{Name: "ml2_type_vlan",
+				Values: []string{"network_vlan_ranges", strings.Join(p.physical(), ",")}},
+			deployment.Section{Name: "securitygroup", Values: []string{"enable_security_group", "true"}}, p.ovn(),
+			deployment.Section{Name: "database", Values: connection("neutron", "neutron")},
+			p.tokens("neutron", "network"),
+			p.Access("nova", "nova"), p.Access("placement", "placement"),
+			locks("neutron"), policies(), proxied, noNotifications),
+		deployment.SettingsFile("cinder.conf", append(p.volumeBackend(),
+			deployment.Section{Name: "DEFAULT",
+				Values: append(queue, "auth_strategy", "keystone", "my_ip", p.Address, "host", p.serviceHost(),
+					"state_path", "/var/lib/cinder",
+					"api_paste_config", "/etc/cinder/api-paste.ini", "glance_api_servers", p.URL(9292, ""),
+					"glance_ca_certificates_file", "/"+deployment.CAFile)},
+			deployment.Section{Name: "database", Values: connection("cinder", "cinder")},
+			p.tokens("cinder", "block-storage"),
+			p.Access("service_user", "cinder", "send_service_user_token", "true"), p.Access("nova", "nova"),
+			locks("cinder"), policies(), proxied,
+			noNotifications)...),
+	}
+	// OVN's hash ring of workers is rebuilt when the start time changes, which uwsgi fills in.
+	list = append(list, component.File{Path: deployment.NeutronIni, Mode: 0o644, Text: "[uwsgi]\nstart-time = %t\n"})
+	for _, name := range fernetFiles() {
+		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: fernetKey(p.Plan, name)})
+	}
+	return list
+}
+
+// neutron returns its general settings, and those of its core plugin.
+func (p layout) neutron() (general, ml2 deployment.Section) {
+	general = deployment.Section{Name: "DEFAULT",
+		Values: []string{"transport_url", p.QueueURL(deployment.LocalQueue), "core_plugin", "ml2",
+			// Nova accepts a port without addresses only by its field ip_allocation, which the segments plugin adds.
+			"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
+			"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
+			"notify_nova_on_port_data_changes", "true", "host", p.serviceHost(),
+			// OVN needs no such agent, and neutron would look for one at each change
+			"dhcp_agent_notification", "false",
+			"base_mac", spec.GuestMACPrefix + ":00:00:00"}}
+	largest, links := p.MTUs.Settings(p.Spec.Physical)
+	general.Values = append(general.Values, largest...)
+	drivers := "ovn"
+	if p.Spec.SRIOV { // one worker also takes the agents' reports
+		drivers += ",sriovnicswitch"
+		general.Values = append(general.Values, "rpc_workers", "1", "rpc_state_report_workers", "0")
+	}
+	return general, deployment.Section{Name: "ml2", Values: append([]string{"mechanism_drivers", drivers,
+		"type_drivers", "local,flat,vlan,geneve", "tenant_network_types", "geneve",
+		"extension_drivers", "port_security"}, links...)}
+}
+
+// ovn returns the settings of neutron's OVN driver.
+func (p layout) ovn() deployment.Section {
+	s := deployment.Section{Name: "ovn",
+		Values: []string{"ovn_nb_connection", "unix:/" + deployment.OVNSocket("nb"), "ovn_sb_connection", "unix:/" +
+			deployment.OVNSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(p.guestDNS(), ","),
+			// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
+			// send the VM's packets from the router's address, and the peers would reset their connections.
+			"enable_distributed_floating_ip", strconv.FormatBool(p.Cloud == nil)}}
+	if p.Spec.HasExternalDHCP() { // or every port without port security gets the other VMs' frames to the LAN
+		s.Values = append(s.Values, "localnet_learn_fdb", "true", "fdb_age_threshold", "300")
+	}
+	if p.Spec.HasHugePages() { // only then can a hypervisor use DPDK
+		s.Values = append(s.Values, "vhost_sock_dir", deployment.VhostDir)
+	}
+	return s
+}
+
+// guestDNS returns the name servers for subnets that have none. Without one for IPv4, neutron would announce the host's
+// stub resolver, 127.0.0.53; with 0.0.0.0 it announces none.
+func (p layout) guestDNS() (servers []string) {
+	hasIPv4 := false
+	for _, server := range p.DNS {
+		if a, err := netip.ParseAddr(server); err == nil && a.IsGlobalUnicast() && a.Zone() == "" {
+			servers, hasIPv4 = append(servers, server), hasIPv4 || a.Is4()
+		}
+	}
+	if !hasIPv4 {
+		servers = append(servers, "0.0.0.0")
+	}
+	return servers
+}
+
+// consoleProxy returns the settings of nova-novncproxy.
+func (p layout) consoleProxy() deployment.Section {
+	s := deployment.Section{Name: "vnc",
+		Values: []string{"novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal)}}
+	if files := openstack.PeerPaths("/run/credentials/"+unitConsole, openstack.CertQEMU); p.Cloud != nil {
+		s.Values = append(s.Values, "auth_schemes", "vencrypt", "vencrypt_client_cert", files[0],
+			"vencrypt_client_key", files[1], "vencrypt_ca_certs", files[2])
+	}
+	return s
+}
+
+// physical returns the names of the configured physical networks.
+func (p layout) physical() []string { return slices.Sorted(maps.Keys(p.Spec.Physical)) }
+
+func (p layout) storeFiles() []component.File {
+	definitions, err := json.MarshalIndent(withNovaQueues(map[string]any{
+		"users": []any{map[string]any{"name": "openstack",
+			"password_hash":     rabbitHash(p.Secrets[openstack.SecretQueue]),
+			"hashing_algorithm": "rabbit_password_hashing_sha256",
+			"tags":              []string{}}},
+		"vhosts": []any{map[string]any{"name": "/"}},
+		"permissions": []any{map[string]any{"user": "openstack", "vhost": "/", "configure": ".*",
+			"write": ".*", "read": ".*"}},
+	}), "", "  ")
+	if err != nil {
+		panic(err) // only strings, lists and maps
+	}
+	return []component.File{
+		{Path: databaseConf, Mode: 0o644, Text: strings.Join([]string{
+			"[mariadbd]", "datadir = " + databaseDir, "socket = /" + databaseSocket,
+			"pid-file = /run/mysqld/mysqld.pid",
+			"skip-networking", "skip-name-resolve",
+			"character-set-server = utf8mb3", "collation-server = utf8mb3_general_ci", "max_connections = 500",
+			"performance_schema = off",
+			"innodb_buffer_pool_size = 64M", "innodb_log_buffer_size = 2M", "aria_pagecache_buffer_size = 8M",
+			"key_buffer_size = 1M", "table_open_cache = 512", "table_definition_cache = 512",
+			"innodb_log_file_size = 48M", "innodb_flush_log_at_trx_commit = 1",
+			// With snapshot isolation, conflicting requests fail with error 1020, which not all services retry.
+			"innodb_snapshot_isolation = OFF", "",
+		}, "\n")},
+		deployment.SecretFile("rabbitmq.conf", strings.Join([]string{
+			"listeners.tcp.local = 127.0.0.1:5672", "load_definitions = /run/credentials/" + deployment.UnitQueue +
+				"/definitions.json", "log.console.level = warning", "",
+		}, "\n")),
+		deployment.SecretFile("definitions.json", string(definitions)+"\n"),
+		deployment.SecretFile("erlang.cookie", p.Secrets[openstack.SecretCookie]),
+		deployment.SecretFile("horizon.key", p.Secrets[openstack.SecretSession]),
+	}
+}
+
+// rabbitHash returns a RabbitMQ password hash (its guide "Passwords"): base64 of a four-byte salt and the SHA-256 of
+// salt and password. The password has 256 random bits, so the salt only needs to be deterministic.
+func rabbitHash(password string) string {
+	seed := sha256.Sum256([]byte("salt " + password))
+	salt := seed[:4]
+	sum := sha256.Sum256(append(slices.Clone(salt), password...))
+	return base64.StdEncoding.EncodeToString(append(slices.Clone(salt), sum[:]...))
+}
+
+// dashboard returns horizon's settings, a Python file. Strings are quoted as JSON, which is also valid Python.
+func (p layout) dashboard() component.File {
+	quote := func(s string) string {
+		b, err := json.Marshal(s)
+		if err != nil {
+			panic(err) // a string
+		}
+		return string(b)
+	}
+	return component.File{Path: "etc/openstack-dashboard/local_settings.d/_50_roost.py", Mode: 0o644,
+		Text: strings.Join([]string{
+			"import os",
+			"SECRET_KEY = open(os.environ['CREDENTIALS_DIRECTORY'] + '/horizon.key').read()",
+			"ALLOWED_HOSTS = [" + quote(p.Address) + ", " + quote(p.Endpoint()) + ", " + quote(p.NodeName) +
+				", 'localhost']",
+			"OPENSTACK_KEYSTONE_URL = " + quote(p.Keystone()),
+			"OPENSTACK_KEYSTONE_DEFAULT_ROLE = 'member'",
+			"OPENSTACK_SSL_CACERT = " + quote("/"+deployment.CAFile),
+			"STATIC_ROOT = '/usr/share/openstack-dashboard/static'",
+			"# A session ends here, not in the browser: a cookie that holds all of it would be good after its owner logged out.",
+			"SESSION_ENGINE = 'django.contrib.sessions.backends.cache'",
+			"CACHES = {'default': {'BACKEND': 'django.core.cache.backends.memcached.PyMemcacheCache', 'LOCATION': 'unix:/" + cacheSocket + "'}}",
+			"SECURE_PROXY_SSL_HEADER = ('HTTP_X_FORWARDED_PROTO', 'https')",
+			"CSRF_COOKIE_SECURE = True",
+			"SESSION_COOKIE_SECURE = True",
+			"SESSION_COOKIE_HTTPONLY = True",
+			"WEBROOT = '/'",
+			"HORIZON_IMAGES_UPLOAD_MODE = 'direct'", // otherwise it spools each upload in memory, in /tmp
+			"LOGGING = {'version': 1, 'disable_existing_loggers': False, 'handlers': {'console': {'class': 'logging.StreamHandler', 'level': 'INFO'}}, 'root': {'handlers': ['console'], 'level': 'INFO'}}",
+			"",
+		}, "\n")}
+}
+
+// dashboardOrigins returns the origins of horizon's pages, which upload images directly to glance.
+func (p layout) dashboardOrigins() string {
+	var list []string
+	for _, host := range []string{p.Address, p.Endpoint(), p.NodeName, "localhost"} {
+		list = append(list, strings.TrimSuffix(deployment.Plan{Address: host}.URL(443, ""), ":443"))
+	}
+	return strings.Join(slices.Compact(list), ",")
+}
+
+// frontFile returns the routes of the TLS proxy.
+func (p layout) frontFile() component.File {
+	var routes []tlsproxy.Route
+	for _, x := range deployment.AllProjects() {
+		routes = append(routes, tlsproxy.Route{Port: x.Port, Socket: "/" + socketOf(x.Name)})
+	}
+	routes = append(routes, tlsproxy.Route{Port: deployment.PortConsole, Local: portConsoleLocal})
+	b, err := json.MarshalIndent(routes, "", "  ")
+	if err != nil {
+		panic(err) // only strings and numbers
+	}
+	return component.File{Path: frontConf, Mode: 0o644, Text: string(b) + "\n"}
+}
+
+const (
+	frontConf      = deployment.RunDir + "/front.json"
+	bootEnv        = deployment.RunDir + "/bootstrap.env"
+	databaseSocket = "run/mysqld/mysqld.sock"
+	cacheSocket    = "run/memcached/memcached.sock"
+	modules        = "usr/lib/python3/dist-packages"
+)
+
+// socketOf returns the socket of a project's API.
+func socketOf(name string) string { return "run/openstack-" + name + "/api.sock" }

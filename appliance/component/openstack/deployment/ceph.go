@@ -1,0 +1,150 @@
+package deployment
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/spec"
+)
+
+const (
+	CephPart    = "openstack-rbd" // component of the release
+	CephFile    = "ceph.json"     // this host's Ceph credentials
+	CephConf    = RunDir + "/ceph.conf"
+	probeObject = "roost-open" // object that is written to test a pool
+)
+
+// CephAccess is the site's Ceph.
+type CephAccess struct {
+	Address string            `json:"address"` // monitor addresses
+	FSID    string            `json:"fsid"`
+	Keys    map[string]string `json:"keys"` // by user
+
+	OnlyStore bool // glance has no images in files
+}
+
+// PoolUsers returns the services that have a Ceph pool and user with their name.
+func PoolUsers() []string { return []string{"cinder", "glance"} }
+
+func CephKeyring(user string) string { return RunDir + "/" + user + ".keyring" }
+
+// HasCeph reports whether images and volumes are stored in Ceph.
+func (h *Part) HasCeph(c *spec.Config) bool {
+	return c.Ceph != nil && (h.HasPart(CephPart) && h.CurrentPlacement().Cloud == nil ||
+		h.CurrentPlacement().Cloud.HasCeph())
+}
+
+// complete returns an error if a field or the key of a user is missing.
+func (s *CephAccess) complete(users []string) error {
+	if s.Address == "" || s.FSID == "" {
+		return errors.New("the site has not issued access to Ceph yet")
+	}
+	for _, user := range users {
+		if s.Keys[user] == "" {
+			return fmt.Errorf("the site has not issued the Ceph key of %s yet", user)
+		}
+	}
+	return nil
+}
+
+// cephUsers returns the users whose keys this part needs.
+func (b *Reconciler) cephUsers() []string {
+	if b.isHypervisor() {
+		return []string{"cinder"}
+	}
+	return PoolUsers()
+}
+
+func (b *Reconciler) isHypervisor() bool { return b.User == "nova" }
+
+// CephFlags returns the flags with which Ceph's programs use the pool of a user.
+func (b *Reconciler) CephFlags(user string) []string {
+	conf, keyring := CephConf, CephKeyring(user)
+	if b.isHypervisor() {
+		conf, keyring = HypervisorConf, HypervisorKeyring
+	}
+	id := component.CephUser(user, component.CephGeneration(b.CurrentPlacement().Secrets)) // some callers have no plan
+	return []string{"--conf", b.Path(conf), "--id", id, "--keyring", b.Path(keyring), "--pool", user}
+}
+
+// LoadCephAccess loads this host's stored Ceph credentials into the plan.
+func (b *Reconciler) LoadCephAccess(context.Context) error {
+	stored := CephAccess{}
+	if err := json.Unmarshal(b.ReadKey(CephFile), &stored); err != nil {
+		return errors.New("the site has not issued access to Ceph yet")
+	}
+	if b.Monitors != nil {
+		stored.Address = cmp.Or(b.Monitors(), stored.Address)
+	}
+	dir := ImagesDir
+	if b.Volume {
+		dir = OnVolume(dir)
+	}
+	files, err := os.ReadDir(b.Path(dir))
+	stored.OnlyStore = err == nil && len(files) == 0
+	*b.Ceph = stored
+	return stored.complete(b.cephUsers())
+}
+
+// FetchCephAccess requests the Ceph credentials for OpenStack from the site.
+func (b *Reconciler) FetchCephAccess(ctx context.Context) error {
+	material, err := b.JoinCeph(ctx, api.CredentialRequest{Schema: 1})
+	if err != nil {
+		return err
+	}
+	s := CephAccess{Address: material.Address, FSID: string(material.Secrets["fsid"]), Keys: map[string]string{}}
+	for _, user := range b.cephUsers() {
+		s.Keys[user] = string(material.Secrets["client."+user])
+	}
+	if err := s.complete(b.cephUsers()); err != nil {
+		return err
+	}
+	text, err := json.Marshal(s)
+	if err != nil {
+		return fmt.Errorf("cannot store access to Ceph: %w", err)
+	}
+	return b.Keys.Write(CephFile, text)
+}
+
+// PoolStep returns the step that waits until a service can write to its pool with its own key.
+func (b *Reconciler) PoolStep(user string) component.Step {
+	return b.Throttled(component.Step{Name: "pool " + user, Limit: 10 * time.Minute,
+		Check: func(ctx context.Context) error {
+			ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+			defer cancel()
+			_, err := b.Machine.Run(ctx, nil, "rados", append(b.CephFlags(user), "touch", probeObject)...)
+			if err != nil {
+				return fmt.Errorf("cannot write to Ceph pool %s: %w", user, err)
+			}
+			return nil
+		}})
+}
+
+const CinderUsers = "cinder(-[0-9]+)?" // a regular expression for all generations
+
+// CephUser returns the current name of a service's Ceph user.
+func (p Plan) CephUser(user string) string { return component.CephUser(user, p.CephGeneration) }
+
+// WithCephUser returns a script with the current name of cinder's user.
+func (p Plan) WithCephUser(script string) string {
+	user := p.CephUser("cinder")
+	return strings.NewReplacer("--id cinder", "--id "+user, `user = "cinder"`, `user = "`+user+`"`).Replace(script)
+}
+
+func (b *Reconciler) CephAccessStep() component.Step {
+	step := component.Step{Name: "Ceph access", Check: b.LoadCephAccess, Apply: b.FetchCephAccess}
+	return component.PerGeneration(step, b.Keys, b.CephGeneration)
+}
+
+const (
+	HypervisorConf    = RunDir + "/hypervisor-ceph.conf"
+	HypervisorKeyring = RunDir + "/hypervisor.keyring"
+)

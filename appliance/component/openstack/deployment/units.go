@@ -1,0 +1,16 @@
+package deployment
+
+// VMDependencies lists the control plane services that stop after the last VM. The image orders Ceph's services.
+func VMDependencies() []string {
+	return []string{UnitDatabase, UnitQueue, UnitNorth, UnitSouth, UnitNorthd}
+}
+
+const (
+	UnitDatabase = "openstack-database.service"
+	UnitQueue    = "openstack-queue.service"
+	UnitNorth    = "openstack-ovn-nb.service"
+	UnitSouth    = "openstack-ovn-sb.service"
+	UnitNorthd   = "openstack-ovn-northd.service"
+)
+
+func OVNSocket(which string) string { return "run/openstack-ovn-" + which + "/db.sock" }

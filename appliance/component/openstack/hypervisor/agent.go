@@ -1,0 +1,443 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/nova"
+	"roost/appliance/component/openstack/tlsproxy"
+	"roost/appliance/linux/guarded"
+	"roost/appliance/spec"
+)
+
+// Agent runs VMs on this host: nova-compute, libvirt, QEMU, and the host's part of their network.
+type Agent struct {
+	deployment.Part
+	Placed        func() bool // reports whether the control plane is placed on this host
+	RunsWorkloads bool        // the host's personality runs workloads
+	Locked        func() bool // reports whether the host is locked; nil: never
+	Cordoned      func() bool // likewise, including the time around a planned restart
+	// Functions returns the PCI functions of an owner. It fails until the host has processed the devices.
+	Functions func(*spec.Config, spec.Owner) ([]deployment.Function, error)
+
+	RunsControlPlane bool        // the host's personality is that of a controller
+	MovesDisks       func() bool // reports whether the host is locked to move its local disks to Ceph; nil: never
+	OnTrial          func() bool // reports whether the running release is not committed yet; nil: it is
+	Restart          func()      // runs the steps again at once, as a planned start; may be nil
+
+	BootID string
+	Claim  func(context.Context, api.Claim) (*api.ClaimResult, error) // sends a claim to the site
+	Notify func(context.Context, api.Notice) error                    // writes to the site's event log
+
+	wasUp atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
+
+	mu          sync.Mutex // guards the fields in this group, and drain
+	resuming    bool       // it was uncordoned, and nova does not schedule VMs here yet
+	serving     time.Time  // start of the nova-compute that has taken requests
+	silentSince time.Time  // start of an outage of the APIs, as the forecasts of a restart see it
+	cpuModels   *cpuModels
+
+	config atomic.Pointer[spec.Config] // of the last steps
+
+	load atomic.Pointer[api.HypervisorLoad] // see [Agent.measureLoad]
+
+	libvirtDeadline atomic.Pointer[time.Time] // of a delayed restart of libvirtd; nil: none
+	libvirtStarted  atomic.Bool               // nova-compute may not have connected since
+
+	vms    supervisor
+	rounds sync.Mutex // serializes changes of the compute service
+	drain  *drain     // nil: none has begun; mu guards it
+}
+
+// Name returns the name of the component in the image.
+func (*Agent) Name() string { return "openstack-compute" }
+
+// Wanted reports whether this host should run VMs.
+func (h *Agent) Wanted(c *spec.Config) bool {
+	cloud := h.CurrentPlacement().Cloud
+	return c.OpenStack != nil && h.RunsWorkloads && (cloud == nil && h.Placed() || cloud != nil && h.HasPart(h.Name()))
+}
+
+// Steps returns the steps that install the compute services on this host, or remove them.
+func (h *Agent) Steps(c *spec.Config) []component.Step {
+	h.config.Store(c)
+	if h.supervise(c); !h.Wanted(c) {
+		return h.UninstallSteps(fullLayout())
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	running := h.runsCompute(ctx)
+	if h.drained() || h.Locked != nil && h.Locked() &&
+		(h.CurrentPlacement().Cloud == nil || !running && !h.hasGuests()) {
+		return append([]component.Step{h.lockStep()}, h.diskMoveSteps(c)...)
+	}
+	b, err := h.newReconciler(c)
+	if err != nil {
+		return []component.Step{component.Impossible("plan", err)}
+	}
+	if b.dpdk, err = b.dpdkOfBoot(c); err != nil {
+		return []component.Step{component.Impossible("DPDK", err)}
+	}
+	p, err := b.hypervisor(c)
+	if err == nil {
+		p.reserved, err = h.withOverhead(c, p.reserved)
+	}
+	if err != nil {
+		return []component.Step{component.Impossible("allocation", err)}
+	}
+	b.Deploy(p)
+	restoring := b.restoring() && h.wasUp.Load() // its VMs keep running
+	steps := append([]component.Step{b.shutdownStep(), b.KeyStep("keys", b.hasKeys, b.requestKeys)},
+		b.PeerSteps(openstack.HypervisorCertificates())...)
+	if b.Ceph != nil {
+		steps = append(steps, b.CephAccessStep())
+	}
+	if b.Cloud.HasCeph() && !p.sharedDisks {
+		steps = append(steps, b.cancelMoveStep())
+	}
+	if len(c.Devices) > 0 {
+		steps = append(steps, h.devicesStep(b, c, running))
+	}
+	steps = append(steps, component.Settings(b.Root, func() ([]component.File, error) {
+		for i, name := range openstack.PeerFiles(openstack.CertLibvirt) {
+			p.libvirtKeys[i] = string(b.ReadKey(name))
+		}
+		return b.AllFiles()
+	}), component.Step{Name: "services", Parallel: h.serviceLanes(b, p, running, h.resumeStep(b, p, c, running)),
+		Serves: func(context.Context) bool { return restoring }})
+	// These load many Python modules, and would slow the APIs down if they started earlier.
+	steps = append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
+		Serves: func(context.Context) bool { return restoring || running && h.wasUp.Load() }})
+	return append(steps, b.revocationSteps()...)
+}
+
+// hypervisor returns the deployment of this host.
+func (b *reconciler) hypervisor(c *spec.Config) (*layout, error) {
+	reserved, cpus, err := b.allocate(c)
+	if err != nil {
+		return nil, err
+	}
+	space, err := b.Machine.Space()
+	return &layout{
+		Plan:           &b.Plan,
+		deviceSet:      &b.deviceSet,
+		reserved:       reserved,
+		space:          reservedDisk(int(space>>20), c.Kubernetes != nil),
+		cpus:           cpus,
+		kvm:            b.exists("dev/kvm"),
+		kernelDatapath: b.hasKernelDatapath(),
+		sharedDisks:    b.Ceph != nil && b.Cloud.HasCeph() && !b.agent.keepsLocalDisks(),
+		cephClient:     b.Ceph != nil && b.RunsCeph != nil && !b.RunsCeph(c),
+	}, err
+}
+
+// serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
+func (h *Agent) serviceLanes(
+	b *reconciler, p *layout, running bool, resume component.Step,
+) [][]component.Step {
+	network := []component.Step{b.Start(UnitSwitchDatabase), b.Start(UnitSwitch), b.Start(UnitChassis)}
+	libvirt := []component.Step{b.Start(unitGuestLog), h.libvirtStep(b), b.Start(unitGuests)}
+	var awaited []component.Step
+	if b.Cloud != nil {
+		network = append(slices.Insert(network, 0, b.Start(tlsproxy.UnitRelayClient)), b.Start(unitDeregister))
+	}
+	if b.Ceph != nil {
+		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})
+	}
+	if b.Ceph != nil && b.CephGeneration > 0 {
+		libvirt = append(libvirt, component.Step{Name: "Ceph user of VMs", Check: b.redefineDomains})
+	}
+	if b.Cloud.HasCeph() && (b.Cloud.FailsOver() || b.Owner != "") {
+		libvirt = append(libvirt, component.Step{Name: "guard", Check: func(context.Context) error {
+			return guarded.Registry{Root: b.Root}.Register("vms", "/"+guestSlice)
+		}})
+	}
+	libvirt = append(libvirt, h.reconnectStep(b))
+	if !running {
+		if awaited = b.controlPlaneSteps(); b.Ceph != nil {
+			awaited = append(awaited, b.PoolStep("cinder")) // needed by the VMs that nova-compute resumes
+		}
+	}
+	if p.sharedDisks {
+		awaited = append(awaited, b.convertStep(false))
+	}
+	return [][]component.Step{{{Name: "host", Parallel: [][]component.Step{network, libvirt}}, resume}, awaited}
+}
+
+func (h *Agent) workerLanes(b *reconciler, p *layout) [][]component.Step {
+	compute := []component.Step{
+		b.Start(unitCompute), b.registered(component.Step{Name: stepHypervisor, Check: b.hasHypervisor}),
+	}
+	lanes := [][]component.Step{
+		{b.Start(unitMetadata), b.registered(component.Step{Name: stepNetwork, Check: b.hasNetwork})},
+		{b.Throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
+		{b.StartIf(p.devices.HasPorts(), unitSRIOV, component.File{Path: sriovConf})},
+	}
+	if !p.kernelDatapath {
+		lanes = append(lanes, []component.Step{
+			{Name: "ports of VMs", Check: b.ensureTapsUp}, {Name: "stale ports", Check: b.removeStalePorts},
+		})
+	}
+	if b.Cloud != nil {
+		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.Cloud.Ceph && !p.sharedDisks), compute[1])
+		lanes = append(lanes, []component.Step{b.partialDisksStep()})
+	}
+	started := slices.IndexFunc(compute, func(s component.Step) bool { return s.Name == b.Start(unitCompute).Name })
+	compute = slices.Insert(slices.Insert(compute, started+1, h.requestsStep(b)), 0, h.cpuModelStep(b))
+	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(h), compute, []component.Step{b.returnedStep()}))
+}
+
+// registered wraps a step that queries the control plane about this host. Once the hypervisor has been up, an outage of
+// another host's control plane no longer fails it: the VMs keep running.
+func (b *reconciler) registered(step component.Step) component.Step {
+	step = b.Throttled(step)
+	check := step.Check
+	step.Limit, step.Check = 3*time.Minute, func(ctx context.Context) error {
+		wasUp := b.agent.wasUp.Load()
+		if wasUp { // a request to a lost host must not delay the other steps
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
+			defer cancel()
+		}
+		if err := check(ctx); err != nil && (!wasUp || errors.As(err, new(notRegistered))) {
+			return err
+		}
+		if step.Name == stepHypervisor && b.Cloud != nil {
+			b.agent.wasUp.Store(true)
+		}
+		return nil
+	}
+	return step
+}
+
+// Health checks share the results of these steps.
+const (
+	stepHypervisor = "hypervisor"
+	stepNetwork    = "network"
+)
+
+// newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
+func (h *Agent) newReconciler(c *spec.Config) (*reconciler, error) {
+	p, err := h.NewPlan(c)
+	if h.HasCeph(c) {
+		p.Ceph = &deployment.CephAccess{}
+	}
+	return &reconciler{
+		Reconciler: deployment.Reconciler{Part: &h.Part, Plan: p, User: "nova", Project: "service"},
+		deviceSet:  deviceSet{devices: c.Devices},
+		agent:      h,
+	}, err
+}
+
+// logIn returns a reconciler with the stored secrets, and its client.
+func (h *Agent) logIn(ctx context.Context, c *spec.Config) (*reconciler, *nova.Client, error) {
+	b, err := h.newReconciler(c)
+	if err == nil {
+		err = b.ReadSecrets(openstack.HostSecrets())
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err := b.Connect(ctx)
+	return b, client, err
+}
+
+// reconciler implements the steps of a compute host.
+type reconciler struct {
+	deployment.Reconciler
+	deviceSet
+	agent *Agent
+}
+
+// exists reports whether a file exists on the running machine.
+func (b *reconciler) exists(name string) bool {
+	_, err := os.Stat(b.Path(name))
+	return err == nil
+}
+
+// allocate returns the MiB of memory that are not available to VMs, and the CPUs that are. If the host also runs pods,
+// they get their share of the memory. Both share the non-platform CPUs, unless VMs have dedicated ones.
+func (b *reconciler) allocate(c *spec.Config) (reserved int, cpus string, err error) {
+	total, err := b.Machine.Memory()
+	if err != nil {
+		return 0, "", err
+	}
+	var storage int64
+	if b.Storage != nil {
+		storage = b.Storage(c, total)
+	}
+	reserved = openstack.ReservedMemory(c, total, storage)
+	if c.CPU.Platform == "" || c.CPU.Machines != "" {
+		return reserved, string(c.CPU.Machines.Without(b.Spec.DedicatedCPUs, b.dpdk.cpus())), nil
+	}
+	online, err := os.ReadFile(b.Path("sys/devices/system/cpu/online"))
+	if err != nil {
+		return 0, "", fmt.Errorf("cannot list CPUs: %w", err)
+	}
+	all, err := spec.CPUs(strings.TrimSpace(string(online))).Numbers()
+	if err != nil {
+		return 0, "", err
+	}
+	platform, err := c.CPU.Platform.Numbers()
+	if err != nil {
+		return 0, "", err
+	}
+	var free []string
+	for _, n := range all {
+		if !slices.Contains(platform, n) {
+			free = append(free, strconv.Itoa(n))
+		}
+	}
+	return reserved, strings.Join(free, ","), nil
+}
+
+// reservedDisk returns how much of a state partition of total MiB is not available for VM disks. The platform gets a
+// fifth, and at least 8 GiB, for databases, the site's store and releases, images and logs. If the host also runs
+// pods, they get half of the rest. VM disks are sparse, so all space that is offered must really be free.
+func reservedDisk(total int, pods bool) int {
+	platform := min(max(total/5, 8<<10), total)
+	if pods {
+		return platform + (total-platform)/2
+	}
+	return platform
+}
+
+// hasKernelDatapath reports whether Open vSwitch uses the kernel datapath.
+func (b *reconciler) hasKernelDatapath() bool {
+	return b.dpdk == nil && b.exists("sys/module/openvswitch")
+}
+
+func (b *reconciler) hasKeys(context.Context) error {
+	if len(b.ReadKey("ca.crt")) == 0 {
+		return errors.New("the site has not issued its root certificate to this host yet")
+	}
+	return b.ReadSecrets(openstack.HostSecrets())
+}
+
+// requestKeys requests the secrets from the site, and stores only those that this host needs.
+func (b *reconciler) requestKeys(ctx context.Context) error {
+	material, err := b.Join(ctx, api.CredentialRequest{Schema: 1})
+	if err != nil {
+		return err
+	}
+	maps.DeleteFunc(material.Secrets, func(name string, _ []byte) bool {
+		return !slices.Contains(openstack.HostSecrets(), name)
+	})
+	return b.StoreCredentials(material)
+}
+
+// controlPlaneSteps returns the steps that wait for the control plane. If a service is unavailable when nova-compute
+// starts, it retries only after a minute.
+func (b *reconciler) controlPlaneSteps() (steps []component.Step) {
+	for _, x := range deployment.AllProjects() {
+		if slices.Contains([]string{"keystone", "placement", "glance", "neutron", "nova"}, x.Name) {
+			steps = append(steps, b.Throttled(component.Step{Name: "await " + x.Name, Check: b.ProbeAPI(x),
+				Limit: 10 * time.Minute}))
+		}
+	}
+	return append(steps, b.Throttled(component.Step{Name: "await conductor", Check: b.hasConductor,
+		Limit: 10 * time.Minute}))
+}
+
+// hasConductor returns nil if nova-conductor, through which nova-compute accesses the database, is up.
+func (b *reconciler) hasConductor(ctx context.Context) error {
+	c, err := b.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	return c.ServicesUp(ctx, "nova-conductor")
+}
+
+// hasNetwork returns nil if neutron reports the agents of this host as alive.
+func (b *reconciler) hasNetwork(ctx context.Context) error {
+	c, err := b.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	var have struct {
+		Agents []struct {
+			Binary string
+			Alive  bool
+		}
+	}
+	network := c.Service("network")
+	if _, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+b.NodeName, &have, nil); err != nil {
+		return fmt.Errorf("cannot list agents of neutron: %w", err)
+	}
+	alive := map[string]bool{}
+	for _, a := range have.Agents {
+		alive[a.Binary] = alive[a.Binary] || a.Alive
+	}
+	binaries := []string{"ovn-controller", "neutron-ovn-metadata-agent"}
+	if b.devices.HasPorts() {
+		binaries = append(binaries, "neutron-sriov-nic-agent")
+	}
+	for _, binary := range binaries {
+		if !alive[binary] {
+			return notRegistered(binary + " has not reported to neutron yet")
+		}
+	}
+	return nil
+}
+
+// hasHypervisor returns nil if nova can schedule VMs here: the hypervisor is up and mapped to a cell.
+func (b *reconciler) hasHypervisor(ctx context.Context) error {
+	c, err := b.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := c.Nodes(ctx)
+	isUp := func(n nova.Node) bool { return n.Service.Host == b.NodeName && n.State == "up" }
+	if err != nil || slices.ContainsFunc(nodes, isUp) {
+		return err
+	}
+	return notRegistered("this host has not registered as a hypervisor with nova yet")
+}
+
+// virsh runs a libvirt command.
+func (h *Agent) virsh(ctx context.Context, input string, args ...string) (string, error) {
+	out, err := h.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
+		args...)...)
+	return strings.TrimSpace(string(out)), err
+}
+
+// hasVolumeKey returns nil if libvirt has the key with which VMs access their Ceph volumes. libvirt holds it in
+// memory, under the UUID that cinder references.
+func (b *reconciler) hasVolumeKey(ctx context.Context) error {
+	started, err := b.Machine.UnitStarted(ctx, unitLibvirt) // a restart may lose the key
+	if err != nil {
+		return err
+	}
+	want := b.Ceph.Keys["cinder"]
+	return b.Throttle.Check("volume key", fmt.Sprint(started, b.Ceph.FSID, want), b.Now, func() error {
+		key, err := b.agent.virsh(ctx, "", "secret-get-value", b.Ceph.FSID)
+		if err != nil || key != want { // setVolumeKey reports a fault of libvirt
+			return errors.New("libvirt does not have the current key for volumes yet")
+		}
+		return nil
+	})
+}
+
+func (b *reconciler) setVolumeKey(ctx context.Context) error {
+	secret := fmt.Sprintf(
+		"<secret ephemeral='yes' private='no'><uuid>%s</uuid><usage type='ceph'><name>volumes</name></usage></secret>",
+		b.Ceph.FSID)
+	if _, err := b.agent.virsh(ctx, secret, "secret-define", "/dev/stdin"); err != nil {
+		return err
+	}
+	_, err := b.agent.virsh(ctx, b.Ceph.Keys["cinder"], "secret-set-value", b.Ceph.FSID, "--file", "/dev/stdin")
+	return err
+}

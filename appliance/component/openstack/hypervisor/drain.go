@@ -1,0 +1,429 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/component/openstack/nova"
+	"roost/appliance/spec"
+)
+
+// Reasons for which Roost disables a compute service. It never enables one that was disabled for another reason.
+const (
+	cordonPrefix  = "roost: " // frozen: nova stores it
+	cordonRestart = cordonPrefix + "the host is restarting"
+	cordonLock    = cordonPrefix + "the host is locked"
+	cordonDisks   = cordonPrefix + "the host has VMs with local disks"
+	cordonKVM     = cordonPrefix + "the host has no KVM"
+)
+
+// libvirtLost begins each reason with which nova disables a compute service that has no connection to libvirtd: it is
+// DISABLE_PREFIX of nova/virt/libvirt/driver.py, and the rest is translated. Nova enables such a service when it has
+// connected again, so Roost treats the reason as one of its own, and replaces it for a cordon.
+const libvirtLost = "AUTO: "
+
+const (
+	maxAttempts  = 3                // of a VM's live migration, after which it counts as failed
+	attemptPause = 20 * time.Second // from the start of one to that of the next
+	failurePause = 5 * time.Minute  // likewise once it has failed
+	pollPause    = 2 * time.Second  // between queries of a drain
+	outageLimit  = 30 * time.Minute // of the APIs, after which a restart shuts the VMs down
+)
+
+// drain is the progress of moving the VMs off this host.
+type drain struct {
+	attempts map[string]int       // live migrations that were requested, by VM ID
+	started  map[string]time.Time // of the last one
+	polled   time.Time
+	left     []string // result of the last round
+	reached  bool     // the control plane has responded
+	done     bool     // the VMs that still run are shut down
+}
+
+// departure is what happens to a VM when its host is drained.
+type departure struct {
+	nova.Server
+	stays string // why it cannot migrate; empty if it can
+}
+
+// departures decides on each VM that runs on a host, or whose migration nova has not finished.
+func departures(
+	host string, running []guest, servers []nova.Server, nodes []nova.Node, sameCPU bool,
+) (list []departure) {
+	nova.LargestFirst(servers)
+	free, anyCPU := nova.RoomFor(host, nodes, sameCPU), nova.RoomFor(host, nodes, false)
+	for _, s := range servers {
+		d := departure{Server: s}
+		switch i := slices.IndexFunc(running, func(g guest) bool { return g.id == s.ID }); {
+		case s.Task != "": // it is migrating, or may be running soon
+		case i < 0:
+			continue
+		case running[i].pinned != "":
+			d.stays = running[i].pinned
+		case s.State != "active" && s.State != "paused":
+			d.stays = "its state is " + s.State
+		case free.Take(s.Flavor.RAM):
+		case len(anyCPU) > len(free) && anyCPU.Take(s.Flavor.RAM):
+			d.stays = "the hypervisors with room have another CPU model; set openstack.cpuModel"
+		default:
+			d.stays = nova.NoRoom
+		}
+		list = append(list, d)
+	}
+	return list
+}
+
+// survey returns the departures of this host's VMs, and all hypervisors.
+func (b *reconciler) survey(ctx context.Context, c *nova.Client) ([]departure, []nova.Node, error) {
+	servers, err := c.Servers(ctx, b.NodeName)
+	if err != nil {
+		return nil, nil, err
+	}
+	nodes, err := c.Nodes(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	running, err := b.agent.guests()
+	return departures(b.NodeName, running, servers, nodes, b.exists("dev/kvm") && b.Spec.CPUModel == ""), nodes, err
+}
+
+// Stop reports which virtual machines a restart of this host migrates, and which it stops.
+func (h *Agent) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact, err error) {
+	running, err := h.guests()
+	if h.movesDisks() {
+		out.Blockers = []string{"the disks of virtual machines are being copied to Ceph"}
+	}
+	if err != nil || len(running) == 0 {
+		h.recordOutage(false)
+		return out, err
+	}
+	var moves, stops []string
+	if !h.CurrentPlacement().Cloud.HasCeph() {
+		for _, g := range running {
+			if g.pinned == hasDevice { // Ceph would not change that
+				g.name += " (" + g.pinned + ")"
+			}
+			stops = append(stops, g.name)
+		}
+	} else if moves, stops = h.predict(ctx, c, running, &out); len(moves) > 0 {
+		out.Moves = []string{"virtual machines " + nova.Listed(moves)}
+	}
+	if len(stops) > 0 {
+		out.Stops = []string{
+			"virtual machines, which shut down and start again with the host: " + nova.Listed(stops),
+		}
+		out.Stays = []string{"disks of virtual machines"}
+		out.Workloads = []string{"virtual machines " + nova.Listed(stops)} // frozen: release 0.4 matches the prefix
+		out.ShutDown = out.Workloads
+	}
+	return out, nil
+}
+
+// predict returns the VMs that would migrate, and those that would stop. It adds the reasons to wait: a VM that was
+// announced to migrate is never shut down without an operator.
+func (h *Agent) predict(
+	ctx context.Context, c *spec.Config, running []guest, out *api.RestartImpact,
+) (moves, stops []string) {
+	var list []departure
+	var nodes []nova.Node
+	b, client, err := h.logIn(ctx, c)
+	if err == nil {
+		list, nodes, err = b.survey(ctx, client)
+	}
+	if outage := h.recordOutage(err != nil); err != nil {
+		out.Wait = []string{"OpenStack's APIs do not respond, so VMs cannot migrate"}
+		// That wait counts from the request of the restart, so it may be over. Until the outage itself is that long,
+		// each VM that is not pinned still counts as one to migrate.
+		list, nodes = nil, nil
+		for _, g := range running {
+			d := departure{nova.Server{ID: g.id, Name: g.name}, g.pinned}
+			if outage >= outageLimit {
+				d.stays = cmp.Or(d.stays, "the APIs do not respond")
+			}
+			list = append(list, d)
+		}
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, d := range list {
+		switch {
+		case h.drain == nil || h.drain.done || d.stays != "":
+		case h.drain.attempts[d.ID] >= maxAttempts:
+			out.Blockers = append(out.Blockers, failedMigration(d.Server))
+		case len(out.Blockers) == 0:
+			out.Blockers = []string{"virtual machines have not migrated yet"}
+		}
+		if d.stays == "" {
+			moves = append(moves, d.Name)
+		} else {
+			stops = append(stops, d.Name+" ("+d.stays+")")
+		}
+	}
+	for _, n := range nodes {
+		full := slices.ContainsFunc(list, func(d departure) bool { return d.stays == nova.NoRoom })
+		if full && n.Service.Host != h.Node && n.Service.Reason == cordonRestart {
+			out.Wait = append(out.Wait, "VMs need the memory of "+n.Service.Host+", which is restarting")
+		}
+	}
+	return moves, stops
+}
+
+// recordOutage records whether the APIs are down, and returns for how long they have been.
+func (h *Agent) recordOutage(down bool) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !down {
+		h.silentSince = time.Time{}
+		return 0
+	}
+	if h.silentSince.IsZero() {
+		h.silentSince = h.Now()
+	}
+	return h.Now().Sub(h.silentSince)
+}
+
+// Move migrates the next VM before a restart, and returns those that it is waiting for.
+func (h *Agent) Move(ctx context.Context, c *spec.Config) []string {
+	if !h.CurrentPlacement().Cloud.HasCeph() {
+		return nil
+	}
+	return h.migrate(ctx, c, cordonRestart)
+}
+
+// Drain migrates the VMs that can move, unless force is set, and then has the steps shut the others down. It returns
+// those that remain.
+func (h *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
+	if !force && h.CurrentPlacement().Cloud != nil && !h.drained() && (h.runsCompute(ctx) || h.hasGuests()) {
+		if left = h.migrate(ctx, c, cordonLock); len(left) > 0 {
+			return left, nil
+		}
+	}
+	h.update(func(d *drain) { d.done = true })
+	running, err := h.guests()
+	for _, g := range running {
+		left = append(left, "virtual machine "+g.name+" is shutting down")
+	}
+	return left, err
+}
+
+// Uncordon ends a drain. The steps then start everything, and enable the compute service.
+func (h *Agent) Uncordon(context.Context, *spec.Config) error {
+	stopped := h.drained()
+	h.mu.Lock()
+	h.drain, h.resuming = nil, true
+	h.mu.Unlock()
+	h.Throttle.Forget(stepScheduling)
+	h.Throttle.Forget(stepCordon)
+	if stopped && h.Restart != nil {
+		h.Restart()
+	}
+	return nil
+}
+
+// update changes the current drain, which it begins if there is none.
+func (h *Agent) update(change func(*drain)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.drain == nil {
+		h.drain = &drain{attempts: map[string]int{}, started: map[string]time.Time{}}
+	}
+	change(h.drain)
+}
+
+// drained reports whether the remaining VMs are to be shut down.
+func (h *Agent) drained() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.drain != nil && h.drain.done
+}
+
+func (h *Agent) runsCompute(ctx context.Context) bool {
+	state, err := h.Machine.UnitState(ctx, unitCompute)
+	return err != nil || state != "inactive" && state != "failed"
+}
+
+// migrate runs one round of a drain, and returns what it is waiting for.
+func (h *Agent) migrate(ctx context.Context, c *spec.Config, reason string) (left []string) {
+	h.rounds.Lock()
+	defer h.rounds.Unlock()
+	var last drain
+	h.update(func(d *drain) { last = *d })
+	if h.Now().Sub(last.polled).Abs() < pollPause {
+		return last.left
+	}
+	left, err := h.round(ctx, c, reason)
+	// A gateway fails over only while the control plane runs, so a restart also waits for the end of its move.
+	if err != nil && (h.hasGuests() || last.reached) {
+		left = []string{"waiting for OpenStack's APIs"}
+	}
+	h.update(func(d *drain) { d.polled, d.reached, d.left = h.Now(), d.reached || err == nil, left })
+	return left
+}
+
+// round cordons this host, and requests the next live migration unless one is in progress.
+func (h *Agent) round(ctx context.Context, c *spec.Config, reason string) (left []string, err error) {
+	b, client, err := h.logIn(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := b.cordon(ctx, client, reason); err != nil {
+		return nil, err
+	}
+	list, _, err := b.survey(ctx, client)
+	busy := slices.ContainsFunc(list, func(d departure) bool { return d.Task == "migrating" })
+	for _, d := range list {
+		var attempts int
+		var started time.Time
+		h.update(func(state *drain) { attempts, started = state.attempts[d.ID], state.started[d.ID] })
+		switch {
+		case d.Task == "migrating":
+			left = append(left, fmt.Sprintf("virtual machine %s is migrating (%d %%)", d.Name, d.Progress))
+		case d.Task != "":
+			left = append(left, "virtual machine "+d.Name+" is busy: "+strings.ReplaceAll(d.Task, "_", " "))
+		case d.stays != "":
+		case attempts >= maxAttempts && (busy || h.Now().Sub(started).Abs() < failurePause):
+			left = append(left, failedMigration(d.Server))
+		case busy || h.Now().Sub(started).Abs() < attemptPause:
+			left = append(left, "virtual machine "+d.Name+" waits for its live migration")
+		default:
+			err = client.Act(ctx, d.Server, "os-migrateLive", nova.Object{"host": nil, "block_migration": false})
+			if refused := (nova.Refusal{}); errors.As(err, &refused) &&
+				refused.Status < http.StatusInternalServerError {
+				err = nil // it counts as an attempt
+			}
+			if err != nil {
+				return nil, err
+			}
+			h.update(func(state *drain) { state.attempts[d.ID], state.started[d.ID] = attempts+1, h.Now() })
+			left, busy = append(left, "virtual machine "+d.Name+" is migrating (0 %)"), true
+		}
+	}
+	if err != nil || len(left) > 0 {
+		return left, err
+	}
+	return finishingMigrations(ctx, client, b.NodeName)
+}
+
+// finishingMigrations reports a live migration whose VM has left a host that has yet to release its resources. If
+// nova-compute stopped now, they would stay allocated. Nova never ends the record of one that was interrupted.
+func finishingMigrations(ctx context.Context, c *nova.Client, host string) (left []string, err error) {
+	var page struct {
+		Migrations []struct {
+			Updated string `json:"updated_at"`
+		}
+	}
+	err = c.Do(ctx, http.MethodGet, "os-migrations?migration_type=live-migration&status=running&source_compute="+host,
+		nil, &page)
+	for _, m := range page.Migrations {
+		if m.Updated >= nova.Ago(2*time.Minute) {
+			left = []string{"nova is finishing a live migration"}
+		}
+	}
+	return left, err
+}
+
+func failedMigration(s nova.Server) string {
+	return "the live migration of virtual machine " + s.Name + " fails; see openstack server event list " + s.ID
+}
+
+// cordon disables this host's compute service for a reason, or enables it if that is empty.
+func (b *reconciler) cordon(ctx context.Context, c *nova.Client, reason string) error {
+	s, err := c.ComputeService(ctx, b.NodeName)
+	switch {
+	case err != nil || s == nil:
+		return err
+	case s.Reason == reason:
+		return nil
+	case s.Status == "disabled" && !strings.HasPrefix(s.Reason, cordonPrefix) &&
+		!strings.HasPrefix(s.Reason, libvirtLost):
+		return nil
+	case reason == "":
+		return c.UpdateService(ctx, s, nova.Object{"status": "enabled"})
+	}
+	return c.UpdateService(ctx, s, nova.Object{"status": "disabled", "disabled_reason": reason})
+}
+
+const (
+	stepScheduling = "scheduling"
+	stepCordon     = "cordon"
+)
+
+// schedulingStep returns the step that lets nova schedule VMs here again after a drain or an evacuation.
+func (h *Agent) schedulingStep(b *reconciler, local bool) component.Step {
+	check := func(ctx context.Context) error {
+		c, err := b.Connect(ctx)
+		if err != nil {
+			return err
+		}
+		s, err := c.ComputeService(ctx, b.NodeName)
+		if err != nil || s == nil {
+			return cmp.Or(err, error(notRegistered("this host has not registered with nova yet")))
+		}
+		if s.ForcedDown { // nova refuses until nova-compute has removed the evacuated VMs
+			if err := c.UpdateService(ctx, s, nova.Object{"forced_down": false}); err != nil {
+				return notRegistered("nova has not accepted this host after its evacuation: " + err.Error())
+			}
+		}
+		h.rounds.Lock()
+		defer h.rounds.Unlock()
+		reason := ""
+		switch {
+		case h.cordoned():
+			return nil
+		case local:
+			reason = cordonDisks
+		case b.Cloud.KVM && h.missesKVM():
+			reason = cordonKVM
+		}
+		if err = b.cordon(ctx, c, reason); err == nil {
+			h.setResumed()
+		}
+		return err
+	}
+	step := component.Step{Name: stepScheduling, Check: check}
+	if h.cordoned() {
+		step.Name = stepCordon // its result is cached under that name
+	}
+	return b.registered(step)
+}
+
+func (h *Agent) cordoned() bool { return h.Cordoned != nil && h.Cordoned() }
+
+func (h *Agent) setResumed() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.resuming = false
+}
+
+// Report adds this host's part in the cloud.
+func (h *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
+	if c == nil || c.OpenStack == nil || !h.RunsWorkloads || !h.HasPart(h.Name()) {
+		return
+	}
+	out := cmp.Or(status.OpenStack, &api.OpenStackStatus{})
+	running, _ := h.guests() // Stop reports the error
+	out.Hypervisor, out.Guests = true, len(running) > 0
+	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
+	out.ChecksPeers = true
+	out.KVM, out.LocalDisks = h.HasFile(kvmDevice), h.reportLocalDisks()
+	out.Load = h.load.Load()
+	wanted := h.Wanted(c)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	status.Cordoned = status.Cordoned || wanted && h.resuming
+	if h.cpuModels != nil {
+		out.CPUModels = h.cpuModels.usable
+	}
+	if d := h.drain; d != nil && (d.reached || d.done) {
+		out.Migrates = len(d.left) > 0 && !d.done
+	}
+	status.OpenStack = out
+}

@@ -1,0 +1,110 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/component/openstack/nova"
+)
+
+// libvirtd reads its certificates and peers only when it starts. VMs outlive its restart, but their starts and
+// migrations do not, and nova does not repeat an operation whose connection broke.
+
+// libvirtWait limits the delay of a restart, during which libvirtd still accepts a forgotten host.
+const libvirtWait = 15 * time.Minute
+
+// libvirtStep returns the step that starts libvirtd, and restarts it once no VM is busy. It succeeds during that wait,
+// because the later steps must keep running.
+func (h *Agent) libvirtStep(b *reconciler) component.Step {
+	step := b.Start(unitLibvirt)
+	runs, start := step.Check, step.Apply
+	step.Apply = func(ctx context.Context) error {
+		defer b.Throttle.Reset() // nova disables the compute service, and the step "scheduling" enables it
+		h.libvirtStarted.Store(true)
+		return start(ctx)
+	}
+	step.Check = func(ctx context.Context) error {
+		err := runs(ctx)
+		if err == nil {
+			h.libvirtDeadline.Store(nil)
+		}
+		if errors.Is(err, component.ErrOutdated) && h.delaysLibvirt(ctx, b) {
+			return nil
+		}
+		return err
+	}
+	return step
+}
+
+// delaysLibvirt reports whether a restart of libvirtd must wait. It logs the beginning of a wait.
+func (h *Agent) delaysLibvirt(ctx context.Context, b *reconciler) bool {
+	deadline := h.libvirtDeadline.Load()
+	if deadline != nil && h.Now().After(*deadline) || !h.hasBusyGuests() && !h.hasNovaTasks(ctx, b) {
+		return false
+	}
+	if deadline == nil {
+		h.libvirtDeadline.Store(new(h.Now().Add(libvirtWait)))
+		ctx, cancel := context.WithTimeout(ctx, claimTimeout)
+		defer cancel()
+		_ = h.event(ctx, api.Warning, "Restart of libvirt delayed", fmt.Sprintf("libvirt keeps its former settings "+
+			"and hypervisors while VMs start, migrate or change, for up to %.0f minutes", libvirtWait.Minutes()))
+	}
+	return true
+}
+
+// hasBusyGuests reports whether libvirt is known to be starting or migrating a VM.
+func (h *Agent) hasBusyGuests() bool {
+	held, heldErr := h.held()
+	running, err := h.guests()
+	if heldErr != nil || err != nil {
+		return false
+	}
+	return slices.ContainsFunc(held, func(id string) bool {
+		i := slices.IndexFunc(running, func(g guest) bool { return g.id == id })
+		return i < 0 || slices.Contains([]string{jobStart, jobIncoming, jobOutgoing}, running[i].job)
+	})
+}
+
+// hasNovaTasks reports whether nova is known to be changing a VM of this host. libvirt shows only a part of a start:
+// nova defines the domain before it, and afterwards resumes the VM when its ports are up.
+func (h *Agent) hasNovaTasks(ctx context.Context, b *reconciler) bool {
+	if !h.isActive(ctx, unitCompute) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, novaTimeout)
+	defer cancel()
+	c, err := b.Connect(ctx)
+	if err != nil {
+		return false
+	}
+	servers, _ := c.Servers(ctx, b.NodeName) // without its API, nova gets no new tasks
+	return slices.ContainsFunc(servers, func(s nova.Server) bool { return s.Task != "" && s.Task != "image_uploading" })
+}
+
+// reconnectStep returns the step that makes nova-compute connect to a restarted libvirtd. It misses the events of VMs
+// until its next call of libvirt, so the step requests the diagnostics of one VM. If that fails, a periodic task makes
+// such a call within a minute.
+func (h *Agent) reconnectStep(b *reconciler) component.Step {
+	return component.Step{Name: "events of VMs", Check: func(ctx context.Context) error {
+		if !h.libvirtStarted.Swap(false) || !h.isActive(ctx, unitCompute) {
+			return nil
+		}
+		running, _ := h.guests()
+		i := slices.IndexFunc(running, func(g guest) bool { return !g.paused }) // nova refuses the others
+		if i < 0 {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, novaTimeout)
+		defer cancel()
+		if c, err := b.Connect(ctx); err == nil {
+			_ = c.Do(ctx, http.MethodGet, "servers/"+running[i].id+"/diagnostics", nil, nil)
+		}
+		return nil
+	}}
+}

@@ -1,0 +1,34 @@
+package hypervisor
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"roost/appliance/api"
+	"roost/appliance/component/openstack/claimtest"
+	"roost/appliance/component/openstack/deployment"
+)
+
+func TestHypervisorAwaitsData(t *testing.T) {
+	site := claimtest.NewLedger("a")
+	f, h := newFakeHypervisor(t, site)
+	b := reconcilerOf(h, deployment.Plan{})
+	noError(t, f.boot("web", "running", ""))
+	if noError(t, h.checkData(t.Context())); b.restoring() || !h.runs("web") {
+		t.Fatal("the host waits although Ceph has its data")
+	}
+	f.Placement.Emptied, site.AwaitsData = 7, true
+	if err := h.checkData(t.Context()); !strings.Contains(fmt.Sprint(err), "restore --all") || h.runs("web") {
+		t.Errorf("without the data: %v, after %v", err, f.commands)
+	}
+	if claimtest.Commit(site, "a", api.Claim{BootID: "1", Serial: 1 << 62, Start: "web"}).Refusal == "" ||
+		!b.restoring() {
+		t.Error("a VM may start without its data")
+	}
+	f.site = claimtest.NewLedger("a")
+	noError(t, h.checkData(t.Context()))
+	if noError(t, h.Keys.Write(recoveredFile, []byte("7"))); b.restoring() {
+		t.Error("the host still waits")
+	}
+}
