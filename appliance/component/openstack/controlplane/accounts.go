@@ -37,20 +37,20 @@ func sharedUsers(p deployment.Plan) map[string]string {
 }
 
 // accountStep returns the step that reconciles the personal users.
-func (b *reconciler) accountStep() component.Step {
+func (r *reconciler) accountStep() component.Step {
 	run := func(act bool) func(context.Context) error {
 		return func(ctx context.Context) error {
-			if b.Accounts == nil {
+			if r.Accounts == nil {
 				return nil
 			}
-			c, err := b.configurator(ctx, act)
+			c, err := r.configurator(ctx, act)
 			if err != nil {
 				return err
 			}
 			return c.syncAccounts(ctx)
 		}
 	}
-	return b.Throttled(component.Step{Name: "operators", Check: run(false), Apply: run(true), Limit: time.Minute,
+	return r.Throttled(component.Step{Name: "operators", Check: run(false), Apply: run(true), Limit: time.Minute,
 		Serves: component.Always})
 }
 

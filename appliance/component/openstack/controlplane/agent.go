@@ -47,122 +47,122 @@ type Agent struct {
 func (*Agent) Name() string { return deployment.ControllerPart }
 
 // Wanted reports whether this host should run the control plane.
-func (h *Agent) Wanted(c *spec.Config) bool {
-	return c.OpenStack != nil && h.Placed() && (!h.usesVolume() || h.HasGroup())
+func (a *Agent) Wanted(c *spec.Config) bool {
+	return c.OpenStack != nil && a.Placed() && (!a.usesVolume() || a.HasGroup())
 }
 
 // Steps returns the steps that install the control plane on this host, or remove it.
-func (h *Agent) Steps(c *spec.Config) []component.Step {
-	h.mu.Lock()
-	h.evacuator.config = c
-	h.mu.Unlock()
-	h.Images.Retain(declaredImages(c.OpenStack))
-	if h.usesVolume() && (guarded.Registry{Root: h.Root}).Frozen() { // systemd hangs on a job in a frozen slice
+func (a *Agent) Steps(c *spec.Config) []component.Step {
+	a.mu.Lock()
+	a.evacuator.config = c
+	a.mu.Unlock()
+	a.Images.Retain(declaredImages(c.OpenStack))
+	if a.usesVolume() && (guarded.Registry{Root: a.Root}).Frozen() { // systemd hangs on a job in a frozen slice
 		return []component.Step{component.Impossible("lease", guarded.ErrFrozen)}
 	}
-	if !h.Wanted(c) {
-		h.setMarks(marks{})
-		return h.UninstallSteps(fullLayout())
+	if !a.Wanted(c) {
+		a.setMarks(marks{})
+		return a.UninstallSteps(fullLayout())
 	}
-	b, err := h.newReconciler(c)
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	steps := append([]component.Step{b.KeyStep("keys", b.hasKeys, b.requestKeys)},
-		h.sanRenewal.Steps(c, openstack.CertServer, h.Keys, h.Now, h.Join)...)
-	steps = slices.Concat(steps, b.PeerSteps(openstack.ControllerCertificates()))
-	if b.Volume && !b.Cloud.FailsOver() {
-		steps = append(steps, b.moveStep())
+	steps := append([]component.Step{r.KeyStep("keys", r.hasKeys, r.requestKeys)},
+		a.sanRenewal.Steps(c, openstack.CertServer, a.Keys, a.Now, a.Join)...)
+	steps = slices.Concat(steps, r.PeerSteps(openstack.ControllerCertificates()))
+	if r.Volume && !r.Cloud.FailsOver() {
+		steps = append(steps, r.moveStep())
 	}
-	if b.Ceph != nil {
-		steps = append(steps, b.CephAccessStep())
+	if r.Ceph != nil {
+		steps = append(steps, r.CephAccessStep())
 	}
-	ovn := []component.Step{b.Start(deployment.UnitNorth), b.Start(deployment.UnitSouth),
-		b.Start(deployment.UnitNorthd)}
-	if b.Cloud != nil {
-		ovn = slices.Insert(ovn, 2, b.Start(tlsproxy.UnitRelayServer))
+	ovn := []component.Step{r.Start(deployment.UnitNorth), r.Start(deployment.UnitSouth),
+		r.Start(deployment.UnitNorthd)}
+	if r.Cloud != nil {
+		ovn = slices.Insert(ovn, 2, r.Start(tlsproxy.UnitRelayServer))
 	}
-	steps = append(steps, component.Settings(b.Root, b.AllFiles), b.restoreStep())
-	if b.Volume {
-		steps = append(steps, b.volumeStep())
+	steps = append(steps, component.Settings(r.Root, r.AllFiles), r.restoreStep())
+	if r.Volume {
+		steps = append(steps, r.volumeStep())
 	}
 	steps = append(steps, []component.Step{
-		b.seriesStep(),
+		r.seriesStep(),
 		{Name: "services", Parallel: [][]component.Step{
-			{b.Start(deployment.UnitQueue)},
-			{b.Start(unitCache), b.Start(UnitFront)},
+			{r.Start(deployment.UnitQueue)},
+			{r.Start(unitCache), r.Start(UnitFront)},
 			ovn,
 			{
-				b.Start(deployment.UnitDatabase),
-				{Name: "databases", Check: b.withDatabase(hasDatabases), Apply: b.withDatabase(createDatabases)},
-				b.listStep(),
-				{Name: "projects", Parallel: b.lanes()},
+				r.Start(deployment.UnitDatabase),
+				{Name: "databases", Check: r.withDatabase(hasDatabases), Apply: r.withDatabase(createDatabases)},
+				r.listStep(),
+				{Name: "projects", Parallel: r.lanes()},
 			},
 		}},
-		b.commitStep(),
-		{Name: "workers", Parallel: b.workerLanes()},
+		r.commitStep(),
+		{Name: "workers", Parallel: r.workerLanes()},
 	}...)
-	return append(slices.Concat(steps, b.rotationSteps(), b.storageSteps()),
-		b.Throttled(component.Step{Name: "nova", Check: b.novaIsUp, Limit: 2 * time.Minute}),
-		b.accountStep(),
-		b.Throttled(component.Step{Name: "declared resources", Check: b.hasResources, Apply: b.ensureResources,
+	return append(slices.Concat(steps, r.rotationSteps(), r.storageSteps()),
+		r.Throttled(component.Step{Name: "nova", Check: r.novaIsUp, Limit: 2 * time.Minute}),
+		r.accountStep(),
+		r.Throttled(component.Step{Name: "declared resources", Check: r.hasResources, Apply: r.ensureResources,
 			Limit:  2 * time.Minute,
 			Serves: component.Always})) // all APIs work by then
 }
 
 // workerLanes returns the steps that start the daemons other than the APIs in the catalog. The start is bound by the
 // CPUs, and an evacuation needs only those.
-func (b *reconciler) workerLanes() [][]component.Step {
-	lanes := [][]component.Step{{b.Start(unitWorkers)}, {b.Start(unitMaintenance)}, {b.Start(unitVolumeScheduler)},
-		b.volumeLane(), {b.StartIf(b.Spec.SRIOV, unitRPC)}}
+func (r *reconciler) workerLanes() [][]component.Step {
+	lanes := [][]component.Step{{r.Start(unitWorkers)}, {r.Start(unitMaintenance)}, {r.Start(unitVolumeScheduler)},
+		r.volumeLane(), {r.StartIf(r.Spec.SRIOV, unitRPC)}}
 	for _, x := range deployment.AllProjects() {
 		if x.Kind == "" {
-			lanes = append(lanes, []component.Step{b.Start(deployment.UnitOf(x.Name)), b.probeStep(x)})
+			lanes = append(lanes, []component.Step{r.Start(deployment.UnitOf(x.Name)), r.probeStep(x)})
 		}
 	}
 	for _, user := range maintainedProjects() {
-		lanes = append(lanes, []component.Step{b.Start(maintenanceUnitOf(user))})
+		lanes = append(lanes, []component.Step{r.Start(maintenanceUnitOf(user))})
 	}
-	if b.Cloud != nil || b.HasPart("openstack-compute") {
-		lanes = append(lanes, []component.Step{b.Start(unitConsole)})
+	if r.Cloud != nil || r.HasPart("openstack-compute") {
+		lanes = append(lanes, []component.Step{r.Start(unitConsole)})
 	}
-	if b.Volume {
-		lanes = append(lanes, []component.Step{{Name: "registered services", Check: b.withDatabase(hasNoStaleServices),
-			Apply: b.withDatabase(deleteStaleServices)}})
+	if r.Volume {
+		lanes = append(lanes, []component.Step{{Name: "registered services", Check: r.withDatabase(hasNoStaleServices),
+			Apply: r.withDatabase(deleteStaleServices)}})
 	}
 	return lanes
 }
 
 // logIn returns a reconciler with the stored secrets, and its client.
-func (h *Agent) logIn(ctx context.Context, c *spec.Config) (*reconciler, *nova.Client, error) {
-	b, err := h.newReconciler(c)
+func (a *Agent) logIn(ctx context.Context, c *spec.Config) (*reconciler, *nova.Client, error) {
+	r, err := a.newReconciler(c)
 	if err == nil {
-		err = b.ReadSecrets(openstack.Passwords())
+		err = r.ReadSecrets(openstack.Passwords())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err := b.Connect(ctx)
-	return b, client, err
+	client, err := r.Connect(ctx)
+	return r, client, err
 }
 
 // newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
-func (h *Agent) newReconciler(c *spec.Config) (*reconciler, error) {
-	p, err := h.NewPlan(c)
-	if p.Volume = h.usesVolume(); h.HasCeph(c) {
+func (a *Agent) newReconciler(c *spec.Config) (*reconciler, error) {
+	p, err := a.NewPlan(c)
+	if p.Volume = a.usesVolume(); a.HasCeph(c) {
 		p.Ceph = &deployment.CephAccess{}
 	}
-	b := &reconciler{
-		Reconciler: deployment.Reconciler{Part: &h.Part, Plan: p, User: openstack.AdministratorOf(p.Accounts),
+	r := &reconciler{
+		Reconciler: deployment.Reconciler{Part: &a.Part, Plan: p, User: openstack.AdministratorOf(p.Accounts),
 			Project: "admin"},
-		controller: h,
+		controller: a,
 	}
-	b.Deploy(layout{&b.Plan})
-	return b, err
+	r.Deploy(layout{&r.Plan})
+	return r, err
 }
 
 // lanes returns the steps of each API in the catalog: its schemas, its start, and their prerequisites and follow-ups.
-func (b *reconciler) lanes() (lanes [][]component.Step) {
+func (r *reconciler) lanes() (lanes [][]component.Step) {
 	for _, x := range deployment.AllProjects() {
 		if x.Kind == "" {
 			continue
@@ -172,39 +172,39 @@ func (b *reconciler) lanes() (lanes [][]component.Step) {
 			if s.Name == "nova_cell0" {
 				continue // created with nova's
 			}
-			lane = append(lane, component.Step{Name: "schema " + s.Name, Limit: time.Minute, Check: b.hasSchema(s),
-				Apply: b.migrateSchema(s)})
+			lane = append(lane, component.Step{Name: "schema " + s.Name, Limit: time.Minute, Check: r.hasSchema(s),
+				Apply: r.migrateSchema(s)})
 			if s.Name == "nova_api" {
-				lane = append(lane, component.Step{Name: "cells", Check: b.hasCells,
-					Apply: func(ctx context.Context) error { return b.Machine.RunUnit(ctx, unitCells) }})
+				lane = append(lane, component.Step{Name: "cells", Check: r.hasCells,
+					Apply: func(ctx context.Context) error { return r.Machine.RunUnit(ctx, unitCells) }})
 			}
 		}
 		switch x.Name {
 		case "keystone":
-			lane = append(lane, component.Step{Name: "administrator", Check: b.hasAdministrator,
-				Apply: func(ctx context.Context) error { return b.Machine.RunUnit(ctx, unitBootstrap) }})
+			lane = append(lane, component.Step{Name: "administrator", Check: r.hasAdministrator,
+				Apply: func(ctx context.Context) error { return r.Machine.RunUnit(ctx, unitBootstrap) }})
 		case "glance":
-			if b.Ceph != nil {
-				lane = append(lane, b.PoolStep("glance")) // glance disables a store that is unreachable at its start
+			if r.Ceph != nil {
+				lane = append(lane, r.PoolStep("glance")) // glance disables a store that is unreachable at its start
 			}
 		}
-		lane = append(lane, b.Start(deployment.UnitOf(x.Name)))
-		if x.Name == "nova" && b.Volume {
+		lane = append(lane, r.Start(deployment.UnitOf(x.Name)))
+		if x.Name == "nova" && r.Volume {
 			// An evacuation waits for the conductor. In a new cloud, that exits until keystone has nova's users.
-			lane = append(lane, b.Start(unitWorkers))
+			lane = append(lane, r.Start(unitWorkers))
 		}
-		lane = append(lane, b.probeStep(x))
+		lane = append(lane, r.probeStep(x))
 		if x.Name == "keystone" {
-			lane = append(lane, b.Throttled(component.Step{Name: "catalogue", Check: b.hasCatalog,
-				Apply: b.ensureCatalog, Limit: time.Minute}))
+			lane = append(lane, r.Throttled(component.Step{Name: "catalogue", Check: r.hasCatalog,
+				Apply: r.ensureCatalog, Limit: time.Minute}))
 		}
 		lanes = append(lanes, lane)
 	}
 	return lanes
 }
 
-func (b *reconciler) probeStep(x deployment.Project) component.Step {
-	return component.Step{Name: x.Name, Check: b.ProbeAPI(x), Limit: 3 * time.Minute}
+func (r *reconciler) probeStep(x deployment.Project) component.Step {
+	return component.Step{Name: x.Name, Check: r.ProbeAPI(x), Limit: 3 * time.Minute}
 }
 
 // reconciler implements the steps of the control plane.
@@ -214,16 +214,16 @@ type reconciler struct {
 }
 
 // hasKeys reads the secrets into the plan, and returns nil if the certificate of the APIs is usable.
-func (b *reconciler) hasKeys(context.Context) error {
-	if err := b.ReadSecrets(append(openstack.Passwords(), openstack.CredentialKeys()...)); err != nil {
+func (r *reconciler) hasKeys(context.Context) error {
+	if err := r.ReadSecrets(append(openstack.Passwords(), openstack.CredentialKeys()...)); err != nil {
 		return err
 	}
-	if err := checkTokenKeys(&b.Plan, b.Now()); err != nil {
+	if err := checkTokenKeys(&r.Plan, r.Now()); err != nil {
 		return err
 	}
-	for _, address := range []string{b.Address, b.Endpoint()} {
-		if err := certificate.Usable(b.ReadKey("server.crt"), b.ReadKey("server.key"), b.ReadKey("ca.crt"), address,
-			b.Now()); err != nil {
+	for _, address := range []string{r.Address, r.Endpoint()} {
+		if err := certificate.Usable(r.ReadKey("server.crt"), r.ReadKey("server.key"), r.ReadKey("ca.crt"), address,
+			r.Now()); err != nil {
 			return fmt.Errorf("certificate of the APIs: %w", err)
 		}
 	}
@@ -231,16 +231,16 @@ func (b *reconciler) hasKeys(context.Context) error {
 }
 
 // requestKeys requests the secrets, and a certificate for a new key, from the site.
-func (b *reconciler) requestKeys(ctx context.Context) error {
+func (r *reconciler) requestKeys(ctx context.Context) error {
 	key, request, err := certificate.NewRequest()
 	if err != nil {
 		return err
 	}
-	material, err := b.Join(ctx, api.CredentialRequest{Schema: 1,
+	material, err := r.Join(ctx, api.CredentialRequest{Schema: 1,
 		Requests: map[string]string{openstack.CertServer: request}})
 	if err != nil {
 		return err
 	}
-	return b.StoreCredentials(material, deployment.StoredFile{Name: "server.key", Text: key},
+	return r.StoreCredentials(material, deployment.StoredFile{Name: "server.key", Text: key},
 		deployment.StoredFile{Name: "server.crt", Text: []byte(material.Certificates[openstack.CertServer])})
 }

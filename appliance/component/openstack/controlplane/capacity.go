@@ -21,11 +21,11 @@ const footprintQuery = `SELECT JSON_OBJECT('host', host, 'memory', memory_mb) FR
 WHERE deleted = 0 AND host IS NOT NULL ORDER BY memory_mb DESC`
 
 // findCapacity detects hosts whose VMs the others could not take over.
-func (h *Agent) findCapacity(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	if !h.CurrentPlacement().Cloud.HasCeph() {
+func (a *Agent) findCapacity(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	if !a.CurrentPlacement().Cloud.HasCeph() {
 		return nil
 	}
-	b, client, err := h.logIn(ctx, c)
+	r, client, err := a.logIn(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -33,7 +33,7 @@ func (h *Agent) findCapacity(ctx context.Context, c *spec.Config, f *component.F
 	if err != nil {
 		return err
 	}
-	return b.withDatabase(func(ctx context.Context, db Database) error {
+	return r.withDatabase(func(ctx context.Context, db Database) error {
 		vms, err := rows[footprint](ctx, db, footprintQuery)
 		reportCapacity(f, nodes, vms)
 		return err

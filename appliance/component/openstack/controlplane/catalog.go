@@ -26,12 +26,12 @@ type configurator struct {
 }
 
 // configurator returns a configurator with the session of the administrator.
-func (b *reconciler) configurator(ctx context.Context, act bool) (*configurator, error) {
-	s, err := b.CurrentSession(ctx)
+func (r *reconciler) configurator(ctx context.Context, act bool) (*configurator, error) {
+	s, err := r.CurrentSession(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return &configurator{Session: s, plan: b.Plan, act: act}, nil
+	return &configurator{Session: s, plan: r.Plan, act: act}, nil
 }
 
 // catalogProjects returns the projects that have an entry in the service catalog.
@@ -55,8 +55,8 @@ func (c *configurator) ensure(resource string, apply func() error) error {
 	return nil
 }
 
-func (b *reconciler) hasCatalog(ctx context.Context) error {
-	c, err := b.configurator(ctx, false)
+func (r *reconciler) hasCatalog(ctx context.Context) error {
+	c, err := r.configurator(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -64,13 +64,13 @@ func (b *reconciler) hasCatalog(ctx context.Context) error {
 }
 
 // ensureCatalog updates the catalog. If the admin password differs from the site's, it resets that first.
-func (b *reconciler) ensureCatalog(ctx context.Context) error {
-	c, err := b.configurator(ctx, true)
+func (r *reconciler) ensureCatalog(ctx context.Context) error {
+	c, err := r.configurator(ctx, true)
 	if gophercloud.ResponseCodeIs(err, http.StatusUnauthorized) {
-		if err := b.Machine.RunUnit(ctx, unitBootstrap); err != nil {
+		if err := r.Machine.RunUnit(ctx, unitBootstrap); err != nil {
 			return err
 		}
-		c, err = b.configurator(ctx, true)
+		c, err = r.configurator(ctx, true)
 	}
 	if err != nil {
 		return err

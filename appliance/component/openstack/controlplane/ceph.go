@@ -39,22 +39,22 @@ func poolUnit(user string) string {
 }
 
 // cephFiles returns the Ceph client configuration of the services.
-func (p layout) cephFiles() []component.File {
-	if p.Ceph == nil {
+func (l layout) cephFiles() []component.File {
+	if l.Ceph == nil {
 		return nil
 	}
-	text := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", p.Ceph.FSID, p.Ceph.Address)
+	text := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\n", l.Ceph.FSID, l.Ceph.Address)
 	var list []component.File
 	for _, user := range deployment.PoolUsers() {
-		id := p.CephUser(user)
+		id := l.CephUser(user)
 		text += fmt.Sprintf("[client.%s]\nkeyring = /run/credentials/%s/%s.keyring\n", id, poolUnit(user), user)
 		list = append(list, deployment.SecretFile(user+".keyring",
-			fmt.Sprintf("[client.%s]\n\tkey = %s\n", id, p.Ceph.Keys[user])))
+			fmt.Sprintf("[client.%s]\n\tkey = %s\n", id, l.Ceph.Keys[user])))
 	}
 	return append(
 		list,
 		component.File{Path: deployment.CephConf, Mode: 0o644, Text: text},
-		component.File{Path: orphanScriptPath, Mode: 0o644, Text: p.WithCephUser(orphanScript)},
+		component.File{Path: orphanScriptPath, Mode: 0o644, Text: l.WithCephUser(orphanScript)},
 		// With a location, a user could read or delete the image of another project (OSSN-0065).
 		component.File{Path: imagePolicy, Mode: 0o644, Text: "set_image_location: service_roles:service\n"},
 	)
@@ -62,8 +62,8 @@ func (p layout) cephFiles() []component.File {
 
 // useCeph adds the Ceph keyring to a unit. The configuration is no input: services read it for each connection, so a
 // change of the monitors needs no restart.
-func (p layout) useCeph(u deployment.Service, user string) deployment.Service {
-	if p.Ceph != nil {
+func (l layout) useCeph(u deployment.Service, user string) deployment.Service {
+	if l.Ceph != nil {
 		u.Keys = append(slices.Clone(u.Keys), deployment.CephKeyring(user))
 	}
 	return u
@@ -72,17 +72,17 @@ func (p layout) useCeph(u deployment.Service, user string) deployment.Service {
 // imageStores returns glance's stores. Images in the file store stay there when Ceph is added; new ones go to Ceph.
 // Glance cannot make a store read-only, and this one may share a small volume with the databases, so it is removed once
 // it is empty.
-func (p layout) imageStores() []deployment.Section {
+func (l layout) imageStores() []deployment.Section {
 	backends, first := "local:file", "local"
 	list := []deployment.Section{{Name: "local", Values: []string{"filesystem_store_datadir", deployment.ImagesDir,
 		"filesystem_thin_provisioning", "true"}}}
-	if p.Ceph != nil {
+	if l.Ceph != nil {
 		backends, first = backends+","+cephBackend+":rbd", cephBackend
-		if p.Ceph.OnlyStore {
+		if l.Ceph.OnlyStore {
 			backends, list = cephBackend+":rbd", nil
 		}
 		list = append(list, deployment.Section{Name: cephBackend, Values: []string{"rbd_store_pool", "glance",
-			"rbd_store_user", p.CephUser("glance"),
+			"rbd_store_user", l.CephUser("glance"),
 			"rbd_store_ceph_conf", "/" + deployment.CephConf,
 			"rbd_thin_provisioning", "true"}},
 			// Cinder clones an image from its location. Nova sets that of a snapshot, or suspends the VM for a copy.
@@ -96,8 +96,8 @@ func (p layout) imageStores() []deployment.Section {
 }
 
 // volumeBackend returns cinder's backend configuration.
-func (p layout) volumeBackend() []deployment.Section {
-	if p.Ceph == nil { // make the scheduler fail at once instead of waiting for a backend
+func (l layout) volumeBackend() []deployment.Section {
+	if l.Ceph == nil { // make the scheduler fail at once instead of waiting for a backend
 		return []deployment.Section{{Name: "DEFAULT", Values: []string{"scheduler_driver_init_wait_time", "1"}}}
 	}
 	return []deployment.Section{
@@ -105,9 +105,9 @@ func (p layout) volumeBackend() []deployment.Section {
 		{Name: cephBackend, Values: []string{"volume_driver", "cinder.volume.drivers.rbd.RBDDriver",
 			"volume_backend_name",
 			cephBackend, "backend_host", volumeHost,
-			"rbd_pool", "cinder", "rbd_user", p.CephUser("cinder"), "rbd_ceph_conf", "/" + deployment.CephConf,
+			"rbd_pool", "cinder", "rbd_user", l.CephUser("cinder"), "rbd_ceph_conf", "/" + deployment.CephConf,
 			"rbd_secret_uuid",
-			p.Ceph.FSID, "report_discard_supported", "true"}},
+			l.Ceph.FSID, "report_discard_supported", "true"}},
 		// the privsep helper has no capabilities (see volumeUnit)
 		{Name: "cinder_sys_admin", Values: []string{"capabilities", ""}},
 	}
@@ -115,40 +115,40 @@ func (p layout) volumeBackend() []deployment.Section {
 
 // volumeUnit returns the cinder-volume service. Cinder runs image operations through sudo, but owns those files. It
 // therefore gets a stub sudo that only executes its arguments, and cannot become root.
-func (p layout) volumeUnit() deployment.Service {
-	u := p.useCeph(worker(unitVolume, "cinder", "/usr/bin/cinder-volume"), "cinder")
+func (l layout) volumeUnit() deployment.Service {
+	u := l.useCeph(worker(unitVolume, "cinder", "/usr/bin/cinder-volume"), "cinder")
 	u.Lines = append(u.Lines, "Environment=PATH="+stubSudoDir+":/usr/sbin:/usr/bin",
 		// To upload a volume as an image, os-brick reads the key from this fixed path.
 		"TemporaryFileSystem=/etc/ceph:ro",
-		"BindReadOnlyPaths=%d/cinder.keyring:/etc/ceph/ceph.client."+p.CephUser("cinder")+".keyring")
+		"BindReadOnlyPaths=%d/cinder.keyring:/etc/ceph/ceph.client."+l.CephUser("cinder")+".keyring")
 	return u
 }
 
 // volumeLane returns the steps that start cinder-volume, or remove it.
-func (b *reconciler) volumeLane() []component.Step {
-	if b.Ceph != nil {
-		return []component.Step{b.PoolStep("cinder"), b.Start(unitVolume)}
+func (r *reconciler) volumeLane() []component.Step {
+	if r.Ceph != nil {
+		return []component.Step{r.PoolStep("cinder"), r.Start(unitVolume)}
 	}
-	return []component.Step{b.Stop(unitVolume, fullLayout().cephFiles()...)}
+	return []component.Step{r.Stop(unitVolume, fullLayout().cephFiles()...)}
 }
 
 // storageSteps returns the steps that verify through their APIs that the services use Ceph.
-func (b *reconciler) storageSteps() []component.Step {
-	if b.Ceph == nil {
+func (r *reconciler) storageSteps() []component.Step {
+	if r.Ceph == nil {
 		return nil
 	}
 	return []component.Step{
-		b.Throttled(component.Step{Name: "images in Ceph", Check: b.storesImages, Limit: time.Minute,
+		r.Throttled(component.Step{Name: "images in Ceph", Check: r.storesImages, Limit: time.Minute,
 			// Glance disables a store that was unreachable when it started.
-			Apply: func(ctx context.Context) error { return b.Machine.StartUnit(ctx, deployment.UnitOf("glance")) }}),
-		b.Throttled(component.Step{Name: "volumes", Check: b.hasVolumes, Apply: b.ensureVolumeType,
+			Apply: func(ctx context.Context) error { return r.Machine.StartUnit(ctx, deployment.UnitOf("glance")) }}),
+		r.Throttled(component.Step{Name: "volumes", Check: r.hasVolumes, Apply: r.ensureVolumeType,
 			Limit: 3 * time.Minute}),
 	}
 }
 
 // storesImages returns nil if Ceph is glance's default store.
-func (b *reconciler) storesImages(ctx context.Context) error {
-	c, err := b.configurator(ctx, false)
+func (r *reconciler) storesImages(ctx context.Context) error {
+	c, err := r.configurator(ctx, false)
 	if err != nil {
 		return err
 	}
@@ -172,23 +172,23 @@ func (b *reconciler) storesImages(ctx context.Context) error {
 	return fmt.Errorf("glance does not use Ceph yet; its stores are %v", response.Stores)
 }
 
-func (b *reconciler) hasVolumes(ctx context.Context) error {
-	c, err := b.configurator(ctx, false)
+func (r *reconciler) hasVolumes(ctx context.Context) error {
+	c, err := r.configurator(ctx, false)
 	if err != nil {
 		return err
 	}
 	if err := c.volumeType(ctx); err != nil {
 		return err
 	}
-	started, err := b.Machine.UnitStarted(ctx, unitVolume)
+	started, err := r.Machine.UnitStarted(ctx, unitVolume)
 	if err != nil {
 		return err
 	}
 	return c.volumesUp(ctx, started)
 }
 
-func (b *reconciler) ensureVolumeType(ctx context.Context) error {
-	c, err := b.configurator(ctx, true)
+func (r *reconciler) ensureVolumeType(ctx context.Context) error {
+	c, err := r.configurator(ctx, true)
 	if err != nil {
 		return err
 	}

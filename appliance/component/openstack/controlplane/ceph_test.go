@@ -107,8 +107,8 @@ func TestCephAccess(t *testing.T) {
 	}
 	// And Ceph goes from the site.
 	config.Ceph = nil
-	b := &reconciler{Reconciler: deployment.Reconciler{Part: &h.Part}, controller: h}
-	stop := b.volumeLane()[0]
+	r := &reconciler{Reconciler: deployment.Reconciler{Part: &h.Part}, controller: h}
+	stop := r.volumeLane()[0]
 	if stop.Check(t.Context()) == nil {
 		t.Error("cinder-volume is not there")
 	}
@@ -126,9 +126,9 @@ func TestDear(t *testing.T) {
 		h, _, m := withCeph(t, openstacktest.Keys{})
 		look := func(p deployment.Plan) {
 			t.Helper()
-			b := &reconciler{Reconciler: deployment.Reconciler{Part: &h.Part, Plan: p}, controller: h}
+			r := &reconciler{Reconciler: deployment.Reconciler{Part: &h.Part, Plan: p}, controller: h}
 			for _, user := range deployment.PoolUsers() {
-				if err := b.PoolStep(user).Check(t.Context()); err != nil {
+				if err := r.PoolStep(user).Check(t.Context()); err != nil {
 					t.Error(err)
 				}
 			}

@@ -14,21 +14,21 @@ import (
 )
 
 // Checks returns the health checks of the control plane and of all VMs.
-func (h *Agent) Checks() []component.Check {
+func (a *Agent) Checks() []component.Check {
 	return []component.Check{
-		{Source: "openstack", Find: h.findAPIs},
-		{Source: "openstack-machines", Find: h.findInstances, ErrorKind: "openstack-database-down"},
-		{Source: "openstack-queue", Find: h.findQueue, Every: 30 * time.Second},
-		{Source: "openstack-stranded", Find: h.findStranded},
-		{Source: "openstack-capacity", Find: h.findCapacity, Every: time.Minute},
-		{Source: "openstack-volume", Find: h.findFullVolume, Every: time.Minute},
-		{Source: "openstack-certificates", Find: h.findCertificates, Every: 10 * time.Minute},
+		{Source: "openstack", Find: a.findAPIs},
+		{Source: "openstack-machines", Find: a.findInstances, ErrorKind: "openstack-database-down"},
+		{Source: "openstack-queue", Find: a.findQueue, Every: 30 * time.Second},
+		{Source: "openstack-stranded", Find: a.findStranded},
+		{Source: "openstack-capacity", Find: a.findCapacity, Every: time.Minute},
+		{Source: "openstack-volume", Find: a.findFullVolume, Every: time.Minute},
+		{Source: "openstack-certificates", Find: a.findCertificates, Every: 10 * time.Minute},
 	}
 }
 
 // findAPIs detects APIs that do not respond.
-func (h *Agent) findAPIs(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	b, err := h.newReconciler(c)
+func (a *Agent) findAPIs(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return err
 	}
@@ -36,8 +36,8 @@ func (h *Agent) findAPIs(ctx context.Context, c *spec.Config, f *component.Fault
 	errs := make([]error, len(projects))
 	var group sync.WaitGroup
 	for i, x := range projects {
-		if !h.RespondedRecently(x.Name) {
-			group.Go(func() { errs[i] = b.ProbeAPI(x)(ctx) })
+		if !a.RespondedRecently(x.Name) {
+			group.Go(func() { errs[i] = r.ProbeAPI(x)(ctx) })
 		}
 	}
 	group.Wait()
@@ -65,8 +65,8 @@ func reportAPIs(f *component.Faults, projects []deployment.Project, errs []error
 }
 
 // findCertificates detects an overdue renewal of the API certificate.
-func (h *Agent) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	chain, err := h.Keys.Read(openstack.CertServer + ".crt")
+func (a *Agent) findCertificates(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	chain, err := a.Keys.Read(openstack.CertServer + ".crt")
 	if err == nil {
 		f.Certificates("openstack", map[string][]byte{openstack.CertServer: chain})
 	}

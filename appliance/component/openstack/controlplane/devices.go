@@ -45,8 +45,8 @@ func hasExtraSpecs(have, want map[string]string) bool {
 }
 
 // scheduling returns the settings of nova's scheduler for devices and NUMA nodes.
-func (p layout) scheduling() (filters, workarounds deployment.Section) {
-	if !p.Spec.SRIOV && !p.Spec.HasPinnedFlavors() {
+func (l layout) scheduling() (filters, workarounds deployment.Section) {
+	if !l.Spec.SRIOV && !l.Spec.HasPinnedFlavors() {
 		return deployment.Section{}, deployment.Section{}
 	}
 	const list = "ComputeFilter,ComputeCapabilitiesFilter,ImagePropertiesFilter,ServerGroupAntiAffinityFilter," +

@@ -49,10 +49,10 @@ type stranded struct {
 }
 
 // Run evacuates lost hypervisors while this host runs the control plane, until ctx ends.
-func (h *Agent) Run(ctx context.Context, log *slog.Logger) error {
+func (a *Agent) Run(ctx context.Context, log *slog.Logger) error {
 	for logged := ""; sleep.Aligned(ctx, evacuationInterval); {
 		within, cancel := context.WithTimeout(ctx, 2*time.Minute)
-		err := h.evacuateAll(within)
+		err := a.evacuateAll(within)
 		cancel()
 		if text := fmt.Sprint(err); text != logged {
 			if logged = text; err != nil {
@@ -63,22 +63,22 @@ func (h *Agent) Run(ctx context.Context, log *slog.Logger) error {
 	return nil
 }
 
-func (h *Agent) evacuateAll(ctx context.Context) (err error) {
-	h.mu.Lock()
-	last := h.evacuator
-	h.mu.Unlock()
-	restored := h.CurrentPlacement().Databases.Restored
+func (a *Agent) evacuateAll(ctx context.Context) (err error) {
+	a.mu.Lock()
+	last := a.evacuator
+	a.mu.Unlock()
+	restored := a.CurrentPlacement().Databases.Restored
 	next := evacuator{restored: restored, tried: map[string]attempt{}, stranded: map[string]stranded{}}
-	if cloud := h.CurrentPlacement().Cloud; cloud != nil && last.config != nil && h.Wanted(last.config) {
+	if cloud := a.CurrentPlacement().Cloud; cloud != nil && last.config != nil && a.Wanted(last.config) {
 		if last.restored != restored {
 			last.absent = nil
 		}
-		next.absent, err = h.deregister(ctx, cloud.Absent, last.absent)
+		next.absent, err = a.deregister(ctx, cloud.Absent, last.absent)
 		for _, e := range cloud.Evacuations {
 			finished := slices.Contains(last.finished, e) && last.restored == restored
 			if !finished {
 				var failure error
-				finished, failure = h.evacuate(ctx, e, &last, &next)
+				finished, failure = a.evacuate(ctx, e, &last, &next)
 				err = errors.Join(err, failure)
 			}
 			if finished {
@@ -86,12 +86,12 @@ func (h *Agent) evacuateAll(ctx context.Context) (err error) {
 			}
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if next.config = h.evacuator.config; err != nil {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if next.config = a.evacuator.config; err != nil {
 		next.tried, next.stranded = overlay(last.tried, next.tried), overlay(last.stranded, next.stranded)
 	}
-	h.evacuator = next
+	a.evacuator = next
 	return err
 }
 
@@ -104,8 +104,8 @@ func overlay[V any](base, top map[string]V) map[string]V {
 }
 
 // evacuate takes the next step for one host, and reports whether the stage is finished.
-func (h *Agent) evacuate(ctx context.Context, e api.Evacuation, last, next *evacuator) (finished bool, err error) {
-	b, c, err := h.logIn(ctx, last.config)
+func (a *Agent) evacuate(ctx context.Context, e api.Evacuation, last, next *evacuator) (finished bool, err error) {
+	r, c, err := a.logIn(ctx, last.config)
 	if err != nil {
 		return false, err
 	}
@@ -135,7 +135,7 @@ func (h *Agent) evacuate(ctx context.Context, e api.Evacuation, last, next *evac
 	}
 	nodes, err := c.Nodes(ctx)
 	if err == nil {
-		err = b.TakeRequests(ctx, targets(e.Name, nodes)...)
+		err = r.TakeRequests(ctx, targets(e.Name, nodes)...)
 	}
 	if err != nil {
 		return false, err
@@ -148,21 +148,21 @@ func (h *Agent) evacuate(ctx context.Context, e api.Evacuation, last, next *evac
 		switch earlier, found := last.stranded[s.ID]; {
 		case slices.Contains(active, s.ID) || len(active) >= parallelEvacuation || s.State == "soft-delete":
 			continue
-		case h.Now().Sub(last.tried[s.ID].at).Abs() < last.tried[s.ID].pause:
+		case a.Now().Sub(last.tried[s.ID].at).Abs() < last.tried[s.ID].pause:
 			if found {
 				why = earlier.why
 			}
 		case !free.Take(s.Flavor.RAM):
 			why = nova.NoRoom
 		default:
-			if why, err = b.restart(ctx, c, s); errors.Is(err, errUnanswered) {
-				next.tried[s.ID], next.stranded[s.ID] = attempt{h.Now(), lastRetry}, stranded{s, errUnanswered.Error()}
+			if why, err = r.restart(ctx, c, s); errors.Is(err, errUnanswered) {
+				next.tried[s.ID], next.stranded[s.ID] = attempt{a.Now(), lastRetry}, stranded{s, errUnanswered.Error()}
 			}
 			if err != nil {
 				return false, err
 			}
 			if why != inUse { // a client of the lost host soon expires
-				next.tried[s.ID] = attempt{h.Now(), min(max(2*last.tried[s.ID].pause, firstRetry), lastRetry)}
+				next.tried[s.ID] = attempt{a.Now(), min(max(2*last.tried[s.ID].pause, firstRetry), lastRetry)}
 			}
 		}
 		if why == "" {
@@ -191,11 +191,11 @@ const inUse = "another host has its disk open"
 var errUnanswered = errors.New("nova has not responded to the request to evacuate it")
 
 // restart requests the evacuation of a VM, or returns why it must stay.
-func (b *reconciler) restart(ctx context.Context, c *nova.Client, s nova.Server) (why string, err error) {
-	if b.Ceph == nil {
+func (r *reconciler) restart(ctx context.Context, c *nova.Client, s nova.Server) (why string, err error) {
+	if r.Ceph == nil {
 		return "it has a local disk", nil
 	}
-	switch err := b.DisksAreFree(ctx, s); {
+	switch err := r.DisksAreFree(ctx, s); {
 	case errors.Is(err, deployment.ErrLocalDisk): // nova would rebuild it from its image
 		return "it has a local disk", nil
 	case errors.Is(err, deployment.ErrLostDisk):
@@ -206,7 +206,7 @@ func (b *reconciler) restart(ctx context.Context, c *nova.Client, s nova.Server)
 		return "", err
 	}
 	if s.Task == "migrating" || s.State == "error" { // an earlier attempt leaves it in that state
-		if err := b.removeLeftovers(ctx, s); err != nil {
+		if err := r.removeLeftovers(ctx, s); err != nil {
 			return err.Error(), nil
 		}
 	}
@@ -236,11 +236,11 @@ func removeAgents(ctx context.Context, c *nova.Client, host string) error {
 }
 
 // findStranded reports the VMs that the evacuations have left behind.
-func (h *Agent) findStranded(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	for _, id := range slices.Sorted(maps.Keys(h.evacuator.stranded)) {
-		if s := h.evacuator.stranded[id]; s.State != "stopped" {
+func (a *Agent) findStranded(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, id := range slices.Sorted(maps.Keys(a.evacuator.stranded)) {
+		if s := a.evacuator.stranded[id]; s.State != "stopped" {
 			f.Add("machine-stranded", "openstack/machine/"+id, nil,
 				fmt.Sprintf("virtual machine %s stays on the lost host %s: %s", s.Name, s.Host, s.why))
 		}
@@ -249,8 +249,8 @@ func (h *Agent) findStranded(_ context.Context, _ *spec.Config, f *component.Fau
 }
 
 // removeLeftovers removes both as the user nova, because neutron allows only services to delete a binding.
-func (b *reconciler) removeLeftovers(ctx context.Context, s nova.Server) error {
-	service, err := b.OpenSession(ctx, "nova", "service")
+func (r *reconciler) removeLeftovers(ctx context.Context, s nova.Server) error {
+	service, err := r.OpenSession(ctx, "nova", "service")
 	if err != nil {
 		return err
 	}

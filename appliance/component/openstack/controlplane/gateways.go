@@ -32,18 +32,18 @@ const (
 )
 
 // PlaceGateways sorts the hosts of each router's gateway while this host runs the control plane, until ctx ends.
-func (h *Agent) PlaceGateways(ctx context.Context, log *slog.Logger) error {
+func (a *Agent) PlaceGateways(ctx context.Context, log *slog.Logger) error {
 	var since, placed time.Time // since when OVN has responded; when the gateways were last sorted
 	var known map[string]string
 	for sleep.Aligned(ctx, deployment.GatewayInterval) {
-		options := h.chassisOptions(ctx)
+		options := a.chassisOptions(ctx)
 		if options == nil || since.IsZero() {
 			since = time.Now()
 		}
 		if time.Since(since) < gatewayDelay || maps.Equal(options, known) && time.Since(placed) < gatewayDelay {
 			continue
 		}
-		moves, err := h.placeGateways(ctx, options)
+		moves, err := a.placeGateways(ctx, options)
 		if known, placed = options, time.Now(); err != nil {
 			log.Warn("cannot place the gateways of routers; retrying", "error", err)
 		}
@@ -55,14 +55,14 @@ func (h *Agent) PlaceGateways(ctx context.Context, log *slog.Logger) error {
 }
 
 // chassisOptions returns the options of each chassis, or nil unless OVN's database is on this host and has several.
-func (h *Agent) chassisOptions(ctx context.Context) map[string]string {
-	h.mu.Lock()
-	c := h.evacuator.config
-	h.mu.Unlock()
-	if c == nil || h.CurrentPlacement().Cloud == nil || !h.Wanted(c) {
+func (a *Agent) chassisOptions(ctx context.Context) map[string]string {
+	a.mu.Lock()
+	c := a.evacuator.config
+	a.mu.Unlock()
+	if c == nil || a.CurrentPlacement().Cloud == nil || !a.Wanted(c) {
 		return nil
 	}
-	tables, err := h.queryOVN(ctx, "sb", "--columns=name,other_config list Chassis")
+	tables, err := a.queryOVN(ctx, "sb", "--columns=name,other_config list Chassis")
 	if err != nil || len(tables[0]) < 2 {
 		return nil // the steps report a database that does not respond
 	}
@@ -80,12 +80,12 @@ type candidate struct {
 }
 
 // placeGateways sorts the lists once, and returns the new hosts of the gateways that have moved, by router port.
-func (h *Agent) placeGateways(ctx context.Context, options map[string]string) (map[string]string, error) {
-	gateways, err := h.gateways(ctx)
+func (a *Agent) placeGateways(ctx context.Context, options map[string]string) (map[string]string, error) {
+	gateways, err := a.gateways(ctx)
 	var changes []string
 	moves := map[string]string{}
 	for _, g := range gateways {
-		sorted := g.sorted(options, h.Node)
+		sorted := g.sorted(options, a.Node)
 		for i, c := range sorted {
 			if c != g.candidates[i] {
 				changes = append(changes, "--", "set", "Gateway_Chassis", c.id,
@@ -97,7 +97,7 @@ func (h *Agent) placeGateways(ctx context.Context, options map[string]string) (m
 		}
 	}
 	if len(changes) > 0 {
-		_, err = h.Machine.Run(ctx, nil, "ovn-nbctl", append(ovnFlags("nb"), changes...)...)
+		_, err = a.Machine.Run(ctx, nil, "ovn-nbctl", append(ovnFlags("nb"), changes...)...)
 	}
 	if err != nil {
 		return nil, err
@@ -129,8 +129,8 @@ func (g gateway) sorted(options map[string]string, owner string) []candidate {
 }
 
 // gateways reads the gateways of all routers.
-func (h *Agent) gateways(ctx context.Context) (list []gateway, err error) {
-	tables, err := h.queryOVN(ctx, "nb",
+func (a *Agent) gateways(ctx context.Context) (list []gateway, err error) {
+	tables, err := a.queryOVN(ctx, "nb",
 		"--columns=_uuid,chassis_name,priority list Gateway_Chassis",
 		"--columns=_uuid,options find Logical_Switch_Port type=localnet",
 		"--columns=name,ports list Logical_Switch",
@@ -156,7 +156,7 @@ func (h *Agent) gateways(ctx context.Context) (list []gateway, err error) {
 		for id := range strings.FieldsSeq(row[2]) {
 			g.candidates = append(g.candidates, candidates[id])
 		}
-		if slices.SortFunc(g.candidates, func(a, b candidate) int { return b.priority - a.priority }); row[2] != "" {
+		if slices.SortFunc(g.candidates, func(x, y candidate) int { return y.priority - x.priority }); row[2] != "" {
 			list = append(list, g)
 		}
 	}
@@ -169,14 +169,14 @@ func ovnFlags(database string) []string {
 
 // queryOVN runs queries in one transaction of the database nb or sb, and returns the rows of each. A query begins with
 // --columns.
-func (h *Agent) queryOVN(
+func (a *Agent) queryOVN(
 	ctx context.Context, database string, queries ...string,
 ) (tables [][][]string, err error) {
 	args := append(ovnFlags(database), "--format=csv", "--data=bare")
 	for _, query := range queries {
 		args = append(append(args, "--"), strings.Fields(query)...)
 	}
-	out, err := h.Machine.Run(ctx, nil, "ovn-"+database+"ctl", args...)
+	out, err := a.Machine.Run(ctx, nil, "ovn-"+database+"ctl", args...)
 	if err != nil {
 		return nil, err
 	}

@@ -96,18 +96,18 @@ func TestImages(t *testing.T) {
 // TestFileStoreEndsWithItsImages checks that nothing can be uploaded to an empty file store beside Ceph.
 func TestFileStoreEndsWithItsImages(t *testing.T) {
 	h, config, _ := withCeph(t, openstacktest.Keys{})
-	b, err := h.newReconciler(config)
+	r, err := h.newReconciler(config)
 	if err != nil {
 		t.Fatal(err)
 	}
-	file := b.Path(deployment.ImagesDir + "/image")
-	if err := errors.Join(b.FetchCephAccess(t.Context()), os.MkdirAll(b.Path(deployment.ImagesDir), 0o700),
+	file := r.Path(deployment.ImagesDir + "/image")
+	if err := errors.Join(r.FetchCephAccess(t.Context()), os.MkdirAll(r.Path(deployment.ImagesDir), 0o700),
 		os.WriteFile(file, nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"local:file,ceph:rbd", "ceph:rbd"} {
-		err := b.LoadCephAccess(t.Context())
-		if text := deployment.SettingsFile("", layout{&b.Plan}.imageStores()...).Text; err != nil ||
+		err := r.LoadCephAccess(t.Context())
+		if text := deployment.SettingsFile("", layout{&r.Plan}.imageStores()...).Text; err != nil ||
 			!strings.Contains(text, "backends = "+want) {
 			t.Errorf("got %v, %s; want %s", err, text, want)
 		}

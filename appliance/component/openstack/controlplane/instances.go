@@ -62,14 +62,14 @@ WHERE p.policy IN ('anti-affinity', 'soft-anti-affinity')
 GROUP BY g.id, i.host HAVING COUNT(*) > MAX(COALESCE(JSON_VALUE(p.rules, '$.max_server_per_host'), 1)) LIMIT 100`
 
 // findInstances detects faults of VMs. It returns an error if the database does not respond.
-func (h *Agent) findInstances(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	b, err := h.newReconciler(c)
+func (a *Agent) findInstances(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return err
 	}
 	var instances []instance
 	var groups []affinityViolation
-	err = b.withDatabase(func(ctx context.Context, db Database) error {
+	err = r.withDatabase(func(ctx context.Context, db Database) error {
 		for _, cell := range []string{"nova", "nova_cell0"} { // cell0 has the instances that could not be scheduled
 			found, err := rows[instance](ctx, db, instancesIn(cell))
 			if err != nil {

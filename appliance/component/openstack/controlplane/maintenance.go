@@ -21,7 +21,7 @@ func maintenanceUnitOf(user string) string { return "openstack-" + user + "-upke
 
 // maintenance returns the service that does this work 15 minutes after each start, and then weekly. Soft-deleted rows
 // are kept for 30 days. Nothing waits for it: failures are logged to the journal and retried.
-func (p layout) maintenance(user string) deployment.Service {
+func (l layout) maintenance(user string) deployment.Service {
 	manage := "/usr/bin/" + user + "-manage --config-file=%d/" + user + ".conf db "
 	work := []string{"sleep 15m", "while :", "do " + manage + "online_data_migrations"}
 	switch user {
@@ -30,13 +30,13 @@ func (p layout) maintenance(user string) deployment.Service {
 			`--before "$$(date -d "30 days ago" +%%F)"`)
 	case "cinder":
 		work = append(work, manage+"purge 30")
-		if p.Ceph != nil {
+		if l.Ceph != nil {
 			work = append(work, "/bin/sh /"+orphanScriptPath+" /"+deployment.CephConf+" %d/cinder.keyring")
 		}
 	}
 	u := worker(maintenanceUnitOf(user), user, "/bin/sh")
 	if user == "cinder" {
-		u = p.useCeph(u, user)
+		u = l.useCeph(u, user)
 	}
 	u.Exec = []string{"/bin/sh", "-c", "'" + strings.Join(append(work, "sleep 7d", "done"), "; ") + "'"}
 	u.Lines = append(u.Lines, "Nice=19", "IOSchedulingClass=idle")

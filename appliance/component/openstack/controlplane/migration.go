@@ -12,13 +12,13 @@ import (
 )
 
 // withDatabase adapts a function that needs the database to a step's Check or Apply.
-func (b *reconciler) withDatabase(f func(context.Context, Database) error) func(context.Context) error {
+func (r *reconciler) withDatabase(f func(context.Context, Database) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		open := b.controller.Open
+		open := r.controller.Open
 		if open == nil {
 			open = openDatabase
 		}
-		db, err := open(b.Path(databaseSocket))
+		db, err := open(r.Path(databaseSocket))
 		if err != nil {
 			return err
 		}
@@ -37,9 +37,9 @@ func isSynced(s deployment.Schema) []string {
 }
 
 // hasSchema returns a check that a schema has the revision of the image's programs.
-func (b *reconciler) hasSchema(s deployment.Schema) func(context.Context) error {
-	return b.withDatabase(func(ctx context.Context, db Database) error {
-		want, err := b.headsOf(s.Migrations)
+func (r *reconciler) hasSchema(s deployment.Schema) func(context.Context) error {
+	return r.withDatabase(func(ctx context.Context, db Database) error {
+		want, err := r.headsOf(s.Migrations)
 		if err != nil {
 			return err
 		}
@@ -62,9 +62,9 @@ func (b *reconciler) hasSchema(s deployment.Schema) func(context.Context) error 
 // migrateSchema migrates a schema to the image's revision. MariaDB does not roll back an interrupted migration, and
 // Alembic cannot resume one: it fails on the first table that exists. The remains of an interrupted first sync are
 // therefore dropped before the next.
-func (b *reconciler) migrateSchema(s deployment.Schema) func(context.Context) error {
-	return b.withDatabase(func(ctx context.Context, db Database) error {
-		want, err := b.headsOf(s.Migrations)
+func (r *reconciler) migrateSchema(s deployment.Schema) func(context.Context) error {
+	return r.withDatabase(func(ctx context.Context, db Database) error {
+		want, err := r.headsOf(s.Migrations)
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (b *reconciler) migrateSchema(s deployment.Schema) func(context.Context) er
 			if !slices.Contains(incomplete, name) || hasRevision(ctx, db, name, want) == nil {
 				continue
 			}
-			if err := b.Machine.StopUnit(ctx, syncOf(s)); err != nil {
+			if err := r.Machine.StopUnit(ctx, syncOf(s)); err != nil {
 				// The sync may still be running for a previous daemon.
 				return err
 			}
@@ -85,7 +85,7 @@ func (b *reconciler) migrateSchema(s deployment.Schema) func(context.Context) er
 				return err
 			}
 		}
-		if err := b.Machine.RunUnit(ctx, syncOf(s)); err != nil {
+		if err := r.Machine.RunUnit(ctx, syncOf(s)); err != nil {
 			return err
 		}
 		for _, name := range isSynced(s) {
@@ -100,27 +100,27 @@ func (b *reconciler) migrateSchema(s deployment.Schema) func(context.Context) er
 	})
 }
 
-func (b *reconciler) headsOf(dir string) ([]string, error) {
-	b.controller.mu.Lock()
-	defer b.controller.mu.Unlock()
-	if list, ok := b.controller.heads[dir]; ok {
+func (r *reconciler) headsOf(dir string) ([]string, error) {
+	r.controller.mu.Lock()
+	defer r.controller.mu.Unlock()
+	if list, ok := r.controller.heads[dir]; ok {
 		return list, nil
 	}
-	list, err := heads(os.DirFS(b.Path(filepath.Join(modules, dir))))
+	list, err := heads(os.DirFS(r.Path(filepath.Join(modules, dir))))
 	if err != nil {
 		return nil, err
 	}
-	if b.controller.heads == nil {
-		b.controller.heads = map[string][]string{}
+	if r.controller.heads == nil {
+		r.controller.heads = map[string][]string{}
 	}
-	b.controller.heads[dir] = list
+	r.controller.heads[dir] = list
 	return list, nil
 }
 
 // hasCells returns nil if nova has its two cells: cell0 for instances that were never scheduled, and cell1 for all
 // others.
-func (b *reconciler) hasCells(ctx context.Context) error {
-	return b.withDatabase(func(ctx context.Context, db Database) error {
+func (r *reconciler) hasCells(ctx context.Context) error {
+	return r.withDatabase(func(ctx context.Context, db Database) error {
 		names, err := db.Query(ctx, "SELECT name FROM nova_api.cell_mappings")
 		if err != nil {
 			return err
@@ -136,9 +136,9 @@ func (b *reconciler) hasCells(ctx context.Context) error {
 
 // hasAdministrator checks keystone's tables for a user admin with a role. The first token request verifies the
 // password.
-func (b *reconciler) hasAdministrator(ctx context.Context) error {
-	return b.withDatabase(func(ctx context.Context, db Database) error {
-		names, err := db.Query(ctx, "SELECT l.name FROM keystone.local_user l JOIN keystone.assignment a ON a.actor_id = l.user_id JOIN keystone.endpoint e WHERE l.name = '"+b.User+"'")
+func (r *reconciler) hasAdministrator(ctx context.Context) error {
+	return r.withDatabase(func(ctx context.Context, db Database) error {
+		names, err := db.Query(ctx, "SELECT l.name FROM keystone.local_user l JOIN keystone.assignment a ON a.actor_id = l.user_id JOIN keystone.endpoint e WHERE l.name = '"+r.User+"'")
 		if err == nil && len(names) == 0 {
 			err = errors.New("keystone has no administrator yet")
 		}

@@ -33,15 +33,15 @@ func withNovaQueues(definitions map[string]any) map[string]any {
 	return definitions
 }
 
-func (h *Agent) findQueue(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	b, err := h.newReconciler(c)
+func (a *Agent) findQueue(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return err
 	}
-	if err := b.ReadSecrets([]string{openstack.SecretQueue}); err != nil {
+	if err := r.ReadSecrets([]string{openstack.SecretQueue}); err != nil {
 		return err
 	}
-	queues, err := b.Backlogs(ctx, requiredQueues()...)
+	queues, err := r.Backlogs(ctx, requiredQueues()...)
 	reportQueues(f, queues, err)
 	return nil
 }

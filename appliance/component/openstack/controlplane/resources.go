@@ -25,21 +25,21 @@ import (
 	"roost/appliance/spec"
 )
 
-func (b *reconciler) hasResources(ctx context.Context) error { return b.resources(ctx, false) }
+func (r *reconciler) hasResources(ctx context.Context) error { return r.resources(ctx, false) }
 
-func (b *reconciler) ensureResources(ctx context.Context) error { return b.resources(ctx, true) }
+func (r *reconciler) ensureResources(ctx context.Context) error { return r.resources(ctx, true) }
 
 // resources checks the resources that the configuration declares, and creates or changes them if act is set.
-func (b *reconciler) resources(ctx context.Context, act bool) error {
-	c, err := b.configurator(ctx, act)
+func (r *reconciler) resources(ctx context.Context, act bool) error {
+	c, err := r.configurator(ctx, act)
 	if err != nil {
 		return err
 	}
 	if err := c.liftQuotas(ctx); err != nil {
 		return err
 	}
-	for _, name := range slices.Sorted(maps.Keys(b.Spec.Projects)) {
-		if err := c.tenant(ctx, name, b.Spec.Projects[name]); err != nil {
+	for _, name := range slices.Sorted(maps.Keys(r.Spec.Projects)) {
+		if err := c.tenant(ctx, name, r.Spec.Projects[name]); err != nil {
 			return err
 		}
 	}
@@ -53,12 +53,12 @@ func (b *reconciler) resources(ctx context.Context, act bool) error {
 	if err := c.routers(ctx, ids); err != nil {
 		return err
 	}
-	return c.images(ctx, b.controller.Images)
+	return c.images(ctx, r.controller.Images)
 }
 
 // novaIsUp returns nil if nova's conductor and scheduler are up.
-func (b *reconciler) novaIsUp(ctx context.Context) error {
-	c, err := b.Connect(ctx)
+func (r *reconciler) novaIsUp(ctx context.Context) error {
+	c, err := r.Connect(ctx)
 	if err != nil {
 		return err
 	}

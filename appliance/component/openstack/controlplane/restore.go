@@ -28,58 +28,58 @@ const (
 )
 
 // script runs a verb of databases.sh as a unit.
-func (b *reconciler) script(ctx context.Context, unit string, args ...string) error {
+func (r *reconciler) script(ctx context.Context, unit string, args ...string) error {
 	u := deployment.Service{
 		Name: unit, Description: "OpenStack, once: " + args[0] + " (databases)", User: "root", Oneshot: true,
 		Exec: append([]string{"/bin/sh", "/" + databasesScriptPath}, args...), Writes: volumeDirs(),
 		Lines: append(deployment.Capabilities(false, "CAP_CHOWN", "CAP_DAC_OVERRIDE", "CAP_FOWNER"),
 			"TimeoutStartSec=1h",
-			fmt.Sprintf("Environment=MYSQL=%s OVN=%s IMAGES=%s", stateDir(mysqlDir, b.Volume),
-				stateDir(ovnDir, b.Volume), stateDir(deployment.ImagesDir, b.Volume)),
+			fmt.Sprintf("Environment=MYSQL=%s OVN=%s IMAGES=%s", stateDir(mysqlDir, r.Volume),
+				stateDir(ovnDir, r.Volume), stateDir(deployment.ImagesDir, r.Volume)),
 			fmt.Sprintf("Environment=SOCKET=/%s NORTH=/%s CONF=/%s", databaseSocket, deployment.OVNSocket("nb"),
 				databaseConf)),
 	}
-	if b.Volume {
+	if r.Volume {
 		u.Conditions, u.Writes = moveUnit().Conditions, []string{deployment.VolumeDir}
 		u.Lines = append(u.Lines, "Slice="+groupSlice)
 	}
 	// A previous daemon may have left another verb running.
-	if err := errors.Join(b.Machine.StopUnit(ctx, unit), u.Unit().File().Write(b.Root),
-		component.File{Path: databasesScriptPath, Mode: 0o644, Text: databasesScript}.Write(b.Root)); err != nil {
+	if err := errors.Join(r.Machine.StopUnit(ctx, unit), u.Unit().File().Write(r.Root),
+		component.File{Path: databasesScriptPath, Mode: 0o644, Text: databasesScript}.Write(r.Root)); err != nil {
 		return err
 	}
-	if err := b.Machine.RunUnit(ctx, unit); err != nil { // a failed unit would fail the host's health gate
-		return errors.Join(err, b.Machine.StopUnit(context.WithoutCancel(ctx), unit))
+	if err := r.Machine.RunUnit(ctx, unit); err != nil { // a failed unit would fail the host's health gate
+		return errors.Join(err, r.Machine.StopUnit(context.WithoutCancel(ctx), unit))
 	}
 	return nil
 }
 
 // stopServices stops the control plane, and forgets what it has responded.
-func (b *reconciler) stopServices(ctx context.Context) error {
+func (r *reconciler) stopServices(ctx context.Context) error {
 	var workers errgroup.Group // each takes seconds to stop
 	for _, u := range fullLayout().Units() {
 		if !slices.Contains(deployment.VMDependencies(), u.Name) {
-			workers.Go(func() error { return b.Machine.StopUnit(ctx, u.Name) })
+			workers.Go(func() error { return r.Machine.StopUnit(ctx, u.Name) })
 		}
 	}
-	err := errors.Join(workers.Wait(), b.StopAll(ctx, fullLayout()))
-	b.ForgetResponses()
+	err := errors.Join(workers.Wait(), r.StopAll(ctx, fullLayout()))
+	r.ForgetResponses()
 	return err
 }
 
 // Dump returns a consistent copy of the databases, as a tar file with gzip. It must not be called concurrently.
-func (h *Agent) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, error) {
-	if !h.Wanted(c) {
+func (a *Agent) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, error) {
+	if !a.Wanted(c) {
 		return nil, errors.New("this host does not have OpenStack's control plane")
 	}
-	b, err := h.newReconciler(c)
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return nil, err
 	}
-	if m, err := h.readMarks(b.Volume); err != nil || m.series != h.series() || m.boot != "" {
+	if m, err := a.readMarks(r.Volume); err != nil || m.series != a.series() || m.boot != "" {
 		return nil, errors.Join(err, errors.New("OpenStack's databases are missing or being migrated"))
 	}
-	args := []string{"dump", string(h.series()), "roost"}
+	args := []string{"dump", string(a.series()), "roost"}
 	for _, x := range deployment.AllProjects() {
 		for _, s := range x.Schemas {
 			if !slices.Contains(args, s.Name) {
@@ -87,10 +87,10 @@ func (h *Agent) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, error)
 			}
 		}
 	}
-	if err := b.script(ctx, unitDump, args...); err != nil {
+	if err := r.script(ctx, unitDump, args...); err != nil {
 		return nil, err
 	}
-	file, err := os.Open(b.Path(stateDir(mysqlDir, b.Volume) + "/dump/dump.tar.gz"))
+	file, err := os.Open(r.Path(stateDir(mysqlDir, r.Volume) + "/dump/dump.tar.gz"))
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the dump: %w", err)
 	}
@@ -98,26 +98,26 @@ func (h *Agent) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, error)
 }
 
 // restoreStep returns the step that carries out the site's order to restore the databases.
-func (b *reconciler) restoreStep() component.Step {
-	h, order := b.controller, b.CurrentPlacement().Databases.Restore
+func (r *reconciler) restoreStep() component.Step {
+	h, order := r.controller, r.CurrentPlacement().Databases.Restore
 	check := func(context.Context) error {
-		m, err := b.marks()
+		m, err := r.marks()
 		if err == nil && order.Pending() && m.restored != order.ID && h.failedRestore().ID != order.ID {
 			err = errors.New("the databases are being restored")
 		}
 		return err
 	}
 	return component.Step{Name: "restore", Check: check, Apply: func(ctx context.Context) error {
-		m, err := b.marks()
+		m, err := r.marks()
 		if err != nil {
 			return err
 		}
-		if order.From == api.FromSnapshot && m.series == b.controller.series() || order.IfMissing && m.exists {
-			return b.script(ctx, unitDatabases, "keep", order.ID)
+		if order.From == api.FromSnapshot && m.series == r.controller.series() || order.IfMissing && m.exists {
+			return r.script(ctx, unitDatabases, "keep", order.ID)
 		}
-		dir, err := b.stage(ctx, order, m)
+		dir, err := r.stage(ctx, order, m)
 		if err == nil {
-			err = b.swap(ctx, dir, order.ID)
+			err = r.swap(ctx, dir, order.ID)
 		}
 		if final := (failedRestore{}); errors.As(err, &final) && ctx.Err() == nil {
 			h.mu.Lock()
@@ -130,12 +130,12 @@ func (b *reconciler) restoreStep() component.Step {
 }
 
 // swap puts the staged databases in use.
-func (b *reconciler) swap(ctx context.Context, dir, id string) error {
-	if err := b.stopServices(ctx); err != nil {
+func (r *reconciler) swap(ctx context.Context, dir, id string) error {
+	if err := r.stopServices(ctx); err != nil {
 		return err
 	}
-	err := b.script(ctx, unitDatabases, "swap", dir, id)
-	if m, unknown := b.marks(); err != nil && unknown == nil && m.restored != id {
+	err := r.script(ctx, unitDatabases, "swap", dir, id)
+	if m, unknown := r.marks(); err != nil && unknown == nil && m.restored != id {
 		return failedRestore{err}
 	}
 	return err
@@ -144,49 +144,49 @@ func (b *reconciler) swap(ctx context.Context, dir, id string) error {
 // failedRestore is an error that another attempt would meet again.
 type failedRestore struct{ error }
 
-func (h *Agent) failedRestore() api.CloudRestore {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.failed
+func (a *Agent) failedRestore() api.CloudRestore {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.failed
 }
 
 // stage prepares the restored databases while the services keep running, and returns their directory.
-func (b *reconciler) stage(ctx context.Context, order api.CloudRestore, m marks) (string, error) {
+func (r *reconciler) stage(ctx context.Context, order api.CloudRestore, m marks) (string, error) {
 	if order.From == api.FromSnapshot {
-		if m.snapshot != b.controller.series() {
-			return "", failedRestore{fmt.Errorf("the volume has no snapshot of OpenStack %s", b.controller.series())}
+		if m.snapshot != r.controller.series() {
+			return "", failedRestore{fmt.Errorf("the volume has no snapshot of OpenStack %s", r.controller.series())}
 		}
 		return "before", nil
 	}
-	file, err := os.OpenFile(b.Path(fetchedDump), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	file, err := os.OpenFile(r.Path(fetchedDump), os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return "", failedRestore{err}
 	}
 	defer os.Remove(file.Name())
-	err = errors.Join(b.controller.Fetch(ctx, order.ID, file), file.Close())
+	err = errors.Join(r.controller.Fetch(ctx, order.ID, file), file.Close())
 	if api.NotFound.In(err) || api.Gone.In(err) || errors.As(err, new(*os.PathError)) {
 		return "", failedRestore{err}
 	}
 	if err != nil {
 		return "", err
 	}
-	if err := b.script(ctx, unitDatabases, "load", string(b.controller.series()), "/"+fetchedDump); err != nil {
-		return "", failedRestore{fmt.Errorf("cannot load the dump; see roost host logs %s --unit %s", b.NodeName,
+	if err := r.script(ctx, unitDatabases, "load", string(r.controller.series()), "/"+fetchedDump); err != nil {
+		return "", failedRestore{fmt.Errorf("cannot load the dump; see roost host logs %s --unit %s", r.NodeName,
 			unitDatabases)}
 	}
 	return "staged", nil
 }
 
 // reportDatabases returns the state of the databases, if this host has them.
-func (h *Agent) reportDatabases(c *spec.Config) (out api.CloudDatabases) {
-	if !h.Wanted(c) {
+func (a *Agent) reportDatabases(c *spec.Config) (out api.CloudDatabases) {
+	if !a.Wanted(c) {
 		return out
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.marks.boot == "" {
-		out.Series, out.Snapshot = h.marks.series, h.marks.snapshot
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.marks.boot == "" {
+		out.Series, out.Snapshot = a.marks.series, a.marks.snapshot
 	}
-	out.Restored, out.Restore = h.marks.restored, h.failed
+	out.Restored, out.Restore = a.marks.restored, a.failed
 	return out
 }

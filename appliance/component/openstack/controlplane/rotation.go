@@ -58,22 +58,22 @@ func (c *configurator) rotatePasswords(ctx context.Context) error {
 }
 
 // rotationSteps returns the steps that update what the databases have of earlier generations.
-func (b *reconciler) rotationSteps() (steps []component.Step) {
-	if b.Ceph != nil && b.CephGeneration > 0 {
-		steps = append(steps, b.Throttled(component.Step{Name: "Ceph user of volumes", Serves: component.Always,
-			Check: b.withDatabase(b.renameAttachments)}))
+func (r *reconciler) rotationSteps() (steps []component.Step) {
+	if r.Ceph != nil && r.CephGeneration > 0 {
+		steps = append(steps, r.Throttled(component.Step{Name: "Ceph user of volumes", Serves: component.Always,
+			Check: r.withDatabase(r.renameAttachments)}))
 	}
-	if b.Generation > 0 {
-		steps = append(steps, b.Throttled(component.Step{Name: "stored credentials", Serves: component.Always,
-			Check: b.withDatabase(b.hasCurrentCredentials), Apply: b.migrateCredentials}))
+	if r.Generation > 0 {
+		steps = append(steps, r.Throttled(component.Step{Name: "stored credentials", Serves: component.Always,
+			Check: r.withDatabase(r.hasCurrentCredentials), Apply: r.migrateCredentials}))
 	}
 	return steps
 }
 
 // hasCurrentCredentials returns nil if the current key encrypts all credentials. Keystone names a key by its SHA-1.
-func (b *reconciler) hasCurrentCredentials(ctx context.Context, db Database) error {
+func (r *reconciler) hasCurrentCredentials(ctx context.Context, db Database) error {
 	left, err := db.Query(ctx, fmt.Sprintf("SELECT id FROM keystone.credential WHERE key_hash <> '%x'",
-		sha1.Sum([]byte(b.Secrets[openstack.CredentialKeys()[1]]))))
+		sha1.Sum([]byte(r.Secrets[openstack.CredentialKeys()[1]]))))
 	if len(left) > 0 {
 		return fmt.Errorf("%d credentials in keystone are encrypted with a former key", len(left))
 	}
@@ -81,8 +81,8 @@ func (b *reconciler) hasCurrentCredentials(ctx context.Context, db Database) err
 }
 
 // migrateCredentials runs keystone's credential_migrate with a private repository of all keys.
-func (b *reconciler) migrateCredentials(ctx context.Context) error {
-	history := deployment.SecretFile(openstack.SecretHistory, b.Secrets[openstack.SecretHistory])
+func (r *reconciler) migrateCredentials(ctx context.Context) error {
+	history := deployment.SecretFile(openstack.SecretHistory, r.Secrets[openstack.SecretHistory])
 	u := deployment.Service{
 		Name: unitCredentials, Description: "OpenStack, once: encrypt credentials", User: "keystone", Oneshot: true,
 		Before: [][]string{{"/usr/bin/mkdir", "-m", "0700", "/tmp/keys"},
@@ -92,17 +92,17 @@ func (b *reconciler) migrateCredentials(ctx context.Context) error {
 		Conditions: []string{"CollectMode=inactive-or-failed"},
 		Lines:      []string{"Environment=OS_CREDENTIAL__KEY_REPOSITORY=/tmp/keys"},
 	}
-	if err := errors.Join(history.Write(b.Root), u.Unit().File().Write(b.Root)); err != nil {
+	if err := errors.Join(history.Write(r.Root), u.Unit().File().Write(r.Root)); err != nil {
 		return err
 	}
-	return b.Machine.RunUnit(ctx, u.Name)
+	return r.Machine.RunUnit(ctx, u.Name)
 }
 
 // renameAttachments updates the connections of volumes, from which nova defines a VM at each start.
-func (b *reconciler) renameAttachments(ctx context.Context, db Database) error {
+func (r *reconciler) renameAttachments(ctx context.Context, db Database) error {
 	const update = `UPDATE %s SET connection_info = REGEXP_REPLACE(connection_info, '"auth_username": "%s"', '%s') ` +
 		`WHERE deleted = 0 AND connection_info NOT LIKE '%%%[3]s%%'`
-	current := `"auth_username": "` + b.CephUser("cinder") + `"`
+	current := `"auth_username": "` + r.CephUser("cinder") + `"`
 	return execAll(ctx, db, fmt.Sprintf(update, "nova.block_device_mapping", deployment.CinderUsers, current),
 		fmt.Sprintf(update, "cinder.volume_attachment", deployment.CinderUsers, current))
 }

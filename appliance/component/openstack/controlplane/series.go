@@ -36,16 +36,16 @@ func stateDir(dir string, volume bool) string {
 	return dir
 }
 
-func (h *Agent) readMarks(volume bool) (m marks, err error) {
+func (a *Agent) readMarks(volume bool) (m marks, err error) {
 	read := func(name string) (string, bool) {
-		text, cause := os.ReadFile(h.Root + "/" + stateDir(mysqlDir, volume) + "/" + name)
+		text, cause := os.ReadFile(a.Root + "/" + stateDir(mysqlDir, volume) + "/" + name)
 		if !errors.Is(cause, fs.ErrNotExist) {
 			err = errors.Join(err, cause)
 		}
 		return strings.TrimSpace(string(text)), cause == nil
 	}
 	has := func(name string) bool {
-		_, cause := os.Stat(h.Root + "/" + stateDir(mysqlDir, volume) + "/data/" + name)
+		_, cause := os.Stat(a.Root + "/" + stateDir(mysqlDir, volume) + "/data/" + name)
 		return !errors.Is(cause, fs.ErrNotExist)
 	}
 	text, _ := read("data/roost-series")
@@ -58,23 +58,23 @@ func (h *Agent) readMarks(volume bool) (m marks, err error) {
 }
 
 // marks reads the marks, and keeps them for the host's report, which must not wait for a volume.
-func (b *reconciler) marks() (marks, error) {
-	m, err := b.controller.readMarks(b.Volume)
+func (r *reconciler) marks() (marks, error) {
+	m, err := r.controller.readMarks(r.Volume)
 	if err == nil {
-		b.controller.setMarks(m)
+		r.controller.setMarks(m)
 	}
 	return m, err
 }
 
-func (h *Agent) setMarks(m marks) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.marks = m
+func (a *Agent) setMarks(m marks) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.marks = m
 }
 
 // series returns the series of OpenStack in the running release.
-func (h *Agent) series() images.Version {
-	if s := images.Declare(h.Image).Of(images.OpenStack); s != nil {
+func (a *Agent) series() images.Version {
+	if s := images.Declare(a.Image).Of(images.OpenStack); s != nil {
 		return s.Name
 	}
 	return ""
@@ -109,98 +109,98 @@ func (m marks) needs(own images.Version, boot string) preparation {
 }
 
 // seriesStep returns the step that prepares the databases for the running release.
-func (b *reconciler) seriesStep() component.Step {
-	h, own := b.controller, b.controller.series()
+func (r *reconciler) seriesStep() component.Step {
+	h, own := r.controller, r.controller.series()
 	check := func(context.Context) error {
-		m, err := b.marks()
+		m, err := r.marks()
 		if err != nil {
 			return err
 		}
 		if need := m.needs(own, h.BootID); need != prepared {
 			return errors.New(string(need))
 		}
-		return b.setReadOnly(m.boot != "")
+		return r.setReadOnly(m.boot != "")
 	}
 	return component.Step{Name: "series", Check: check, Apply: func(ctx context.Context) error {
 		for {
-			m, err := b.marks()
+			m, err := r.marks()
 			need := m.needs(own, h.BootID)
 			if err != nil || need == prepared {
 				return err
 			}
-			if err := b.prepare(ctx, need, m); err != nil {
+			if err := r.prepare(ctx, need, m); err != nil {
 				return err
 			}
 		}
 	}}
 }
 
-func (b *reconciler) prepare(ctx context.Context, need preparation, m marks) error {
+func (r *reconciler) prepare(ctx context.Context, need preparation, m marks) error {
 	if need == needsUndo {
 		return fmt.Errorf("the databases are of OpenStack %s, and this release has %s; update this host, or run "+
-			"roost update undo", m.series, b.controller.series())
+			"roost update undo", m.series, r.controller.series())
 	}
-	if err := b.stopServices(ctx); err != nil {
+	if err := r.stopServices(ctx); err != nil {
 		return err
 	}
 	switch {
 	case need == needsFinish:
-		return b.script(ctx, unitDatabases, "finish")
+		return r.script(ctx, unitDatabases, "finish")
 	case need == needsRevert:
-		return b.script(ctx, unitDatabases, "swap", "before")
-	case b.Volume:
-		if err := b.script(ctx, unitDatabases, "snapshot"); err != nil {
+		return r.script(ctx, unitDatabases, "swap", "before")
+	case r.Volume:
+		if err := r.script(ctx, unitDatabases, "snapshot"); err != nil {
 			return err
 		}
 	}
-	return b.script(ctx, unitDatabases, "begin", string(b.controller.series()), b.controller.BootID)
+	return r.script(ctx, unitDatabases, "begin", string(r.controller.series()), r.controller.BootID)
 }
 
 // listStep returns the step that records the contents before a migration, so that an undo can list what it loses.
-func (b *reconciler) listStep() component.Step {
-	return b.markStep("contents", func(m marks) bool { return m.boot != "" && !m.listed }, "list")
+func (r *reconciler) listStep() component.Step {
+	return r.markStep("contents", func(m marks) bool { return m.boot != "" && !m.listed }, "list")
 }
 
 // commitStep returns the step that ends a migration, or records the series for the first time.
-func (b *reconciler) commitStep() component.Step {
-	step := b.markStep("commit", func(m marks) bool {
-		return m.exists && b.controller.series() != "" && (m.series == "" || m.boot != "" && !b.controller.onTrial())
-	}, "commit", string(b.controller.series()))
+func (r *reconciler) commitStep() component.Step {
+	step := r.markStep("commit", func(m marks) bool {
+		return m.exists && r.controller.series() != "" && (m.series == "" || m.boot != "" && !r.controller.onTrial())
+	}, "commit", string(r.controller.series()))
 	step.Serves = component.Always
 	return step
 }
 
 // markStep returns a step that runs a verb of the script when it is due. The services keep running.
-func (b *reconciler) markStep(name string, due func(marks) bool, args ...string) component.Step {
+func (r *reconciler) markStep(name string, due func(marks) bool, args ...string) component.Step {
 	return component.Step{Name: name, Check: func(context.Context) error {
-		m, err := b.marks()
+		m, err := r.marks()
 		switch {
 		case err != nil:
 			return err
 		case due(m):
 			return errors.New("the state of the databases is being recorded")
 		}
-		return b.setReadOnly(m.boot != "")
-	}, Apply: func(ctx context.Context) error { return b.script(ctx, unitDatabases, args...) }}
+		return r.setReadOnly(m.boot != "")
+	}, Apply: func(ctx context.Context) error { return r.script(ctx, unitDatabases, args...) }}
 }
 
-func (b *reconciler) setReadOnly(on bool) error {
+func (r *reconciler) setReadOnly(on bool) error {
 	if on {
-		return component.File{Path: deployment.ReadOnlyFlag, Mode: 0o644}.Write(b.Root)
+		return component.File{Path: deployment.ReadOnlyFlag, Mode: 0o644}.Write(r.Root)
 	}
-	return os.RemoveAll(b.Path(deployment.ReadOnlyFlag))
+	return os.RemoveAll(r.Path(deployment.ReadOnlyFlag))
 }
 
-func (h *Agent) onTrial() bool { return h.OnTrial != nil && h.OnTrial() }
+func (a *Agent) onTrial() bool { return a.OnTrial != nil && a.OnTrial() }
 
 // Trial returns an error while this host's trial waits for the control plane: a standby proves nothing about OpenStack.
-func (h *Agent) Trial(host string) error {
-	switch trial := h.CurrentPlacement().Databases.Trial; {
-	case trial.Host != host || !h.onTrial() || !h.HasPart(h.Name()) || !h.HasPart(deployment.CephPart):
+func (a *Agent) Trial(host string) error {
+	switch trial := a.CurrentPlacement().Databases.Trial; {
+	case trial.Host != host || !a.onTrial() || !a.HasPart(a.Name()) || !a.HasPart(deployment.CephPart):
 		return nil
 	case trial.Failed:
 		return errors.New("OpenStack's control plane did not start with this release")
-	case !h.HasGroup() || !h.Placed():
+	case !a.HasGroup() || !a.Placed():
 		return errors.New("OpenStack's control plane is moving to this host")
 	}
 	return nil

@@ -18,20 +18,20 @@ import (
 )
 
 // Files returns the settings and units of a controller.
-func (p layout) Files() []component.File {
-	list := p.projectFiles()
-	list = append(list, p.storeFiles()...)
-	list = append(list, p.cephFiles()...)
-	list = append(list, p.dashboard(), p.frontFile(),
+func (l layout) Files() []component.File {
+	list := l.projectFiles()
+	list = append(list, l.storeFiles()...)
+	list = append(list, l.cephFiles()...)
+	list = append(list, l.dashboard(), l.frontFile(),
 		component.File{Path: bootEnv, Mode: 0o600, Text: "OS_BOOTSTRAP_PASSWORD=" +
-			p.Password(openstack.AdministratorOf(p.Accounts)) + "\n"})
-	if p.Cloud != nil {
-		list = append(list, tlsproxy.RelayPeers(p.Plan),
+			l.Password(openstack.AdministratorOf(l.Accounts)) + "\n"})
+	if l.Cloud != nil {
+		list = append(list, tlsproxy.RelayPeers(l.Plan),
 			tlsproxy.RelayFile(tlsproxy.UnitRelayServer, tlsproxy.Relay{Server: true, Peers: "/" + tlsproxy.PeersFile,
 				Routes: map[string]string{":" + tlsproxy.PortQueue: deployment.LocalQueue,
 					":" + tlsproxy.PortSouth: "/" + deployment.OVNSocket("sb")}}))
 	}
-	for _, u := range p.Units() {
+	for _, u := range l.Units() {
 		list = append(list, u.Unit().File())
 	}
 	return list
@@ -44,12 +44,12 @@ func connection(user, name string) []string {
 }
 
 // tokens returns the keystonemiddleware section with which a service validates tokens.
-func (p layout) tokens(user, kind string) deployment.Section {
-	return p.Access("keystone_authtoken", user, "www_authenticate_uri", p.Keystone(), "service_type", kind,
+func (l layout) tokens(user, kind string) deployment.Section {
+	return l.Access("keystone_authtoken", user, "www_authenticate_uri", l.Keystone(), "service_type", kind,
 		"service_token_roles_required", "true",
 		"token_cache_time", "30", // a removed operator's token works this much longer
 		"memcached_servers", "unix:/"+cacheSocket, "memcache_security_strategy", "ENCRYPT", "memcache_secret_key",
-		p.Secrets[openstack.SecretCache])
+		l.Secrets[openstack.SecretCache])
 }
 
 // policies enforces the current default policies, under which the reader role cannot change anything. Otherwise cinder
@@ -59,18 +59,18 @@ func policies() deployment.Section {
 		Values: []string{"enforce_new_defaults", "true", "enforce_scope", "true"}}
 }
 
-func (p layout) projectFiles() []component.File {
+func (l layout) projectFiles() []component.File {
 	proxied := deployment.Section{Name: "oslo_middleware", Values: []string{"enable_proxy_headers_parsing", "true"}}
 	noNotifications := deployment.Section{Name: "oslo_messaging_notifications", Values: []string{"driver", "noop"}}
-	queue := []string{"transport_url", p.QueueURL(deployment.LocalQueue)}
+	queue := []string{"transport_url", l.QueueURL(deployment.LocalQueue)}
 	locks := func(user string) deployment.Section {
 		return deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/" + user + "/tmp"}}
 	}
-	filters, workarounds := p.scheduling()
-	neutron, ml2 := p.neutron()
+	filters, workarounds := l.scheduling()
+	neutron, ml2 := l.neutron()
 	list := []component.File{
 		deployment.SettingsFile("keystone.conf",
-			deployment.Section{Name: "DEFAULT", Values: []string{"public_endpoint", p.URL(5000, "")}},
+			deployment.Section{Name: "DEFAULT", Values: []string{"public_endpoint", l.URL(5000, "")}},
 			deployment.Section{Name: "database", Values: connection("keystone", "keystone")},
 			deployment.Section{Name: "cache",
 				Values: []string{"enabled", "true", "backend", "oslo_cache.memcache_pool", "memcache_servers",
@@ -86,8 +86,8 @@ func (p layout) projectFiles() []component.File {
 		deployment.SettingsFile("placement.conf",
 			deployment.Section{Name: "api", Values: []string{"auth_strategy", "keystone"}},
 			deployment.Section{Name: "placement_database", Values: connection("placement", "placement")},
-			p.tokens("placement", "placement"), policies(), proxied),
-		deployment.SettingsFile("glance-api.conf", append(p.imageStores(),
+			l.tokens("placement", "placement"), policies(), proxied),
+		deployment.SettingsFile("glance-api.conf", append(l.imageStores(),
 			deployment.Section{Name: "os_glance_staging_store",
 				Values: []string{"filesystem_store_datadir", "/var/lib/glance/staging"}},
 			deployment.Section{Name: "os_glance_tasks_store",
@@ -97,10 +97,10 @@ func (p layout) projectFiles() []component.File {
 			deployment.Section{Name: "database", Values: connection("glance", "glance")},
 			deployment.Section{Name: "paste_deploy",
 				Values: []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
-			p.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
+			l.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
 		deployment.SettingsFile("nova.conf",
 			deployment.Section{Name: "DEFAULT",
-				Values: append(queue, "my_ip", p.Address, "host", p.serviceHost(), "state_path", "/var/lib/nova",
+				Values: append(queue, "my_ip", l.Address, "host", l.serviceHost(), "state_path", "/var/lib/nova",
 					"periodic_fuzzy_delay", "0", "service_down_time",
 					strconv.Itoa(int(deployment.ServiceDownTime.Seconds())),
 					"max_local_block_devices", "26", // without Ceph, each volume of a restored VM becomes a local disk
@@ -116,61 +116,61 @@ func (p layout) projectFiles() []component.File {
 			deployment.Section{Name: "conductor", Values: []string{"workers", "1"}},
 			deployment.Section{Name: "scheduler",
 				Values: []string{"workers", "1", "discover_hosts_in_cells_interval", "10"}},
-			filters, workarounds, p.PCI(nil), p.consoleProxy(), deployment.Reconnects(),
+			filters, workarounds, l.PCI(nil), l.consoleProxy(), deployment.Reconnects(),
 			deployment.Section{Name: "glance",
-				Values: []string{"region_name", p.Spec.Region, "cafile", "/" + deployment.CAFile}},
-			p.tokens("nova", "compute"), p.Access("service_user", "nova", "send_service_user_token", "true"),
-			p.Access("placement", "placement"),
-			p.Access("neutron", "neutron", "service_metadata_proxy", "true", "metadata_proxy_shared_secret",
-				p.Secrets[openstack.SecretMetadata]),
-			p.Access("cinder", "cinder", "catalog_info", "volumev3::internalURL", "os_region_name", p.Spec.Region),
+				Values: []string{"region_name", l.Spec.Region, "cafile", "/" + deployment.CAFile}},
+			l.tokens("nova", "compute"), l.Access("service_user", "nova", "send_service_user_token", "true"),
+			l.Access("placement", "placement"),
+			l.Access("neutron", "neutron", "service_metadata_proxy", "true", "metadata_proxy_shared_secret",
+				l.Secrets[openstack.SecretMetadata]),
+			l.Access("cinder", "cinder", "catalog_info", "volumev3::internalURL", "os_region_name", l.Spec.Region),
 			locks("nova"), policies(), proxied, noNotifications),
 		deployment.SettingsFile("neutron.conf", neutron, ml2,
 			deployment.Section{Name: "ml2_type_geneve",
 				Values: []string{"vni_ranges", "1:65536", "max_header_size", "38"}},
 			deployment.Section{Name: "ml2_type_flat", Values: []string{"flat_networks", "*"}},
 			deployment.Section{Name: "ml2_type_vlan",
-				Values: []string{"network_vlan_ranges", strings.Join(p.physical(), ",")}},
-			deployment.Section{Name: "securitygroup", Values: []string{"enable_security_group", "true"}}, p.ovn(),
+				Values: []string{"network_vlan_ranges", strings.Join(l.physical(), ",")}},
+			deployment.Section{Name: "securitygroup", Values: []string{"enable_security_group", "true"}}, l.ovn(),
 			deployment.Section{Name: "database", Values: connection("neutron", "neutron")},
-			p.tokens("neutron", "network"),
-			p.Access("nova", "nova"), p.Access("placement", "placement"),
+			l.tokens("neutron", "network"),
+			l.Access("nova", "nova"), l.Access("placement", "placement"),
 			locks("neutron"), policies(), proxied, noNotifications),
-		deployment.SettingsFile("cinder.conf", append(p.volumeBackend(),
+		deployment.SettingsFile("cinder.conf", append(l.volumeBackend(),
 			deployment.Section{Name: "DEFAULT",
-				Values: append(queue, "auth_strategy", "keystone", "my_ip", p.Address, "host", p.serviceHost(),
+				Values: append(queue, "auth_strategy", "keystone", "my_ip", l.Address, "host", l.serviceHost(),
 					"state_path", "/var/lib/cinder",
-					"api_paste_config", "/etc/cinder/api-paste.ini", "glance_api_servers", p.URL(9292, ""),
+					"api_paste_config", "/etc/cinder/api-paste.ini", "glance_api_servers", l.URL(9292, ""),
 					"glance_ca_certificates_file", "/"+deployment.CAFile)},
 			deployment.Section{Name: "database", Values: connection("cinder", "cinder")},
-			p.tokens("cinder", "block-storage"),
-			p.Access("service_user", "cinder", "send_service_user_token", "true"), p.Access("nova", "nova"),
+			l.tokens("cinder", "block-storage"),
+			l.Access("service_user", "cinder", "send_service_user_token", "true"), l.Access("nova", "nova"),
 			locks("cinder"), policies(), proxied,
 			noNotifications)...),
 	}
 	// OVN's hash ring of workers is rebuilt when the start time changes, which uwsgi fills in.
 	list = append(list, component.File{Path: deployment.NeutronIni, Mode: 0o644, Text: "[uwsgi]\nstart-time = %t\n"})
 	for _, name := range fernetFiles() {
-		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: fernetKey(p.Plan, name)})
+		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: fernetKey(l.Plan, name)})
 	}
 	return list
 }
 
 // neutron returns its general settings, and those of its core plugin.
-func (p layout) neutron() (general, ml2 deployment.Section) {
+func (l layout) neutron() (general, ml2 deployment.Section) {
 	general = deployment.Section{Name: "DEFAULT",
-		Values: []string{"transport_url", p.QueueURL(deployment.LocalQueue), "core_plugin", "ml2",
+		Values: []string{"transport_url", l.QueueURL(deployment.LocalQueue), "core_plugin", "ml2",
 			// Nova accepts a port without addresses only by its field ip_allocation, which the segments plugin adds.
 			"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
 			"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
-			"notify_nova_on_port_data_changes", "true", "host", p.serviceHost(),
+			"notify_nova_on_port_data_changes", "true", "host", l.serviceHost(),
 			// OVN needs no such agent, and neutron would look for one at each change
 			"dhcp_agent_notification", "false",
 			"base_mac", spec.GuestMACPrefix + ":00:00:00"}}
-	largest, links := p.MTUs.Settings(p.Spec.Physical)
+	largest, links := l.MTUs.Settings(l.Spec.Physical)
 	general.Values = append(general.Values, largest...)
 	drivers := "ovn"
-	if p.Spec.SRIOV { // one worker also takes the agents' reports
+	if l.Spec.SRIOV { // one worker also takes the agents' reports
 		drivers += ",sriovnicswitch"
 		general.Values = append(general.Values, "rpc_workers", "1", "rpc_state_report_workers", "0")
 	}
@@ -180,17 +180,17 @@ func (p layout) neutron() (general, ml2 deployment.Section) {
 }
 
 // ovn returns the settings of neutron's OVN driver.
-func (p layout) ovn() deployment.Section {
+func (l layout) ovn() deployment.Section {
 	s := deployment.Section{Name: "ovn",
 		Values: []string{"ovn_nb_connection", "unix:/" + deployment.OVNSocket("nb"), "ovn_sb_connection", "unix:/" +
-			deployment.OVNSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(p.guestDNS(), ","),
+			deployment.OVNSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(l.guestDNS(), ","),
 			// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
 			// send the VM's packets from the router's address, and the peers would reset their connections.
-			"enable_distributed_floating_ip", strconv.FormatBool(p.Cloud == nil)}}
-	if p.Spec.HasExternalDHCP() { // or every port without port security gets the other VMs' frames to the LAN
+			"enable_distributed_floating_ip", strconv.FormatBool(l.Cloud == nil)}}
+	if l.Spec.HasExternalDHCP() { // or every port without port security gets the other VMs' frames to the LAN
 		s.Values = append(s.Values, "localnet_learn_fdb", "true", "fdb_age_threshold", "300")
 	}
-	if p.Spec.HasHugePages() { // only then can a hypervisor use DPDK
+	if l.Spec.HasHugePages() { // only then can a hypervisor use DPDK
 		s.Values = append(s.Values, "vhost_sock_dir", deployment.VhostDir)
 	}
 	return s
@@ -198,9 +198,9 @@ func (p layout) ovn() deployment.Section {
 
 // guestDNS returns the name servers for subnets that have none. Without one for IPv4, neutron would announce the host's
 // stub resolver, 127.0.0.53; with 0.0.0.0 it announces none.
-func (p layout) guestDNS() (servers []string) {
+func (l layout) guestDNS() (servers []string) {
 	hasIPv4 := false
-	for _, server := range p.DNS {
+	for _, server := range l.DNS {
 		if a, err := netip.ParseAddr(server); err == nil && a.IsGlobalUnicast() && a.Zone() == "" {
 			servers, hasIPv4 = append(servers, server), hasIPv4 || a.Is4()
 		}
@@ -212,10 +212,10 @@ func (p layout) guestDNS() (servers []string) {
 }
 
 // consoleProxy returns the settings of nova-novncproxy.
-func (p layout) consoleProxy() deployment.Section {
+func (l layout) consoleProxy() deployment.Section {
 	s := deployment.Section{Name: "vnc",
 		Values: []string{"novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal)}}
-	if files := openstack.PeerPaths("/run/credentials/"+unitConsole, openstack.CertQEMU); p.Cloud != nil {
+	if files := openstack.PeerPaths("/run/credentials/"+unitConsole, openstack.CertQEMU); l.Cloud != nil {
 		s.Values = append(s.Values, "auth_schemes", "vencrypt", "vencrypt_client_cert", files[0],
 			"vencrypt_client_key", files[1], "vencrypt_ca_certs", files[2])
 	}
@@ -223,12 +223,12 @@ func (p layout) consoleProxy() deployment.Section {
 }
 
 // physical returns the names of the configured physical networks.
-func (p layout) physical() []string { return slices.Sorted(maps.Keys(p.Spec.Physical)) }
+func (l layout) physical() []string { return slices.Sorted(maps.Keys(l.Spec.Physical)) }
 
-func (p layout) storeFiles() []component.File {
+func (l layout) storeFiles() []component.File {
 	definitions, err := json.MarshalIndent(withNovaQueues(map[string]any{
 		"users": []any{map[string]any{"name": "openstack",
-			"password_hash":     rabbitHash(p.Secrets[openstack.SecretQueue]),
+			"password_hash":     rabbitHash(l.Secrets[openstack.SecretQueue]),
 			"hashing_algorithm": "rabbit_password_hashing_sha256",
 			"tags":              []string{}}},
 		"vhosts": []any{map[string]any{"name": "/"}},
@@ -256,8 +256,8 @@ func (p layout) storeFiles() []component.File {
 				"/definitions.json", "log.console.level = warning", "",
 		}, "\n")),
 		deployment.SecretFile("definitions.json", string(definitions)+"\n"),
-		deployment.SecretFile("erlang.cookie", p.Secrets[openstack.SecretCookie]),
-		deployment.SecretFile("horizon.key", p.Secrets[openstack.SecretSession]),
+		deployment.SecretFile("erlang.cookie", l.Secrets[openstack.SecretCookie]),
+		deployment.SecretFile("horizon.key", l.Secrets[openstack.SecretSession]),
 	}
 }
 
@@ -271,7 +271,7 @@ func rabbitHash(password string) string {
 }
 
 // dashboard returns horizon's settings, a Python file. Strings are quoted as JSON, which is also valid Python.
-func (p layout) dashboard() component.File {
+func (l layout) dashboard() component.File {
 	quote := func(s string) string {
 		b, err := json.Marshal(s)
 		if err != nil {
@@ -283,9 +283,9 @@ func (p layout) dashboard() component.File {
 		Text: strings.Join([]string{
 			"import os",
 			"SECRET_KEY = open(os.environ['CREDENTIALS_DIRECTORY'] + '/horizon.key').read()",
-			"ALLOWED_HOSTS = [" + quote(p.Address) + ", " + quote(p.Endpoint()) + ", " + quote(p.NodeName) +
+			"ALLOWED_HOSTS = [" + quote(l.Address) + ", " + quote(l.Endpoint()) + ", " + quote(l.NodeName) +
 				", 'localhost']",
-			"OPENSTACK_KEYSTONE_URL = " + quote(p.Keystone()),
+			"OPENSTACK_KEYSTONE_URL = " + quote(l.Keystone()),
 			"OPENSTACK_KEYSTONE_DEFAULT_ROLE = 'member'",
 			"OPENSTACK_SSL_CACERT = " + quote("/"+deployment.CAFile),
 			"STATIC_ROOT = '/usr/share/openstack-dashboard/static'",
@@ -304,16 +304,16 @@ func (p layout) dashboard() component.File {
 }
 
 // dashboardOrigins returns the origins of horizon's pages, which upload images directly to glance.
-func (p layout) dashboardOrigins() string {
+func (l layout) dashboardOrigins() string {
 	var list []string
-	for _, host := range []string{p.Address, p.Endpoint(), p.NodeName, "localhost"} {
+	for _, host := range []string{l.Address, l.Endpoint(), l.NodeName, "localhost"} {
 		list = append(list, strings.TrimSuffix(deployment.Plan{Address: host}.URL(443, ""), ":443"))
 	}
 	return strings.Join(slices.Compact(list), ",")
 }
 
 // frontFile returns the routes of the TLS proxy.
-func (p layout) frontFile() component.File {
+func (l layout) frontFile() component.File {
 	var routes []tlsproxy.Route
 	for _, x := range deployment.AllProjects() {
 		routes = append(routes, tlsproxy.Route{Port: x.Port, Socket: "/" + socketOf(x.Name)})

@@ -12,18 +12,18 @@ import (
 
 // Stop reports the effects of a restart of the controller. A schema migration is a reason to wait: MariaDB cannot roll
 // it back, so an interrupted one may need manual repair.
-func (h *Agent) Stop(ctx context.Context, _ *spec.Config) (api.RestartImpact, error) {
+func (a *Agent) Stop(ctx context.Context, _ *spec.Config) (api.RestartImpact, error) {
 	out := api.RestartImpact{Stops: []string{"OpenStack's APIs and dashboard"}}
-	if h.CurrentPlacement().Cloud.FailsOver() {
+	if a.CurrentPlacement().Cloud.FailsOver() {
 		out.Stops = nil // its service group reports that
 	}
 	for _, x := range deployment.AllProjects() {
 		for _, s := range x.Schemas {
 			unit := syncOf(s)
-			if _, err := os.Stat(filepath.Join("/", h.Root, deployment.UnitDir, unit)); err != nil {
+			if _, err := os.Stat(filepath.Join("/", a.Root, deployment.UnitDir, unit)); err != nil {
 				continue
 			}
-			state, err := h.Machine.UnitState(ctx, unit)
+			state, err := a.Machine.UnitState(ctx, unit)
 			if err != nil {
 				return api.RestartImpact{}, err
 			}

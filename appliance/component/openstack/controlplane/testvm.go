@@ -50,15 +50,15 @@ func testDisk() []byte {
 // TestWorkload boots a VM on a hypervisor for roost site verify. This host must run the control plane. It waits up to
 // timeout for the guest's output, and then removes the VM with its image and flavor. All three are private to the
 // project service, so they use no quota of the users.
-func (h *Agent) TestWorkload(ctx context.Context, c *spec.Config, host string, timeout time.Duration) error {
-	if !h.Wanted(c) {
+func (a *Agent) TestWorkload(ctx context.Context, c *spec.Config, host string, timeout time.Duration) error {
+	if !a.Wanted(c) {
 		return errors.New("the control plane of OpenStack does not run on this host")
 	}
-	b, err := h.newReconciler(c)
-	if err := errors.Join(err, b.ReadSecrets([]string{openstack.UserSecret("nova")})); err != nil {
+	r, err := a.newReconciler(c)
+	if err := errors.Join(err, r.ReadSecrets([]string{openstack.UserSecret("nova")})); err != nil {
 		return err
 	}
-	service, err := b.OpenSession(ctx, "nova", "service")
+	service, err := r.OpenSession(ctx, "nova", "service")
 	if err != nil {
 		return err
 	}

@@ -49,29 +49,29 @@ type layout struct{ *deployment.Plan }
 func fullLayout() layout { return layout{deployment.FullPlan()} }
 
 // Units returns the services of a controller.
-func (p layout) Units() []deployment.Service {
-	list := append(p.stores(), p.front())
+func (l layout) Units() []deployment.Service {
+	list := append(l.stores(), l.front())
 	for _, x := range deployment.AllProjects() {
-		u := p.api(x)
+		u := l.api(x)
 		if x.Name == "glance" {
-			u = p.useCeph(u, x.User)
+			u = l.useCeph(u, x.User)
 		}
 		list = append(list, deployment.OrderAfter(u, deployment.UnitDatabase))
 	}
-	for _, u := range p.workers() {
+	for _, u := range l.workers() {
 		if u.Name == unitWorkers {
 			u = deployment.OrderAfter(u, conductorDependencies()...)
 		}
 		list = append(list, deployment.OrderAfter(u, deployment.UnitDatabase, deployment.UnitQueue))
 	}
-	list = slices.DeleteFunc(append(list, p.oneshots()...), func(u deployment.Service) bool {
-		return u.Name == unitMakeDatabase && p.Cloud.HasVolume()
+	list = slices.DeleteFunc(append(list, l.oneshots()...), func(u deployment.Service) bool {
+		return u.Name == unitMakeDatabase && l.Cloud.HasVolume()
 	})
-	if p.Cloud != nil {
+	if l.Cloud != nil {
 		list = append(list, tlsproxy.RelayUnit(tlsproxy.UnitRelayServer, deployment.KeyDir))
 	}
 	for i := range list {
-		if list[i].Lines = slices.Concat(list[i].Lines, stopLines(list[i])); p.Volume {
+		if list[i].Lines = slices.Concat(list[i].Lines, stopLines(list[i])); l.Volume {
 			list[i] = inGroup(list[i])
 		}
 	}
@@ -107,7 +107,7 @@ func stopLines(u deployment.Service) []string {
 }
 
 // stores returns the services that hold the control plane's state.
-func (p layout) stores() []deployment.Service {
+func (l layout) stores() []deployment.Service {
 	rabbit := []string{
 		"Type=notify", "NotifyAccess=all", "TimeoutStartSec=5min", "LimitNOFILE=65536",
 		"WorkingDirectory=/var/lib/rabbitmq", "RuntimeDirectory=openstack-queue",
@@ -123,7 +123,7 @@ func (p layout) stores() []deployment.Service {
 		"Nice=-5", // its start takes the most CPU time, and nova's conductor waits for it
 	}
 	create := []string{unitMakeDatabase}
-	if p.Volume {
+	if l.Volume {
 		create = nil
 	}
 	return []deployment.Service{
@@ -145,7 +145,7 @@ func (p layout) stores() []deployment.Service {
 			"/usr/bin/memcached", "-s", "/" + cacheSocket, "-a", "0660", "-m", "64",
 		},
 			Lines: []string{"Type=exec", "RuntimeDirectory=memcached", "MemoryDenyWriteExecute=yes"}},
-		p.ovsdb(deployment.UnitNorth, "nb"), p.ovsdb(deployment.UnitSouth, "sb"),
+		l.ovsdb(deployment.UnitNorth, "nb"), l.ovsdb(deployment.UnitSouth, "sb"),
 		{Name: deployment.UnitNorthd, Description: "OVN, from networks to flows", User: "neutron",
 			Exec: []string{"/usr/bin/ovn-northd", "--ovnnb-db=unix:/" + deployment.OVNSocket("nb"),
 				"--ovnsb-db=unix:/" +
@@ -158,7 +158,7 @@ func (p layout) stores() []deployment.Service {
 // the server, ovsdb-tool rejects a record that a power cut has torn. It also creates a file before its content is
 // durable, so a power cut may leave that empty. The files are synchronous, because neutron does not ask for durable
 // commits, and would not notice a lost one.
-func (p layout) ovsdb(name, which string) deployment.Service {
+func (l layout) ovsdb(name, which string) deployment.Service {
 	file, schema := "/var/lib/ovn/"+which+".db", "/usr/share/ovn/ovn-"+which+".ovsschema"
 	u := deployment.Service{
 		Name: name, Description: "OVN, database " + which, User: "neutron", Writes: []string{"/var/lib/ovn"},
@@ -172,14 +172,14 @@ func (p layout) ovsdb(name, which string) deployment.Service {
 		Lines: []string{"Type=exec", "RuntimeDirectory=" + path.Base(path.Dir(deployment.OVNSocket(which))),
 			"StateDirectory=ovn", "UMask=0007"},
 	}
-	if p.Volume {
+	if l.Volume {
 		u.Before, u.Lines = u.Before[2:], slices.Delete(u.Lines, 2, 3) // it creates neither file nor directory
 	}
 	return u
 }
 
 // front returns the TLS proxy, the only service that is reachable from outside.
-func (p layout) front() deployment.Service {
+func (l layout) front() deployment.Service {
 	return deployment.Service{
 		Name: UnitFront, Description: "TLS in front of OpenStack", User: frontUser,
 		Exec: []string{"/usr/bin/roostd", "front", "/" + frontConf},
@@ -191,7 +191,7 @@ func (p layout) front() deployment.Service {
 }
 
 // api returns the service of a project's API, on a socket that only the TLS proxy can access.
-func (p layout) api(x deployment.Project) deployment.Service {
+func (l layout) api(x deployment.Project) deployment.Service {
 	script := x.Script
 	if !strings.HasPrefix(script, "/") {
 		script = "/usr/bin/" + script
@@ -223,7 +223,7 @@ func (p layout) api(x deployment.Project) deployment.Service {
 		u.Lines = append(u.Lines, "Environment="+x.Env)
 	}
 	if x.Name == "glance" { // its CORS filter does not read the service's configuration file
-		u.Lines = append(u.Lines, "Environment=OS_CORS__ALLOWED_ORIGIN="+p.dashboardOrigins(),
+		u.Lines = append(u.Lines, "Environment=OS_CORS__ALLOWED_ORIGIN="+l.dashboardOrigins(),
 			"Environment=OS_CORS__ALLOW_HEADERS=X-Auth-Token,X-Requested-With")
 	}
 	if x.Name == "keystone" {
@@ -274,31 +274,31 @@ func worker(name, user, program string) deployment.Service {
 	}
 }
 
-func (p layout) workers() []deployment.Service {
+func (l layout) workers() []deployment.Service {
 	list := []deployment.Service{
 		worker(unitWorkers, "nova", "/usr/lib/roost/openstack/nova-workers"),
 		worker(unitMaintenance, "neutron", "/usr/lib/roost/openstack/neutron-maintenance"),
 		worker(unitVolumeScheduler, "cinder", "/usr/bin/cinder-scheduler"),
 	}
 	console := worker(unitConsole, "nova", "/usr/bin/nova-novncproxy")
-	if p.Cloud != nil {
+	if l.Cloud != nil {
 		console.Keys = append(console.Keys, openstack.PeerPaths(deployment.KeyDir, openstack.CertQEMU)...)
 	}
 	list = append(list, console)
 	for _, user := range maintainedProjects() {
-		list = append(list, p.maintenance(user))
+		list = append(list, l.maintenance(user))
 	}
-	if p.Ceph != nil {
-		list = append(list, p.volumeUnit())
+	if l.Ceph != nil {
+		list = append(list, l.volumeUnit())
 	}
-	if p.Spec.SRIOV {
+	if l.Spec.SRIOV {
 		list = append(list, worker(unitRPC, "neutron", "/usr/bin/neutron-rpc-server"))
 	}
 	return list
 }
 
 // oneshots returns the units that run to completion.
-func (p layout) oneshots() []deployment.Service {
+func (l layout) oneshots() []deployment.Service {
 	oneshot := func(name, user string, exec ...string) deployment.Service {
 		return deployment.Service{Name: name, Description: "OpenStack, once: " +
 			strings.TrimSuffix(strings.TrimPrefix(name, "openstack-"), ".service"), User: user, Oneshot: true,
@@ -320,10 +320,10 @@ func (p layout) oneshots() []deployment.Service {
 		{"/usr/bin/mv", "-T", databaseNew, databaseDir},
 	}
 	bootstrap := oneshot(unitBootstrap, "keystone", manage("keystone-manage", "keystone.conf", "bootstrap",
-		"--bootstrap-username", openstack.AdministratorOf(p.Accounts),
+		"--bootstrap-username", openstack.AdministratorOf(l.Accounts),
 		"--bootstrap-project-name", "admin", "--bootstrap-role-name", "admin", "--bootstrap-service-name", "keystone",
-		"--bootstrap-region-id", p.Spec.Region,
-		"--bootstrap-public-url", p.Keystone(), "--bootstrap-internal-url", p.Keystone())...)
+		"--bootstrap-region-id", l.Spec.Region,
+		"--bootstrap-public-url", l.Keystone(), "--bootstrap-internal-url", l.Keystone())...)
 	bootstrap.Before = installFernet()
 	bootstrap.Lines = append(bootstrap.Lines, "EnvironmentFile=/"+bootEnv, "RuntimeDirectory=openstack-keystone",
 		"RuntimeDirectoryPreserve=yes")
@@ -357,11 +357,11 @@ func cell(name string) string {
 }
 
 // serviceHost returns the host that the services of the control plane register as.
-func (p layout) serviceHost() string {
-	if p.Volume {
+func (l layout) serviceHost() string {
+	if l.Volume {
 		return siteHost
 	}
-	return p.NodeName
+	return l.NodeName
 }
 
 // Predict returns the units and files of the control plane for a plan.

@@ -72,32 +72,32 @@ func moveUnit() deployment.Service {
 }
 
 // moved reports whether this host has copied its databases to the volume.
-func (h *Agent) moved() bool {
-	_, err := os.Stat(filepath.Join("/", h.Root, movedDir))
+func (a *Agent) moved() bool {
+	_, err := os.Stat(filepath.Join("/", a.Root, movedDir))
 	return err == nil
 }
 
 // usesVolume reports whether the services must use the volume. Until that is mounted for the first time, they keep
 // running on the local files.
-func (h *Agent) usesVolume() bool {
-	cloud := h.CurrentPlacement().Cloud
-	return cloud.FailsOver() || cloud.HasVolume() && (h.moved() || h.HasGroup())
+func (a *Agent) usesVolume() bool {
+	cloud := a.CurrentPlacement().Cloud
+	return cloud.FailsOver() || cloud.HasVolume() && (a.moved() || a.HasGroup())
 }
 
 // moveStep returns the step that moves the databases to the volume.
-func (b *reconciler) moveStep() component.Step {
+func (r *reconciler) moveStep() component.Step {
 	return component.Step{Name: "move to the volume", Check: func(context.Context) error {
-		if !b.controller.moved() {
+		if !r.controller.moved() {
 			return errors.New("the databases are being copied")
 		}
 		return nil
-	}, Apply: b.moveDatabases}
+	}, Apply: r.moveDatabases}
 }
 
 // volumeStep returns the step that verifies that the volume has the databases.
-func (b *reconciler) volumeStep() component.Step {
+func (r *reconciler) volumeStep() component.Step {
 	present := func(context.Context) error {
-		if _, err := os.Stat(b.Path(deployment.OnVolume("/var/lib/mysql") + "/data/mysql")); err != nil {
+		if _, err := os.Stat(r.Path(deployment.OnVolume("/var/lib/mysql") + "/data/mysql")); err != nil {
 			return fmt.Errorf("the volume %s/%s-0 in Ceph does not have OpenStack's databases; restore that image, or "+
 				"run roost openstack restore with a backup: %w", spec.ServicePool, spec.CloudGroup, err)
 		}
@@ -106,15 +106,15 @@ func (b *reconciler) volumeStep() component.Step {
 	return component.Step{Name: "volume", Check: present, Apply: present, Permanent: true}
 }
 
-func (b *reconciler) moveDatabases(ctx context.Context) error {
-	if err := b.stopServices(ctx); err != nil {
+func (r *reconciler) moveDatabases(ctx context.Context) error {
+	if err := r.stopServices(ctx); err != nil {
 		return err
 	}
 	script := component.File{Path: moveScriptPath, Mode: 0o644, Text: moveScript}
-	if err := errors.Join(script.Write(b.Root), moveUnit().Unit().File().Write(b.Root)); err != nil {
+	if err := errors.Join(script.Write(r.Root), moveUnit().Unit().File().Write(r.Root)); err != nil {
 		return err
 	}
-	return b.Machine.RunUnit(ctx, unitMove)
+	return r.Machine.RunUnit(ctx, unitMove)
 }
 
 // staleServices returns the condition for the rows that services registered under the name of a controller.
@@ -136,30 +136,30 @@ func deleteStaleServices(ctx context.Context, db Database) error {
 }
 
 // Report adds this host's part in the cloud.
-func (h *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
-	if c == nil || c.OpenStack == nil || !h.HasPart(h.Name()) {
+func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
+	if c == nil || c.OpenStack == nil || !a.HasPart(a.Name()) {
 		return
 	}
 	if status.OpenStack == nil {
 		status.OpenStack = &api.OpenStackStatus{}
 	}
-	out, cloud := status.OpenStack, h.CurrentPlacement().Cloud
-	out.Ceph, out.Databases = h.HasPart(deployment.CephPart), h.reportDatabases(c)
-	if cloud != nil && !cloud.FailsOver() && h.Placed() {
-		out.Moved, out.Movable = h.moved(), !cloud.HasVolume() && h.localBytes() <= maxLocal
+	out, cloud := status.OpenStack, a.CurrentPlacement().Cloud
+	out.Ceph, out.Databases = a.HasPart(deployment.CephPart), a.reportDatabases(c)
+	if cloud != nil && !cloud.FailsOver() && a.Placed() {
+		out.Moved, out.Movable = a.moved(), !cloud.HasVolume() && a.localBytes() <= maxLocal
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	out.Finished = h.evacuator.finished
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	out.Finished = a.evacuator.finished
 }
 
 // findFullVolume detects that the volume with the databases has little space left.
-func (h *Agent) findFullVolume(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	if !h.usesVolume() {
+func (a *Agent) findFullVolume(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	if !a.usesVolume() {
 		return nil
 	}
 	var s unix.Statfs_t
-	if err := unix.Statfs(filepath.Join("/", h.Root, deployment.VolumeDir), &s); err != nil {
+	if err := unix.Statfs(filepath.Join("/", a.Root, deployment.VolumeDir), &s); err != nil {
 		return fmt.Errorf("cannot read the usage of %s: %w", deployment.VolumeDir, err)
 	}
 	reportVolume(f, s.Blocks-s.Bfree, s.Bavail)
@@ -174,8 +174,8 @@ func reportVolume(f *component.Faults, used, available uint64) {
 }
 
 // localBytes returns the size of glance's files. The databases are small in comparison.
-func (h *Agent) localBytes() (sum int64) {
-	_ = filepath.WalkDir(filepath.Join("/", h.Root, deployment.ImagesDir),
+func (a *Agent) localBytes() (sum int64) {
+	_ = filepath.WalkDir(filepath.Join("/", a.Root, deployment.ImagesDir),
 		func(_ string, entry fs.DirEntry, err error) error {
 			if err != nil {
 				return nil // an image was just deleted

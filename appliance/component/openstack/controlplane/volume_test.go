@@ -19,7 +19,7 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 	n.Attach(t, &h.Part, "controller-0")
 	n.Placement.Cloud.Volume = api.Moving
 	state := func() string {
-		b, _ := h.newReconciler(c)
+		r, _ := h.newReconciler(c)
 		if !h.Wanted(c) {
 			return "stopped"
 		}
@@ -28,7 +28,7 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 				return step.Name
 			}
 		}
-		units := layout{&b.Plan}.Units()
+		units := layout{&r.Plan}.Units()
 		i := slices.IndexFunc(units, func(u deployment.Service) bool { return u.Name == deployment.UnitDatabase })
 		text := units[i].Unit().File().Text
 		if strings.Contains(text, "BindPaths=/var/lib/openstack/mysql:") && !strings.Contains(text, unitMakeDatabase) {

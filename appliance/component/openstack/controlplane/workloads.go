@@ -38,15 +38,15 @@ ORDER BY m.id IS NULL, i.id LIMIT MOST`)
 }
 
 // Workloads returns the VMs of all hosts. This host must run the control plane.
-func (h *Agent) Workloads(ctx context.Context, c *spec.Config) (list []api.Workload, err error) {
-	if !h.Wanted(c) {
+func (a *Agent) Workloads(ctx context.Context, c *spec.Config) (list []api.Workload, err error) {
+	if !a.Wanted(c) {
 		return nil, errors.New("the control plane of OpenStack does not run on this host")
 	}
-	b, err := h.newReconciler(c)
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return nil, err
 	}
-	err = b.withDatabase(func(ctx context.Context, db Database) error {
+	err = r.withDatabase(func(ctx context.Context, db Database) error {
 		for _, cell := range []string{"nova", "nova_cell0"} { // cell0 has the instances that could not be scheduled
 			found, err := rows[workloadRow](ctx, db, workloadsIn(cell))
 			if err != nil {

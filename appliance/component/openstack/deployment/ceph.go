@@ -37,9 +37,9 @@ func PoolUsers() []string { return []string{"cinder", "glance"} }
 func CephKeyring(user string) string { return RunDir + "/" + user + ".keyring" }
 
 // HasCeph reports whether images and volumes are stored in Ceph.
-func (h *Part) HasCeph(c *spec.Config) bool {
-	return c.Ceph != nil && (h.HasPart(CephPart) && h.CurrentPlacement().Cloud == nil ||
-		h.CurrentPlacement().Cloud.HasCeph())
+func (p *Part) HasCeph(c *spec.Config) bool {
+	return c.Ceph != nil && (p.HasPart(CephPart) && p.CurrentPlacement().Cloud == nil ||
+		p.CurrentPlacement().Cloud.HasCeph())
 }
 
 // complete returns an error if a field or the key of a user is missing.
@@ -56,71 +56,71 @@ func (s *CephAccess) complete(users []string) error {
 }
 
 // cephUsers returns the users whose keys this part needs.
-func (b *Reconciler) cephUsers() []string {
-	if b.isHypervisor() {
+func (r *Reconciler) cephUsers() []string {
+	if r.isHypervisor() {
 		return []string{"cinder"}
 	}
 	return PoolUsers()
 }
 
-func (b *Reconciler) isHypervisor() bool { return b.User == "nova" }
+func (r *Reconciler) isHypervisor() bool { return r.User == "nova" }
 
 // CephFlags returns the flags with which Ceph's programs use the pool of a user.
-func (b *Reconciler) CephFlags(user string) []string {
+func (r *Reconciler) CephFlags(user string) []string {
 	conf, keyring := CephConf, CephKeyring(user)
-	if b.isHypervisor() {
+	if r.isHypervisor() {
 		conf, keyring = HypervisorConf, HypervisorKeyring
 	}
-	id := component.CephUser(user, component.CephGeneration(b.CurrentPlacement().Secrets)) // some callers have no plan
-	return []string{"--conf", b.Path(conf), "--id", id, "--keyring", b.Path(keyring), "--pool", user}
+	id := component.CephUser(user, component.CephGeneration(r.CurrentPlacement().Secrets)) // some callers have no plan
+	return []string{"--conf", r.Path(conf), "--id", id, "--keyring", r.Path(keyring), "--pool", user}
 }
 
 // LoadCephAccess loads this host's stored Ceph credentials into the plan.
-func (b *Reconciler) LoadCephAccess(context.Context) error {
+func (r *Reconciler) LoadCephAccess(context.Context) error {
 	stored := CephAccess{}
-	if err := json.Unmarshal(b.ReadKey(CephFile), &stored); err != nil {
+	if err := json.Unmarshal(r.ReadKey(CephFile), &stored); err != nil {
 		return errors.New("the site has not issued access to Ceph yet")
 	}
-	if b.Monitors != nil {
-		stored.Address = cmp.Or(b.Monitors(), stored.Address)
+	if r.Monitors != nil {
+		stored.Address = cmp.Or(r.Monitors(), stored.Address)
 	}
 	dir := ImagesDir
-	if b.Volume {
+	if r.Volume {
 		dir = OnVolume(dir)
 	}
-	files, err := os.ReadDir(b.Path(dir))
+	files, err := os.ReadDir(r.Path(dir))
 	stored.OnlyStore = err == nil && len(files) == 0
-	*b.Ceph = stored
-	return stored.complete(b.cephUsers())
+	*r.Ceph = stored
+	return stored.complete(r.cephUsers())
 }
 
 // FetchCephAccess requests the Ceph credentials for OpenStack from the site.
-func (b *Reconciler) FetchCephAccess(ctx context.Context) error {
-	material, err := b.JoinCeph(ctx, api.CredentialRequest{Schema: 1})
+func (r *Reconciler) FetchCephAccess(ctx context.Context) error {
+	material, err := r.JoinCeph(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
 	}
 	s := CephAccess{Address: material.Address, FSID: string(material.Secrets["fsid"]), Keys: map[string]string{}}
-	for _, user := range b.cephUsers() {
+	for _, user := range r.cephUsers() {
 		s.Keys[user] = string(material.Secrets["client."+user])
 	}
-	if err := s.complete(b.cephUsers()); err != nil {
+	if err := s.complete(r.cephUsers()); err != nil {
 		return err
 	}
 	text, err := json.Marshal(s)
 	if err != nil {
 		return fmt.Errorf("cannot store access to Ceph: %w", err)
 	}
-	return b.Keys.Write(CephFile, text)
+	return r.Keys.Write(CephFile, text)
 }
 
 // PoolStep returns the step that waits until a service can write to its pool with its own key.
-func (b *Reconciler) PoolStep(user string) component.Step {
-	return b.Throttled(component.Step{Name: "pool " + user, Limit: 10 * time.Minute,
+func (r *Reconciler) PoolStep(user string) component.Step {
+	return r.Throttled(component.Step{Name: "pool " + user, Limit: 10 * time.Minute,
 		Check: func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 			defer cancel()
-			_, err := b.Machine.Run(ctx, nil, "rados", append(b.CephFlags(user), "touch", probeObject)...)
+			_, err := r.Machine.Run(ctx, nil, "rados", append(r.CephFlags(user), "touch", probeObject)...)
 			if err != nil {
 				return fmt.Errorf("cannot write to Ceph pool %s: %w", user, err)
 			}
@@ -139,9 +139,9 @@ func (p Plan) WithCephUser(script string) string {
 	return strings.NewReplacer("--id cinder", "--id "+user, `user = "cinder"`, `user = "`+user+`"`).Replace(script)
 }
 
-func (b *Reconciler) CephAccessStep() component.Step {
-	step := component.Step{Name: "Ceph access", Check: b.LoadCephAccess, Apply: b.FetchCephAccess}
-	return component.PerGeneration(step, b.Keys, b.CephGeneration)
+func (r *Reconciler) CephAccessStep() component.Step {
+	step := component.Step{Name: "Ceph access", Check: r.LoadCephAccess, Apply: r.FetchCephAccess}
+	return component.PerGeneration(step, r.Keys, r.CephGeneration)
 }
 
 const (

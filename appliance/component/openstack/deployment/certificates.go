@@ -44,41 +44,41 @@ func (p Plan) HasPeerName(cert []byte) error {
 }
 
 // peerStep returns the step that requests and renews a certificate.
-func (b *Reconciler) peerStep(name string) component.Step {
+func (r *Reconciler) peerStep(name string) component.Step {
 	files := openstack.PeerFiles(name)
 	check := func(context.Context) error {
-		err := certificate.Usable(b.ReadKey(files[0]), b.ReadKey(files[1]), b.ReadKey(files[2]), b.Address, b.Now())
+		err := certificate.Usable(r.ReadKey(files[0]), r.ReadKey(files[1]), r.ReadKey(files[2]), r.Address, r.Now())
 		if err != nil || name == openstack.CertQEMU {
 			return err
 		}
-		return b.HasPeerName(b.ReadKey(files[0]))
+		return r.HasPeerName(r.ReadKey(files[0]))
 	}
 	apply := func(ctx context.Context) error {
 		key, request, err := certificate.NewRequest()
 		if err != nil {
 			return err
 		}
-		material, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: map[string]string{name: request}})
+		material, err := r.Join(ctx, api.CredentialRequest{Schema: 1, Requests: map[string]string{name: request}})
 		if err != nil {
 			return err
 		}
-		return b.store(StoredFile{files[2], []byte(material.Authorities[name])}, StoredFile{files[1], key},
+		return r.store(StoredFile{files[2], []byte(material.Authorities[name])}, StoredFile{files[1], key},
 			StoredFile{files[0], []byte(material.Certificates[name])})
 	}
-	return b.KeyStep("certificate "+name, check, apply)
+	return r.KeyStep("certificate "+name, check, apply)
 }
 
 // PeerSteps returns the steps for certificates, which a cloud on one host does not need.
-func (b *Reconciler) PeerSteps(names []string) (steps []component.Step) {
+func (r *Reconciler) PeerSteps(names []string) (steps []component.Step) {
 	for _, name := range names {
-		if b.Cloud != nil {
-			steps = append(steps, b.peerStep(name))
+		if r.Cloud != nil {
+			steps = append(steps, r.peerStep(name))
 		}
 	}
 	return steps
 }
 
 // KeyStep returns a step that requests secrets, and does so again after a rotation.
-func (b *Reconciler) KeyStep(name string, check, apply func(context.Context) error) component.Step {
-	return component.PerGeneration(component.Step{Name: name, Check: check, Apply: apply}, b.Keys, b.Generation)
+func (r *Reconciler) KeyStep(name string, check, apply func(context.Context) error) component.Step {
+	return component.PerGeneration(component.Step{Name: name, Check: check, Apply: apply}, r.Keys, r.Generation)
 }

@@ -18,7 +18,7 @@ var (
 )
 
 // DisksAreFree returns nil if all disks of a VM are in Ceph, and no client has its root disk open.
-func (b *Reconciler) DisksAreFree(ctx context.Context, s nova.Server) error {
+func (r *Reconciler) DisksAreFree(ctx context.Context, s nova.Server) error {
 	root := []string{s.ID + "_disk"}
 	if s.Image == "" {
 		root = nil
@@ -26,7 +26,7 @@ func (b *Reconciler) DisksAreFree(ctx context.Context, s nova.Server) error {
 			root = append(root, "volume-"+v.ID)
 		}
 	}
-	images, err := b.CephImages(ctx)
+	images, err := r.CephImages(ctx)
 	if err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (b *Reconciler) DisksAreFree(ctx context.Context, s nova.Server) error {
 		return ErrLostDisk
 	}
 	for _, image := range root { // any one that is closed suffices, because others may be attached to several VMs
-		if open, err := b.IsOpen(ctx, image); err != nil || !open {
+		if open, err := r.IsOpen(ctx, image); err != nil || !open {
 			return err
 		}
 	}
@@ -46,8 +46,8 @@ func (b *Reconciler) DisksAreFree(ctx context.Context, s nova.Server) error {
 }
 
 // CephImages returns the names of all disks and volumes in Ceph.
-func (b *Reconciler) CephImages(ctx context.Context) (names []string, err error) {
-	out, err := b.RBD(ctx, "ls")
+func (r *Reconciler) CephImages(ctx context.Context) (names []string, err error) {
+	out, err := r.RBD(ctx, "ls")
 	if err == nil {
 		err = json.Unmarshal(out, &names)
 	}
@@ -58,17 +58,17 @@ func (b *Reconciler) CephImages(ctx context.Context) (names []string, err error)
 }
 
 // IsOpen reports whether a client watches an image.
-func (b *Reconciler) IsOpen(ctx context.Context, image string) (bool, error) {
+func (r *Reconciler) IsOpen(ctx context.Context, image string) (bool, error) {
 	var status struct{ Watchers []any }
-	out, err := b.RBD(ctx, "status", image)
+	out, err := r.RBD(ctx, "status", image)
 	if err == nil {
 		err = json.Unmarshal(out, &status)
 	}
 	return len(status.Watchers) > 0, err
 }
 
-func (b *Reconciler) RBD(ctx context.Context, args ...string) ([]byte, error) {
+func (r *Reconciler) RBD(ctx context.Context, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	return b.Machine.Run(ctx, nil, "rbd", slices.Concat(b.CephFlags("cinder"), []string{"--format", "json"}, args)...)
+	return r.Machine.Run(ctx, nil, "rbd", slices.Concat(r.CephFlags("cinder"), []string{"--format", "json"}, args)...)
 }

@@ -21,25 +21,25 @@ import (
 const responseTTL = 25 * time.Second // the steps also probe every API
 
 // recordResponse records that a project's API responded.
-func (h *Part) recordResponse(name string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.responded == nil {
-		h.responded = map[string]time.Time{}
+func (p *Part) recordResponse(name string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.responded == nil {
+		p.responded = map[string]time.Time{}
 	}
-	h.responded[name] = h.Now()
+	p.responded[name] = p.Now()
 }
 
-func (h *Part) RespondedRecently(name string) bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	since := h.Now().Sub(h.responded[name])
+func (p *Part) RespondedRecently(name string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	since := p.Now().Sub(p.responded[name])
 	return since >= 0 && since < responseTTL
 }
 
 // HasFile reports whether a file exists on the running machine.
-func (h *Part) HasFile(name string) bool {
-	_, err := os.Stat(filepath.Join("/", h.Root, name))
+func (p *Part) HasFile(name string) bool {
+	_, err := os.Stat(filepath.Join("/", p.Root, name))
 	return err == nil
 }
 
@@ -87,44 +87,44 @@ type Part struct {
 }
 
 // advertisedAddress returns the address at which others reach this host.
-func (h *Part) advertisedAddress(c *spec.Config) (string, error) {
-	address, err := component.Address(c, h.Machine, component.Controllers(h.Controllers)...)
+func (p *Part) advertisedAddress(c *spec.Config) (string, error) {
+	address, err := component.Address(c, p.Machine, component.Controllers(p.Controllers)...)
 	if err != nil {
 		return "", err
 	}
 	return address.String(), nil
 }
 
-func (h *Part) CurrentPlacement() *api.Placement {
-	if h.Placement == nil {
+func (p *Part) CurrentPlacement() *api.Placement {
+	if p.Placement == nil {
 		return &api.Placement{}
 	}
-	return h.Placement()
+	return p.Placement()
 }
 
 // HasPart reports whether the running release has a component.
-func (h *Part) HasPart(name string) bool {
-	return slices.ContainsFunc(h.Image, func(part images.Component) bool { return part.Name == name })
+func (p *Part) HasPart(name string) bool {
+	return slices.ContainsFunc(p.Image, func(part images.Component) bool { return part.Name == name })
 }
 
 // NewPlan returns a plan without secrets.
-func (h *Part) NewPlan(c *spec.Config) (p Plan, err error) {
-	placement := h.CurrentPlacement()
-	p = Plan{Spec: c.OpenStack.Defaults(), NodeName: h.Node, DNS: c.DNS, MTUs: MTUsOf(c), Cloud: placement.Cloud}
-	p.Accounts = placement.Accounts
-	p.Generation = placement.Secrets.Generation(openstack.Name, api.SecretsSwitching)
-	p.CephGeneration = component.CephGeneration(placement.Secrets)
-	if p.Cloud != nil && len(placement.OpenStack) > 0 && placement.OpenStack[0].Name != h.Node {
-		p.Owner = placement.OpenStack[0].Address
+func (p *Part) NewPlan(c *spec.Config) (plan Plan, err error) {
+	placement := p.CurrentPlacement()
+	plan = Plan{Spec: c.OpenStack.Defaults(), NodeName: p.Node, DNS: c.DNS, MTUs: MTUsOf(c), Cloud: placement.Cloud}
+	plan.Accounts = placement.Accounts
+	plan.Generation = placement.Secrets.Generation(openstack.Name, api.SecretsSwitching)
+	plan.CephGeneration = component.CephGeneration(placement.Secrets)
+	if plan.Cloud != nil && len(placement.OpenStack) > 0 && placement.OpenStack[0].Name != p.Node {
+		plan.Owner = placement.OpenStack[0].Address
 	}
-	p.Address, err = h.advertisedAddress(c)
-	return p, err
+	plan.Address, err = p.advertisedAddress(c)
+	return plan, err
 }
 
 // StopAll stops the units of a part.
-func (h *Part) StopAll(ctx context.Context, all Layout) error {
+func (p *Part) StopAll(ctx context.Context, all Layout) error {
 	for _, u := range slices.Backward(all.Units()) {
-		if err := h.Machine.StopUnit(ctx, u.Name); err != nil {
+		if err := p.Machine.StopUnit(ctx, u.Name); err != nil {
 			return err
 		}
 	}
@@ -133,21 +133,21 @@ func (h *Part) StopAll(ctx context.Context, all Layout) error {
 
 // UninstallSteps returns the step that uninstalls a part. It keeps keys and state, in case the host runs the part
 // again.
-func (h *Part) UninstallSteps(all Layout) []component.Step {
+func (p *Part) UninstallSteps(all Layout) []component.Step {
 	isUninstalled := func(context.Context) error {
 		for _, u := range all.Units() {
-			if _, err := os.Stat(filepath.Join("/", h.Root, UnitDir, u.Name)); err == nil {
+			if _, err := os.Stat(filepath.Join("/", p.Root, UnitDir, u.Name)); err == nil {
 				return fmt.Errorf("not removed yet: %s", u.Name)
 			}
 		}
 		return nil
 	}
 	uninstall := func(ctx context.Context) error {
-		if err := h.StopAll(ctx, all); err != nil {
+		if err := p.StopAll(ctx, all); err != nil {
 			return err
 		}
 		for _, f := range all.Files() {
-			if err := os.RemoveAll(filepath.Join("/", h.Root, f.Path)); err != nil {
+			if err := os.RemoveAll(filepath.Join("/", p.Root, f.Path)); err != nil {
 				return fmt.Errorf("cannot uninstall OpenStack: %w", err)
 			}
 		}
@@ -157,7 +157,7 @@ func (h *Part) UninstallSteps(all Layout) []component.Step {
 }
 
 // ForgetResponses discards the cached responses of the services, because their data has changed.
-func (h *Part) ForgetResponses() {
-	h.Sessions.Forget()
-	h.Throttle.Reset()
+func (p *Part) ForgetResponses() {
+	p.Sessions.Forget()
+	p.Throttle.Reset()
 }

@@ -32,12 +32,12 @@ func Reconnects() Section {
 
 // TakeRequests returns nil if the nova-compute of each host is connected to the broker. Nova's own state lags by
 // [ServiceDownTime], and the broker drops a request for a host that has not connected since the broker's start.
-func (b *Reconciler) TakeRequests(ctx context.Context, hosts ...string) error {
+func (r *Reconciler) TakeRequests(ctx context.Context, hosts ...string) error {
 	var names []string
 	for _, host := range hosts {
 		names = append(names, "compute."+host)
 	}
-	queues, err := b.Backlogs(ctx, names...)
+	queues, err := r.Backlogs(ctx, names...)
 	if err != nil {
 		return fmt.Errorf("the message queue is not responding: %w", err)
 	}
@@ -50,23 +50,23 @@ func (b *Reconciler) TakeRequests(ctx context.Context, hosts ...string) error {
 }
 
 // Backlogs queries the broker for its queues, over a connection that closes with ctx.
-func (b *Reconciler) Backlogs(ctx context.Context, queues ...string) (list []Backlog, err error) {
-	if b.InspectQueues != nil {
-		return b.InspectQueues(queues)
+func (r *Reconciler) Backlogs(ctx context.Context, queues ...string) (list []Backlog, err error) {
+	if r.InspectQueues != nil {
+		return r.InspectQueues(queues)
 	}
 	address := LocalQueue
-	if b.isHypervisor() && b.Cloud != nil {
+	if r.isHypervisor() && r.Cloud != nil {
 		address = RelayedQueue
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	dial := b.Dial
+	dial := r.Dial
 	if dial == nil {
 		dial = (&net.Dialer{}).DialContext
 	}
 	connection, err := amqp.DialConfig("amqp://"+address, amqp.Config{
 		SASL: []amqp.Authentication{&amqp.PlainAuth{Username: "openstack",
-			Password: b.Secrets[openstack.SecretQueue]}},
+			Password: r.Secrets[openstack.SecretQueue]}},
 		Vhost: "/",
 		Dial: func(network, address string) (net.Conn, error) {
 			conn, err := dial(ctx, network, address)

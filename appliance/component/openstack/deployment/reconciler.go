@@ -28,14 +28,14 @@ type Reconciler struct {
 	User, Project string           // its identity in keystone
 }
 
-func (b *Reconciler) Deploy(l Layout) {
-	b.layout, b.deployed = l, sync.OnceValue(l.Units)
+func (r *Reconciler) Deploy(l Layout) {
+	r.layout, r.deployed = l, sync.OnceValue(l.Units)
 }
 
-func (b *Reconciler) Path(name string) string { return filepath.Join("/", b.Root, name) }
+func (r *Reconciler) Path(name string) string { return filepath.Join("/", r.Root, name) }
 
-func (b *Reconciler) ReadKey(name string) []byte {
-	content, err := b.Keys.Read(name)
+func (r *Reconciler) ReadKey(name string) []byte {
+	content, err := r.Keys.Read(name)
 	if err != nil {
 		return nil // treated as missing
 	}
@@ -45,17 +45,17 @@ func (b *Reconciler) ReadKey(name string) []byte {
 const SecretsFile = "secrets.json"
 
 // ReadSecrets adds the stored secrets to the plan. It fails if one of those named is missing.
-func (b *Reconciler) ReadSecrets(names []string) error {
+func (r *Reconciler) ReadSecrets(names []string) error {
 	all := map[string][]byte{}
-	if err := json.Unmarshal(b.ReadKey(SecretsFile), &all); err != nil {
+	if err := json.Unmarshal(r.ReadKey(SecretsFile), &all); err != nil {
 		return errors.New("the site has not issued secrets of OpenStack to this host yet")
 	}
-	b.Secrets = map[string]string{}
+	r.Secrets = map[string]string{}
 	for name, secret := range all {
-		b.Secrets[name] = string(secret)
+		r.Secrets[name] = string(secret)
 	}
 	for _, name := range names {
-		if b.Secrets[name] == "" {
+		if r.Secrets[name] == "" {
 			return fmt.Errorf("the site has not issued secret %s of OpenStack to this host yet", name)
 		}
 	}
@@ -69,22 +69,22 @@ type StoredFile struct {
 }
 
 // StoreCredentials writes the issued credentials.
-func (b *Reconciler) StoreCredentials(material *api.Credentials, more ...StoredFile) error {
+func (r *Reconciler) StoreCredentials(material *api.Credentials, more ...StoredFile) error {
 	secrets, err := json.Marshal(material.Secrets)
 	if err != nil {
 		return fmt.Errorf("cannot store secrets: %w", err)
 	}
-	return b.store(append([]StoredFile{{SecretsFile, secrets}, {"ca.crt", []byte(material.Authorities["site"])}},
+	return r.store(append([]StoredFile{{SecretsFile, secrets}, {"ca.crt", []byte(material.Authorities["site"])}},
 		more...)...)
 }
 
 // store writes files of the key directory. It skips unchanged ones, because newer files would restart services.
-func (b *Reconciler) store(files ...StoredFile) error {
+func (r *Reconciler) store(files ...StoredFile) error {
 	for _, f := range files {
-		if bytes.Equal(b.ReadKey(f.Name), f.Text) {
+		if bytes.Equal(r.ReadKey(f.Name), f.Text) {
 			continue
 		}
-		if err := b.Keys.Write(f.Name, f.Text); err != nil {
+		if err := r.Keys.Write(f.Name, f.Text); err != nil {
 			return err
 		}
 	}
@@ -92,35 +92,35 @@ func (b *Reconciler) store(files ...StoredFile) error {
 }
 
 // AllFiles returns the files of the plan and the site's root certificate.
-func (b *Reconciler) AllFiles() ([]component.File, error) {
-	return append(b.layout.Files(), component.File{Path: CAFile, Mode: 0o644, Text: string(b.ReadKey("ca.crt"))}), nil
+func (r *Reconciler) AllFiles() ([]component.File, error) {
+	return append(r.layout.Files(), component.File{Path: CAFile, Mode: 0o644, Text: string(r.ReadKey("ca.crt"))}), nil
 }
 
 // Start returns the step that starts a service. A unit that waits for an automatic restart does not count as started.
-func (b *Reconciler) Start(name string) component.Step {
-	i := slices.IndexFunc(b.deployed(), func(u Service) bool { return u.Name == name })
-	step := component.Start(b.Machine, b.Root, b.deployed()[i].Unit(), "active")
+func (r *Reconciler) Start(name string) component.Step {
+	i := slices.IndexFunc(r.deployed(), func(u Service) bool { return u.Name == name })
+	step := component.Start(r.Machine, r.Root, r.deployed()[i].Unit(), "active")
 	step.Name, step.Limit = strings.Replace(step.Name, "openstack-", "", 1), 3*time.Minute
 	return step
 }
 
 // Stop returns the step that stops an optional service, and removes its files and then its unit.
-func (b *Reconciler) Stop(name string, files ...component.File) component.Step {
+func (r *Reconciler) Stop(name string, files ...component.File) component.Step {
 	files = append(files, component.File{Path: UnitDir + "/" + name})
 	return component.Step{
 		Name: "stop " + strings.TrimSuffix(strings.TrimPrefix(name, "openstack-"), ".service"),
 		Check: func(context.Context) error {
 			for _, f := range files {
-				if _, err := os.Stat(b.Path(f.Path)); err == nil {
+				if _, err := os.Stat(r.Path(f.Path)); err == nil {
 					return fmt.Errorf("not removed yet: /%s", f.Path)
 				}
 			}
 			return nil
 		},
 		Apply: func(ctx context.Context) error {
-			err := b.Machine.StopUnit(ctx, name)
+			err := r.Machine.StopUnit(ctx, name)
 			for _, f := range files {
-				err = errors.Join(err, os.RemoveAll(b.Path(f.Path)))
+				err = errors.Join(err, os.RemoveAll(r.Path(f.Path)))
 			}
 			return err
 		},
@@ -128,24 +128,24 @@ func (b *Reconciler) Stop(name string, files ...component.File) component.Step {
 }
 
 // StartIf returns the step that starts or stops an optional service.
-func (b *Reconciler) StartIf(wanted bool, name string, files ...component.File) component.Step {
+func (r *Reconciler) StartIf(wanted bool, name string, files ...component.File) component.Step {
 	if wanted {
-		return b.Start(name)
+		return r.Start(name)
 	}
-	return b.Stop(name, files...)
+	return r.Stop(name, files...)
 }
 
 // ProbeAPI returns a check that a project's API responds at its public address, without a token.
-func (b *Reconciler) ProbeAPI(x Project) func(context.Context) error {
+func (r *Reconciler) ProbeAPI(x Project) func(context.Context) error {
 	return func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 		defer cancel()
-		transport, err := b.transport()
+		transport, err := r.transport()
 		if err != nil {
 			return err
 		}
 		defer transport.CloseIdleConnections()
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, b.URL(x.Port, x.health), nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL(x.Port, x.health), nil)
 		if err != nil {
 			return fmt.Errorf("cannot query %s: %w", x.Name, err)
 		}
@@ -160,21 +160,21 @@ func (b *Reconciler) ProbeAPI(x Project) func(context.Context) error {
 		if response.StatusCode >= 500 {
 			return fmt.Errorf("%s returned %s", x.Name, response.Status)
 		}
-		b.recordResponse(x.Name)
+		r.recordResponse(x.Name)
 		return nil
 	}
 }
 
 // Throttled wraps a step whose check is expensive for the services: after a success, the check is skipped for a
 // minute. A check times out after a minute.
-func (b *Reconciler) Throttled(step component.Step) component.Step {
-	desired, err := json.Marshal([]any{b.Spec, b.Accounts, b.Generation, b.CephGeneration})
+func (r *Reconciler) Throttled(step component.Step) component.Step {
+	desired, err := json.Marshal([]any{r.Spec, r.Accounts, r.Generation, r.CephGeneration})
 	if err != nil {
 		return component.Impossible(step.Name, err)
 	}
-	key, check := b.Address+" "+b.Endpoint()+" "+string(desired), step.Check
+	key, check := r.Address+" "+r.Endpoint()+" "+string(desired), step.Check
 	step.Check = func(ctx context.Context) error {
-		return b.Throttle.Check(step.Name, key, b.Now, func() error {
+		return r.Throttle.Check(step.Name, key, r.Now, func() error {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)
 			defer cancel()
 			return check(ctx)

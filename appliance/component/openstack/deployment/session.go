@@ -12,8 +12,8 @@ import (
 )
 
 // Connect returns a client of nova.
-func (b *Reconciler) Connect(ctx context.Context) (*nova.Client, error) {
-	s, err := b.CurrentSession(ctx)
+func (r *Reconciler) Connect(ctx context.Context) (*nova.Client, error) {
+	s, err := r.CurrentSession(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -21,32 +21,32 @@ func (b *Reconciler) Connect(ctx context.Context) (*nova.Client, error) {
 }
 
 // CurrentSession returns a session of this part's user. It reuses one while its user, endpoint and CA are unchanged.
-func (b *Reconciler) CurrentSession(ctx context.Context) (*session.Session, error) {
-	key := b.Keystone() + string(b.ReadKey("ca.crt"))
-	if b.Generation > 0 {
-		key += b.Password(b.User)
+func (r *Reconciler) CurrentSession(ctx context.Context) (*session.Session, error) {
+	key := r.Keystone() + string(r.ReadKey("ca.crt"))
+	if r.Generation > 0 {
+		key += r.Password(r.User)
 	}
-	if b.User == openstack.OwnUser { // the session of admin ends with the retirement of shared credentials
-		key += b.User
+	if r.User == openstack.OwnUser { // the session of admin ends with the retirement of shared credentials
+		key += r.User
 	}
-	return b.Sessions.Get(key, func() (*session.Session, error) { return b.OpenSession(ctx, b.User, b.Project) })
+	return r.Sessions.Get(key, func() (*session.Session, error) { return r.OpenSession(ctx, r.User, r.Project) })
 }
 
 // OpenSession returns a new session of a user in the project with a name.
-func (b *Reconciler) OpenSession(ctx context.Context, user, project string) (*session.Session, error) {
-	transport, err := b.transport()
+func (r *Reconciler) OpenSession(ctx context.Context, user, project string) (*session.Session, error) {
+	transport, err := r.transport()
 	if err != nil {
 		return nil, err
 	}
-	login := session.Login{Address: b.Endpoint(), User: user, Password: b.Password(user), Project: project}
+	login := session.Login{Address: r.Endpoint(), User: user, Password: r.Password(user), Project: project}
 	return session.Open(ctx, transport, login)
 }
 
 // transport returns a transport to the public addresses of the services.
-func (b *Reconciler) transport() (*http.Transport, error) {
+func (r *Reconciler) transport() (*http.Transport, error) {
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(b.ReadKey("ca.crt")) {
+	if !roots.AppendCertsFromPEM(r.ReadKey("ca.crt")) {
 		return nil, errors.New("cannot reach OpenStack: the site's CA certificate is missing")
 	}
-	return session.NewTransport(roots, b.Dial), nil
+	return session.NewTransport(roots, r.Dial), nil
 }

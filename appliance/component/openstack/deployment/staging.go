@@ -25,11 +25,11 @@ func SizeOf(path string) (int64, error) {
 //go:embed install.sh
 var InstallScript string
 
-func (h *Part) StagingDir() string { return filepath.Join("/", h.Root, "var/lib/roost/restore") }
+func (p *Part) StagingDir() string { return filepath.Join("/", p.Root, "var/lib/roost/restore") }
 
 // Staged calls do with an empty staging directory.
-func (h *Part) Staged(do func(dir string) error) error {
-	dir := h.StagingDir()
+func (p *Part) Staged(do func(dir string) error) error {
+	dir := p.StagingDir()
 	if err := cmp.Or(os.RemoveAll(dir), os.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
@@ -38,8 +38,8 @@ func (h *Part) Staged(do func(dir string) error) error {
 }
 
 // RunOutside runs a shell script that may change the files of all components.
-func (h *Part) RunOutside(ctx context.Context, script string, args ...string) error {
-	_, err := h.Machine.Run(ctx, []byte(script), "systemd-run", append([]string{
+func (p *Part) RunOutside(ctx context.Context, script string, args ...string) error {
+	_, err := p.Machine.Run(ctx, []byte(script), "systemd-run", append([]string{
 		"--quiet", "--collect", "--wait", "--pipe", "--property=ProtectSystem=strict",
 		"--property=ReadWritePaths=/var/lib", "--property=PrivateNetwork=yes", "--property=NoNewPrivileges=yes",
 		"--property=CapabilityBoundingSet=CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER", "/bin/sh", "-es", "--",

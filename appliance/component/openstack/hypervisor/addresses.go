@@ -52,13 +52,13 @@ type watchedGuest struct {
 }
 
 // PublishAddresses keeps the addresses of this host's guests in their ports, until ctx ends. config may return nil.
-func (h *Agent) PublishAddresses(ctx context.Context, config func() *spec.Config, log *slog.Logger) error {
+func (a *Agent) PublishAddresses(ctx context.Context, config func() *spec.Config, log *slog.Logger) error {
 	watched := map[string]*watchedGuest{}
 	for sleep.For(ctx, addressPoll) {
-		files, _ := filepath.Glob(filepath.Join("/", h.Root, guestsDir, "*.xml")) // the pattern is well-formed
+		files, _ := filepath.Glob(filepath.Join("/", a.Root, guestsDir, "*.xml")) // the pattern is well-formed
 		maps.DeleteFunc(watched, func(file string, _ *watchedGuest) bool { return !slices.Contains(files, file) })
 		for _, file := range files {
-			g, c, now := cmp.Or(watched[file], &watchedGuest{started: h.Now()}), config(), h.Now()
+			g, c, now := cmp.Or(watched[file], &watchedGuest{started: a.Now()}), config(), a.Now()
 			watched[file] = g
 			waiting := len(g.published) < len(g.ports) && now.Sub(g.started) < 10*time.Minute
 			if c == nil || c.OpenStack == nil || !waiting && now.Sub(g.checked).Abs() < addressRefresh {
@@ -66,10 +66,10 @@ func (h *Agent) PublishAddresses(ctx context.Context, config func() *spec.Config
 			}
 			g.checked = now
 			logIn := func(ctx context.Context) (*nova.Client, error) {
-				_, client, err := h.logIn(ctx, c)
+				_, client, err := a.logIn(ctx, c)
 				return client, err
 			}
-			if err := h.publishAddresses(ctx, file, g, logIn); err != nil {
+			if err := a.publishAddresses(ctx, file, g, logIn); err != nil {
 				log.Debug("cannot publish the addresses of a VM", "state", file, "error", err)
 			}
 		}
@@ -78,7 +78,7 @@ func (h *Agent) PublishAddresses(ctx context.Context, config func() *spec.Config
 }
 
 // publishAddresses calls neutron only if the NICs of a guest or their addresses have changed.
-func (h *Agent) publishAddresses(
+func (a *Agent) publishAddresses(
 	ctx context.Context, file string, g *watchedGuest, logIn func(context.Context) (*nova.Client, error),
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -97,7 +97,7 @@ func (h *Agent) publishAddresses(
 	}
 	var found map[string][]string
 	if macs != g.macs || len(g.ports) > 0 {
-		found = h.readAddresses(ctx, &source)
+		found = a.readAddresses(ctx, &source)
 	}
 	unknown := func(mac string, _ []string) bool { return macs == g.macs && g.ports[mac] == "" }
 	if maps.DeleteFunc(found, unknown); macs == g.macs && (len(found) == 0 || reflect.DeepEqual(found, g.published)) {
@@ -149,7 +149,7 @@ func tagPorts(
 }
 
 // readAddresses returns the addresses that a guest reports, by MAC address.
-func (h *Agent) readAddresses(ctx context.Context, source *addressSource) map[string][]string {
+func (a *Agent) readAddresses(ctx context.Context, source *addressSource) map[string][]string {
 	var found map[string][]string
 	hasAgent := false
 	for _, channel := range source.Channels {
@@ -157,11 +157,11 @@ func (h *Agent) readAddresses(ctx context.Context, source *addressSource) map[st
 	}
 	if hasAgent {
 		// Unlike qemu-agent-command, this does not taint the domain.
-		out, _ := h.Machine.Run(ctx, nil, "virsh", "--connect", "qemu:///system", "--quiet", "domifaddr", source.ID,
+		out, _ := a.Machine.Run(ctx, nil, "virsh", "--connect", "qemu:///system", "--quiet", "domifaddr", source.ID,
 			"--source", "agent", "--full") // a guest that does not respond keeps its last addresses
 		found = parseAddresses(string(out), "")
 	} else {
-		out, _ := os.ReadFile(filepath.Join("/", h.Root, instancesDir, source.ID, "console.log")) // likewise
+		out, _ := os.ReadFile(filepath.Join("/", a.Root, instancesDir, source.ID, "console.log")) // likewise
 		text := string(out)
 		found = parseAddresses(text[max(0, strings.LastIndex(text, "Net device info")):], "ci-info: ")
 	}

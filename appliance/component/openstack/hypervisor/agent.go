@@ -66,147 +66,147 @@ type Agent struct {
 func (*Agent) Name() string { return "openstack-compute" }
 
 // Wanted reports whether this host should run VMs.
-func (h *Agent) Wanted(c *spec.Config) bool {
-	cloud := h.CurrentPlacement().Cloud
-	return c.OpenStack != nil && h.RunsWorkloads && (cloud == nil && h.Placed() || cloud != nil && h.HasPart(h.Name()))
+func (a *Agent) Wanted(c *spec.Config) bool {
+	cloud := a.CurrentPlacement().Cloud
+	return c.OpenStack != nil && a.RunsWorkloads && (cloud == nil && a.Placed() || cloud != nil && a.HasPart(a.Name()))
 }
 
 // Steps returns the steps that install the compute services on this host, or remove them.
-func (h *Agent) Steps(c *spec.Config) []component.Step {
-	h.config.Store(c)
-	if h.supervise(c); !h.Wanted(c) {
-		return h.UninstallSteps(fullLayout())
+func (a *Agent) Steps(c *spec.Config) []component.Step {
+	a.config.Store(c)
+	if a.supervise(c); !a.Wanted(c) {
+		return a.UninstallSteps(fullLayout())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	running := h.runsCompute(ctx)
-	if h.drained() || h.Locked != nil && h.Locked() &&
-		(h.CurrentPlacement().Cloud == nil || !running && !h.hasGuests()) {
-		return append([]component.Step{h.lockStep()}, h.diskMoveSteps(c)...)
+	running := a.runsCompute(ctx)
+	if a.drained() || a.Locked != nil && a.Locked() &&
+		(a.CurrentPlacement().Cloud == nil || !running && !a.hasGuests()) {
+		return append([]component.Step{a.lockStep()}, a.diskMoveSteps(c)...)
 	}
-	b, err := h.newReconciler(c)
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	if b.dpdk, err = b.dpdkOfBoot(c); err != nil {
+	if r.dpdk, err = r.dpdkOfBoot(c); err != nil {
 		return []component.Step{component.Impossible("DPDK", err)}
 	}
-	p, err := b.hypervisor(c)
+	p, err := r.hypervisor(c)
 	if err == nil {
-		p.reserved, err = h.withOverhead(c, p.reserved)
+		p.reserved, err = a.withOverhead(c, p.reserved)
 	}
 	if err != nil {
 		return []component.Step{component.Impossible("allocation", err)}
 	}
-	b.Deploy(p)
-	restoring := b.restoring() && h.wasUp.Load() // its VMs keep running
-	steps := append([]component.Step{b.shutdownStep(), b.KeyStep("keys", b.hasKeys, b.requestKeys)},
-		b.PeerSteps(openstack.HypervisorCertificates())...)
-	if b.Ceph != nil {
-		steps = append(steps, b.CephAccessStep())
+	r.Deploy(p)
+	restoring := r.restoring() && a.wasUp.Load() // its VMs keep running
+	steps := append([]component.Step{r.shutdownStep(), r.KeyStep("keys", r.hasKeys, r.requestKeys)},
+		r.PeerSteps(openstack.HypervisorCertificates())...)
+	if r.Ceph != nil {
+		steps = append(steps, r.CephAccessStep())
 	}
-	if b.Cloud.HasCeph() && !p.sharedDisks {
-		steps = append(steps, b.cancelMoveStep())
+	if r.Cloud.HasCeph() && !p.sharedDisks {
+		steps = append(steps, r.cancelMoveStep())
 	}
 	if len(c.Devices) > 0 {
-		steps = append(steps, h.devicesStep(b, c, running))
+		steps = append(steps, a.devicesStep(r, c, running))
 	}
-	steps = append(steps, component.Settings(b.Root, func() ([]component.File, error) {
+	steps = append(steps, component.Settings(r.Root, func() ([]component.File, error) {
 		for i, name := range openstack.PeerFiles(openstack.CertLibvirt) {
-			p.libvirtKeys[i] = string(b.ReadKey(name))
+			p.libvirtKeys[i] = string(r.ReadKey(name))
 		}
-		return b.AllFiles()
-	}), component.Step{Name: "services", Parallel: h.serviceLanes(b, p, running, h.resumeStep(b, p, c, running)),
+		return r.AllFiles()
+	}), component.Step{Name: "services", Parallel: a.serviceLanes(r, p, running, a.resumeStep(r, p, c, running)),
 		Serves: func(context.Context) bool { return restoring }})
 	// These load many Python modules, and would slow the APIs down if they started earlier.
-	steps = append(steps, component.Step{Name: "workers", Parallel: h.workerLanes(b, p),
-		Serves: func(context.Context) bool { return restoring || running && h.wasUp.Load() }})
-	return append(steps, b.revocationSteps()...)
+	steps = append(steps, component.Step{Name: "workers", Parallel: a.workerLanes(r, p),
+		Serves: func(context.Context) bool { return restoring || running && a.wasUp.Load() }})
+	return append(steps, r.revocationSteps()...)
 }
 
 // hypervisor returns the deployment of this host.
-func (b *reconciler) hypervisor(c *spec.Config) (*layout, error) {
-	reserved, cpus, err := b.allocate(c)
+func (r *reconciler) hypervisor(c *spec.Config) (*layout, error) {
+	reserved, cpus, err := r.allocate(c)
 	if err != nil {
 		return nil, err
 	}
-	space, err := b.Machine.Space()
+	space, err := r.Machine.Space()
 	return &layout{
-		Plan:           &b.Plan,
-		deviceSet:      &b.deviceSet,
+		Plan:           &r.Plan,
+		deviceSet:      &r.deviceSet,
 		reserved:       reserved,
 		space:          reservedDisk(int(space>>20), c.Kubernetes != nil),
 		cpus:           cpus,
-		kvm:            b.exists("dev/kvm"),
-		kernelDatapath: b.hasKernelDatapath(),
-		sharedDisks:    b.Ceph != nil && b.Cloud.HasCeph() && !b.agent.keepsLocalDisks(),
-		cephClient:     b.Ceph != nil && b.RunsCeph != nil && !b.RunsCeph(c),
+		kvm:            r.exists("dev/kvm"),
+		kernelDatapath: r.hasKernelDatapath(),
+		sharedDisks:    r.Ceph != nil && r.Cloud.HasCeph() && !r.agent.keepsLocalDisks(),
+		cephClient:     r.Ceph != nil && r.RunsCeph != nil && !r.RunsCeph(c),
 	}, err
 }
 
 // serviceLanes returns the steps that precede nova-compute. Once that runs, it waits for the control plane itself.
-func (h *Agent) serviceLanes(
-	b *reconciler, p *layout, running bool, resume component.Step,
+func (a *Agent) serviceLanes(
+	r *reconciler, p *layout, running bool, resume component.Step,
 ) [][]component.Step {
-	network := []component.Step{b.Start(UnitSwitchDatabase), b.Start(UnitSwitch), b.Start(UnitChassis)}
-	libvirt := []component.Step{b.Start(unitGuestLog), h.libvirtStep(b), b.Start(unitGuests)}
+	network := []component.Step{r.Start(UnitSwitchDatabase), r.Start(UnitSwitch), r.Start(UnitChassis)}
+	libvirt := []component.Step{r.Start(unitGuestLog), a.libvirtStep(r), r.Start(unitGuests)}
 	var awaited []component.Step
-	if b.Cloud != nil {
-		network = append(slices.Insert(network, 0, b.Start(tlsproxy.UnitRelayClient)), b.Start(unitDeregister))
+	if r.Cloud != nil {
+		network = append(slices.Insert(network, 0, r.Start(tlsproxy.UnitRelayClient)), r.Start(unitDeregister))
 	}
-	if b.Ceph != nil {
-		libvirt = append(libvirt, component.Step{Name: "volume key", Check: b.hasVolumeKey, Apply: b.setVolumeKey})
+	if r.Ceph != nil {
+		libvirt = append(libvirt, component.Step{Name: "volume key", Check: r.hasVolumeKey, Apply: r.setVolumeKey})
 	}
-	if b.Ceph != nil && b.CephGeneration > 0 {
-		libvirt = append(libvirt, component.Step{Name: "Ceph user of VMs", Check: b.redefineDomains})
+	if r.Ceph != nil && r.CephGeneration > 0 {
+		libvirt = append(libvirt, component.Step{Name: "Ceph user of VMs", Check: r.redefineDomains})
 	}
-	if b.Cloud.HasCeph() && (b.Cloud.FailsOver() || b.Owner != "") {
+	if r.Cloud.HasCeph() && (r.Cloud.FailsOver() || r.Owner != "") {
 		libvirt = append(libvirt, component.Step{Name: "guard", Check: func(context.Context) error {
-			return guarded.Registry{Root: b.Root}.Register("vms", "/"+guestSlice)
+			return guarded.Registry{Root: r.Root}.Register("vms", "/"+guestSlice)
 		}})
 	}
-	libvirt = append(libvirt, h.reconnectStep(b))
+	libvirt = append(libvirt, a.reconnectStep(r))
 	if !running {
-		if awaited = b.controlPlaneSteps(); b.Ceph != nil {
-			awaited = append(awaited, b.PoolStep("cinder")) // needed by the VMs that nova-compute resumes
+		if awaited = r.controlPlaneSteps(); r.Ceph != nil {
+			awaited = append(awaited, r.PoolStep("cinder")) // needed by the VMs that nova-compute resumes
 		}
 	}
 	if p.sharedDisks {
-		awaited = append(awaited, b.convertStep(false))
+		awaited = append(awaited, r.convertStep(false))
 	}
 	return [][]component.Step{{{Name: "host", Parallel: [][]component.Step{network, libvirt}}, resume}, awaited}
 }
 
-func (h *Agent) workerLanes(b *reconciler, p *layout) [][]component.Step {
+func (a *Agent) workerLanes(r *reconciler, p *layout) [][]component.Step {
 	compute := []component.Step{
-		b.Start(unitCompute), b.registered(component.Step{Name: stepHypervisor, Check: b.hasHypervisor}),
+		r.Start(unitCompute), r.registered(component.Step{Name: stepHypervisor, Check: r.hasHypervisor}),
 	}
 	lanes := [][]component.Step{
-		{b.Start(unitMetadata), b.registered(component.Step{Name: stepNetwork, Check: b.hasNetwork})},
-		{b.Throttled(component.Step{Name: "physical networks", Check: b.hasUplinks, Apply: b.ensureUplinks})},
-		{b.StartIf(p.devices.HasPorts(), unitSRIOV, component.File{Path: sriovConf})},
+		{r.Start(unitMetadata), r.registered(component.Step{Name: stepNetwork, Check: r.hasNetwork})},
+		{r.Throttled(component.Step{Name: "physical networks", Check: r.hasUplinks, Apply: r.ensureUplinks})},
+		{r.StartIf(p.devices.HasPorts(), unitSRIOV, component.File{Path: sriovConf})},
 	}
 	if !p.kernelDatapath {
 		lanes = append(lanes, []component.Step{
-			{Name: "ports of VMs", Check: b.ensureTapsUp}, {Name: "stale ports", Check: b.removeStalePorts},
+			{Name: "ports of VMs", Check: r.ensureTapsUp}, {Name: "stale ports", Check: r.removeStalePorts},
 		})
 	}
-	if b.Cloud != nil {
-		compute = append(b.admitted(compute[0]), h.schedulingStep(b, b.Cloud.Ceph && !p.sharedDisks), compute[1])
-		lanes = append(lanes, []component.Step{b.partialDisksStep()})
+	if r.Cloud != nil {
+		compute = append(r.admitted(compute[0]), a.schedulingStep(r, r.Cloud.Ceph && !p.sharedDisks), compute[1])
+		lanes = append(lanes, []component.Step{r.partialDisksStep()})
 	}
-	started := slices.IndexFunc(compute, func(s component.Step) bool { return s.Name == b.Start(unitCompute).Name })
-	compute = slices.Insert(slices.Insert(compute, started+1, h.requestsStep(b)), 0, h.cpuModelStep(b))
-	return slices.Insert(lanes, 0, slices.Concat(b.restoreSteps(h), compute, []component.Step{b.returnedStep()}))
+	started := slices.IndexFunc(compute, func(s component.Step) bool { return s.Name == r.Start(unitCompute).Name })
+	compute = slices.Insert(slices.Insert(compute, started+1, a.requestsStep(r)), 0, a.cpuModelStep(r))
+	return slices.Insert(lanes, 0, slices.Concat(r.restoreSteps(a), compute, []component.Step{r.returnedStep()}))
 }
 
 // registered wraps a step that queries the control plane about this host. Once the hypervisor has been up, an outage of
 // another host's control plane no longer fails it: the VMs keep running.
-func (b *reconciler) registered(step component.Step) component.Step {
-	step = b.Throttled(step)
+func (r *reconciler) registered(step component.Step) component.Step {
+	step = r.Throttled(step)
 	check := step.Check
 	step.Limit, step.Check = 3*time.Minute, func(ctx context.Context) error {
-		wasUp := b.agent.wasUp.Load()
+		wasUp := r.agent.wasUp.Load()
 		if wasUp { // a request to a lost host must not delay the other steps
 			var cancel context.CancelFunc
 			ctx, cancel = context.WithTimeout(ctx, 10*time.Second)
@@ -215,8 +215,8 @@ func (b *reconciler) registered(step component.Step) component.Step {
 		if err := check(ctx); err != nil && (!wasUp || errors.As(err, new(notRegistered))) {
 			return err
 		}
-		if step.Name == stepHypervisor && b.Cloud != nil {
-			b.agent.wasUp.Store(true)
+		if step.Name == stepHypervisor && r.Cloud != nil {
+			r.agent.wasUp.Store(true)
 		}
 		return nil
 	}
@@ -230,29 +230,29 @@ const (
 )
 
 // newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
-func (h *Agent) newReconciler(c *spec.Config) (*reconciler, error) {
-	p, err := h.NewPlan(c)
-	if h.HasCeph(c) {
+func (a *Agent) newReconciler(c *spec.Config) (*reconciler, error) {
+	p, err := a.NewPlan(c)
+	if a.HasCeph(c) {
 		p.Ceph = &deployment.CephAccess{}
 	}
 	return &reconciler{
-		Reconciler: deployment.Reconciler{Part: &h.Part, Plan: p, User: "nova", Project: "service"},
+		Reconciler: deployment.Reconciler{Part: &a.Part, Plan: p, User: "nova", Project: "service"},
 		deviceSet:  deviceSet{devices: c.Devices},
-		agent:      h,
+		agent:      a,
 	}, err
 }
 
 // logIn returns a reconciler with the stored secrets, and its client.
-func (h *Agent) logIn(ctx context.Context, c *spec.Config) (*reconciler, *nova.Client, error) {
-	b, err := h.newReconciler(c)
+func (a *Agent) logIn(ctx context.Context, c *spec.Config) (*reconciler, *nova.Client, error) {
+	r, err := a.newReconciler(c)
 	if err == nil {
-		err = b.ReadSecrets(openstack.HostSecrets())
+		err = r.ReadSecrets(openstack.HostSecrets())
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err := b.Connect(ctx)
-	return b, client, err
+	client, err := r.Connect(ctx)
+	return r, client, err
 }
 
 // reconciler implements the steps of a compute host.
@@ -263,27 +263,27 @@ type reconciler struct {
 }
 
 // exists reports whether a file exists on the running machine.
-func (b *reconciler) exists(name string) bool {
-	_, err := os.Stat(b.Path(name))
+func (r *reconciler) exists(name string) bool {
+	_, err := os.Stat(r.Path(name))
 	return err == nil
 }
 
 // allocate returns the MiB of memory that are not available to VMs, and the CPUs that are. If the host also runs pods,
 // they get their share of the memory. Both share the non-platform CPUs, unless VMs have dedicated ones.
-func (b *reconciler) allocate(c *spec.Config) (reserved int, cpus string, err error) {
-	total, err := b.Machine.Memory()
+func (r *reconciler) allocate(c *spec.Config) (reserved int, cpus string, err error) {
+	total, err := r.Machine.Memory()
 	if err != nil {
 		return 0, "", err
 	}
 	var storage int64
-	if b.Storage != nil {
-		storage = b.Storage(c, total)
+	if r.Storage != nil {
+		storage = r.Storage(c, total)
 	}
 	reserved = openstack.ReservedMemory(c, total, storage)
 	if c.CPU.Platform == "" || c.CPU.Machines != "" {
-		return reserved, string(c.CPU.Machines.Without(b.Spec.DedicatedCPUs, b.dpdk.cpus())), nil
+		return reserved, string(c.CPU.Machines.Without(r.Spec.DedicatedCPUs, r.dpdk.cpus())), nil
 	}
-	online, err := os.ReadFile(b.Path("sys/devices/system/cpu/online"))
+	online, err := os.ReadFile(r.Path("sys/devices/system/cpu/online"))
 	if err != nil {
 		return 0, "", fmt.Errorf("cannot list CPUs: %w", err)
 	}
@@ -316,45 +316,45 @@ func reservedDisk(total int, pods bool) int {
 }
 
 // hasKernelDatapath reports whether Open vSwitch uses the kernel datapath.
-func (b *reconciler) hasKernelDatapath() bool {
-	return b.dpdk == nil && b.exists("sys/module/openvswitch")
+func (r *reconciler) hasKernelDatapath() bool {
+	return r.dpdk == nil && r.exists("sys/module/openvswitch")
 }
 
-func (b *reconciler) hasKeys(context.Context) error {
-	if len(b.ReadKey("ca.crt")) == 0 {
+func (r *reconciler) hasKeys(context.Context) error {
+	if len(r.ReadKey("ca.crt")) == 0 {
 		return errors.New("the site has not issued its root certificate to this host yet")
 	}
-	return b.ReadSecrets(openstack.HostSecrets())
+	return r.ReadSecrets(openstack.HostSecrets())
 }
 
 // requestKeys requests the secrets from the site, and stores only those that this host needs.
-func (b *reconciler) requestKeys(ctx context.Context) error {
-	material, err := b.Join(ctx, api.CredentialRequest{Schema: 1})
+func (r *reconciler) requestKeys(ctx context.Context) error {
+	material, err := r.Join(ctx, api.CredentialRequest{Schema: 1})
 	if err != nil {
 		return err
 	}
 	maps.DeleteFunc(material.Secrets, func(name string, _ []byte) bool {
 		return !slices.Contains(openstack.HostSecrets(), name)
 	})
-	return b.StoreCredentials(material)
+	return r.StoreCredentials(material)
 }
 
 // controlPlaneSteps returns the steps that wait for the control plane. If a service is unavailable when nova-compute
 // starts, it retries only after a minute.
-func (b *reconciler) controlPlaneSteps() (steps []component.Step) {
+func (r *reconciler) controlPlaneSteps() (steps []component.Step) {
 	for _, x := range deployment.AllProjects() {
 		if slices.Contains([]string{"keystone", "placement", "glance", "neutron", "nova"}, x.Name) {
-			steps = append(steps, b.Throttled(component.Step{Name: "await " + x.Name, Check: b.ProbeAPI(x),
+			steps = append(steps, r.Throttled(component.Step{Name: "await " + x.Name, Check: r.ProbeAPI(x),
 				Limit: 10 * time.Minute}))
 		}
 	}
-	return append(steps, b.Throttled(component.Step{Name: "await conductor", Check: b.hasConductor,
+	return append(steps, r.Throttled(component.Step{Name: "await conductor", Check: r.hasConductor,
 		Limit: 10 * time.Minute}))
 }
 
 // hasConductor returns nil if nova-conductor, through which nova-compute accesses the database, is up.
-func (b *reconciler) hasConductor(ctx context.Context) error {
-	c, err := b.Connect(ctx)
+func (r *reconciler) hasConductor(ctx context.Context) error {
+	c, err := r.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -362,8 +362,8 @@ func (b *reconciler) hasConductor(ctx context.Context) error {
 }
 
 // hasNetwork returns nil if neutron reports the agents of this host as alive.
-func (b *reconciler) hasNetwork(ctx context.Context) error {
-	c, err := b.Connect(ctx)
+func (r *reconciler) hasNetwork(ctx context.Context) error {
+	c, err := r.Connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -374,7 +374,7 @@ func (b *reconciler) hasNetwork(ctx context.Context) error {
 		}
 	}
 	network := c.Service("network")
-	if _, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+b.NodeName, &have, nil); err != nil {
+	if _, err := network.Get(ctx, network.ServiceURL("agents")+"?host="+r.NodeName, &have, nil); err != nil {
 		return fmt.Errorf("cannot list agents of neutron: %w", err)
 	}
 	alive := map[string]bool{}
@@ -382,7 +382,7 @@ func (b *reconciler) hasNetwork(ctx context.Context) error {
 		alive[a.Binary] = alive[a.Binary] || a.Alive
 	}
 	binaries := []string{"ovn-controller", "neutron-ovn-metadata-agent"}
-	if b.devices.HasPorts() {
+	if r.devices.HasPorts() {
 		binaries = append(binaries, "neutron-sriov-nic-agent")
 	}
 	for _, binary := range binaries {
@@ -394,13 +394,13 @@ func (b *reconciler) hasNetwork(ctx context.Context) error {
 }
 
 // hasHypervisor returns nil if nova can schedule VMs here: the hypervisor is up and mapped to a cell.
-func (b *reconciler) hasHypervisor(ctx context.Context) error {
-	c, err := b.Connect(ctx)
+func (r *reconciler) hasHypervisor(ctx context.Context) error {
+	c, err := r.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	nodes, err := c.Nodes(ctx)
-	isUp := func(n nova.Node) bool { return n.Service.Host == b.NodeName && n.State == "up" }
+	isUp := func(n nova.Node) bool { return n.Service.Host == r.NodeName && n.State == "up" }
 	if err != nil || slices.ContainsFunc(nodes, isUp) {
 		return err
 	}
@@ -408,22 +408,22 @@ func (b *reconciler) hasHypervisor(ctx context.Context) error {
 }
 
 // virsh runs a libvirt command.
-func (h *Agent) virsh(ctx context.Context, input string, args ...string) (string, error) {
-	out, err := h.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
+func (a *Agent) virsh(ctx context.Context, input string, args ...string) (string, error) {
+	out, err := a.Machine.Run(ctx, []byte(input), "virsh", append([]string{"--connect", "qemu:///system", "--quiet"},
 		args...)...)
 	return strings.TrimSpace(string(out)), err
 }
 
 // hasVolumeKey returns nil if libvirt has the key with which VMs access their Ceph volumes. libvirt holds it in
 // memory, under the UUID that cinder references.
-func (b *reconciler) hasVolumeKey(ctx context.Context) error {
-	started, err := b.Machine.UnitStarted(ctx, unitLibvirt) // a restart may lose the key
+func (r *reconciler) hasVolumeKey(ctx context.Context) error {
+	started, err := r.Machine.UnitStarted(ctx, unitLibvirt) // a restart may lose the key
 	if err != nil {
 		return err
 	}
-	want := b.Ceph.Keys["cinder"]
-	return b.Throttle.Check("volume key", fmt.Sprint(started, b.Ceph.FSID, want), b.Now, func() error {
-		key, err := b.agent.virsh(ctx, "", "secret-get-value", b.Ceph.FSID)
+	want := r.Ceph.Keys["cinder"]
+	return r.Throttle.Check("volume key", fmt.Sprint(started, r.Ceph.FSID, want), r.Now, func() error {
+		key, err := r.agent.virsh(ctx, "", "secret-get-value", r.Ceph.FSID)
 		if err != nil || key != want { // setVolumeKey reports a fault of libvirt
 			return errors.New("libvirt does not have the current key for volumes yet")
 		}
@@ -431,13 +431,13 @@ func (b *reconciler) hasVolumeKey(ctx context.Context) error {
 	})
 }
 
-func (b *reconciler) setVolumeKey(ctx context.Context) error {
+func (r *reconciler) setVolumeKey(ctx context.Context) error {
 	secret := fmt.Sprintf(
 		"<secret ephemeral='yes' private='no'><uuid>%s</uuid><usage type='ceph'><name>volumes</name></usage></secret>",
-		b.Ceph.FSID)
-	if _, err := b.agent.virsh(ctx, secret, "secret-define", "/dev/stdin"); err != nil {
+		r.Ceph.FSID)
+	if _, err := r.agent.virsh(ctx, secret, "secret-define", "/dev/stdin"); err != nil {
 		return err
 	}
-	_, err := b.agent.virsh(ctx, b.Ceph.Keys["cinder"], "secret-set-value", b.Ceph.FSID, "--file", "/dev/stdin")
+	_, err := r.agent.virsh(ctx, r.Ceph.Keys["cinder"], "secret-set-value", r.Ceph.FSID, "--file", "/dev/stdin")
 	return err
 }

@@ -124,7 +124,7 @@ func TestShares(t *testing.T) {
 		os.WriteFile(online, []byte("0-3\n"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	b := reconcilerOf(&Agent{Part: deployment.Part{Root: root, Machine: &openstacktest.Machine{}}}, deployment.Plan{})
+	r := reconcilerOf(&Agent{Part: deployment.Part{Root: root, Machine: &openstacktest.Machine{}}}, deployment.Plan{})
 	for _, test := range []struct {
 		kubernetes *spec.Kubernetes
 		machines   int
@@ -143,7 +143,7 @@ func TestShares(t *testing.T) {
 		c := openstacktest.Controller().Config
 		c.Kubernetes, c.Memory.Machines, c.CPU = test.kubernetes, test.machines,
 			spec.CPUAllocation{Platform: test.platform, Machines: test.own}
-		if reserved, cpus, err := b.allocate(c); reserved != test.reserved || cpus != test.cpus || err != nil {
+		if reserved, cpus, err := r.allocate(c); reserved != test.reserved || cpus != test.cpus || err != nil {
 			t.Errorf("%+v: got %d, %q, %v", test, reserved, cpus, err)
 		}
 	}
@@ -165,9 +165,9 @@ func TestSpace(t *testing.T) {
 	if text := p.compute().Text; !strings.Contains(text, "reserved_host_disk_mb = 40960\n") {
 		t.Errorf("nova is not told: %s", text)
 	}
-	b := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: &openstacktest.Machine{},
+	r := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: &openstacktest.Machine{},
 		Storage: func(*spec.Config, int64) int64 { return 4 << 30 }}}, deployment.Plan{})
-	if reserved, _, err := b.allocate(openstacktest.Controller().Config); err != nil || reserved != 3072+3072 {
+	if reserved, _, err := r.allocate(openstacktest.Controller().Config); err != nil || reserved != 3072+3072 {
 		t.Errorf("%d MiB of memory are kept, %v", reserved, err)
 	}
 }
@@ -242,23 +242,23 @@ func TestRegistered(t *testing.T) {
 	}
 	s := componenttest.NewSigner(t)
 	address := serveAPIs(t, s, answers)
-	b := reconcilerOf(&Agent{Part: deployment.Part{Keys: openstacktest.Keys{"ca.crt": []byte(s.RootPEM())},
+	r := reconcilerOf(&Agent{Part: deployment.Part{Keys: openstacktest.Keys{"ca.crt": []byte(s.RootPEM())},
 		Now:  time.Now,
 		Dial: func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", address) }}},
 		deployment.Plan{NodeName: "controller-0", Address: "10.0.0.2",
 			Secrets: map[string]string{openstack.UserSecret("nova"): "word"}})
-	b.User = "nova"
-	b.Project = "service"
-	if err := b.hasConductor(t.Context()); err != nil {
+	r.User = "nova"
+	r.Project = "service"
+	if err := r.hasConductor(t.Context()); err != nil {
 		t.Error(err)
 	}
 	for name, test := range map[string]struct {
 		asks func(context.Context) error
 		then string
 	}{
-		"/v2.0/agents": {b.hasNetwork, strings.ReplaceAll(answers["/v2.0/agents"], "false", "true")},
+		"/v2.0/agents": {r.hasNetwork, strings.ReplaceAll(answers["/v2.0/agents"], "false", "true")},
 		"/v2.1/os-hypervisors/detail": {
-			b.hasHypervisor, strings.ReplaceAll(answers["/v2.1/os-hypervisors/detail"], "other", "controller-0"),
+			r.hasHypervisor, strings.ReplaceAll(answers["/v2.1/os-hypervisors/detail"], "other", "controller-0"),
 		},
 	} {
 		if err := test.asks(t.Context()); err == nil {
@@ -312,12 +312,12 @@ func serveAPIs(t *testing.T, s *componenttest.Signer, answers map[string]string)
 func TestStart(t *testing.T) {
 	p := someHypervisor()
 	m := &openstacktest.Machine{Running: map[string]time.Time{}, Slow: true}
-	b := &deployment.Reconciler{Part: &deployment.Part{Root: t.TempDir(), Machine: m, Keys: openstacktest.Keys{}}}
-	b.Deploy(p)
-	if err := component.Settings(b.Root, b.AllFiles).Apply(t.Context()); err != nil {
+	r := &deployment.Reconciler{Part: &deployment.Part{Root: t.TempDir(), Machine: m, Keys: openstacktest.Keys{}}}
+	r.Deploy(p)
+	if err := component.Settings(r.Root, r.AllFiles).Apply(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	step := b.Start(unitLibvirt)
+	step := r.Start(unitLibvirt)
 	for range 2 {
 		if err := step.Apply(t.Context()); err != nil {
 			t.Fatal(err)
@@ -330,7 +330,7 @@ func TestStart(t *testing.T) {
 	if err := step.Apply(t.Context()); err != nil || m.Running[unitLibvirt] != first {
 		t.Errorf("it was broken off: %v", err)
 	}
-	if err := os.Chtimes(filepath.Join(b.Root, libvirtConf), time.Time{}, first.Add(time.Second)); err != nil {
+	if err := os.Chtimes(filepath.Join(r.Root, libvirtConf), time.Time{}, first.Add(time.Second)); err != nil {
 		t.Fatal(err)
 	}
 	if err := step.Apply(t.Context()); err != nil || m.Running[unitLibvirt] == first {

@@ -22,7 +22,7 @@ const switchPortPrefix = "vms-"
 
 // shareBridge adds the missing commands for the veth pair between a bridge and a physical network. It returns the end
 // for the switch.
-func (b *reconciler) shareBridge(w *wiring, network string, bridge *nic) (port string) {
+func (r *reconciler) shareBridge(w *wiring, network string, bridge *nic) (port string) {
 	hostEnd, port := spec.GuestPortPrefix+network, switchPortPrefix+network
 	mtu := 0 // the bridge's own may be that of the pair, because it follows its smallest port
 	for _, c := range w.nics {
@@ -42,7 +42,7 @@ func (b *reconciler) shareBridge(w *wiring, network string, bridge *nic) (port s
 	case ready(end) && ready(find(port)) && end.Master == bridge.Name:
 		return port
 	}
-	if !b.hasKernelDatapath() {
+	if !r.hasKernelDatapath() {
 		// The userspace datapath neither segments packets nor completes their checksums. And it only copies the frames
 		// of its end, so the kernel would respond to ARP and accept router advertisements there.
 		w.run("ethtool", "--offload", hostEnd, "tx", "off")
@@ -56,14 +56,14 @@ func (b *reconciler) shareBridge(w *wiring, network string, bridge *nic) (port s
 
 // filterVLANs limits the port of a shared bridge to the VLANs of the declared networks, because the host's own VLANs
 // are on that bridge too. exists is whether the switch has the port; a new one gets its filter in the same transaction.
-func (b *reconciler) filterVLANs(ctx context.Context, w *wiring, network, port string, exists bool) error {
+func (r *reconciler) filterVLANs(ctx context.Context, w *wiring, network, port string, exists bool) error {
 	var ids []int // 0 is untagged
-	for _, n := range b.Spec.Networks {
+	for _, n := range r.Spec.Networks {
 		if n.Physical == network {
 			ids = append(ids, n.VLAN)
 		}
 	}
-	if t := b.Spec.Tunnel; t != nil && t.Physical == network {
+	if t := r.Spec.Tunnel; t != nil && t.Physical == network {
 		ids = append(ids, 0)
 	}
 	if slices.Sort(ids); len(ids) == 0 {
@@ -75,7 +75,7 @@ func (b *reconciler) filterVLANs(ctx context.Context, w *wiring, network, port s
 	}
 	want := "[" + strings.Join(list, ",") + "]"
 	if exists {
-		have, err := b.vsctl(ctx, "get", "Port", port, "trunks")
+		have, err := r.vsctl(ctx, "get", "Port", port, "trunks")
 		if err != nil || strings.Join(have, "") == want {
 			return err
 		}
@@ -85,10 +85,10 @@ func (b *reconciler) filterVLANs(ctx context.Context, w *wiring, network, port s
 }
 
 // removeVeths adds the commands that delete the veth pairs of physical networks that no longer share a bridge.
-func (b *reconciler) removeVeths(w *wiring) {
+func (r *reconciler) removeVeths(w *wiring) {
 	for _, c := range w.nics {
 		network, ours := strings.CutPrefix(c.Name, spec.GuestPortPrefix)
-		isBridge := func(c nic) bool { return c.Name == b.Spec.Physical[network] && c.isBridge() }
+		isBridge := func(c nic) bool { return c.Name == r.Spec.Physical[network] && c.isBridge() }
 		if ours && c.Info.Kind == spec.KindVeth && !slices.ContainsFunc(w.nics, isBridge) {
 			w.run("ip", "link", "delete", "dev", c.Name)
 		}

@@ -48,8 +48,8 @@ func TestSharedBridge(t *testing.T) {
 		m := &openstacktest.Responder{Outputs: map[string]string{"-json address": "[" + host + test.links + "]",
 			"list-br":    "phy-lan",
 			"list-ports": test.ports, "trunks": test.trunks, "ovn-bridge-mappings": "lan:phy-lan"}}
-		b := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: m}}, deployment.Plan{Spec: *o})
-		commands, err := b.uplinks(t.Context())
+		r := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: m}}, deployment.Plan{Spec: *o})
+		commands, err := r.uplinks(t.Context())
 		got := fmt.Sprint(commands, err)
 		if test.want == nil && (len(commands) > 0 || err != nil) {
 			t.Errorf("%s: got %s, want no command", name, got)

@@ -28,12 +28,12 @@ const (
 
 // Capture takes the snapshots of a VM of this host. Meanwhile its guest agent freezes its file systems. A VM with
 // several disks is also paused. The host does all of this, so that no network is needed to release the VM.
-func (h *Agent) Capture(ctx context.Context, order openstack.CaptureOrder) (*openstack.Capture, error) {
-	d, err := h.definitionIfAny(ctx, order.VM)
+func (a *Agent) Capture(ctx context.Context, order openstack.CaptureOrder) (*openstack.Capture, error) {
+	d, err := a.definitionIfAny(ctx, order.VM)
 	if err != nil {
 		return nil, err
 	}
-	running, err := h.guests()
+	running, err := a.guests()
 	if err != nil {
 		return nil, err
 	}
@@ -48,24 +48,24 @@ func (h *Agent) Capture(ctx context.Context, order openstack.CaptureOrder) (*ope
 	i := slices.IndexFunc(running, func(g guest) bool { return g.id == order.VM })
 	switch {
 	case i < 0:
-		out.Consistency, err = api.ConsistencyStopped, h.snapshot(ctx, order)
-		if err == nil && h.runs(order.VM) {
+		out.Consistency, err = api.ConsistencyStopped, a.snapshot(ctx, order)
+		if err == nil && a.runs(order.VM) {
 			err = errors.New("it has just started")
 		}
 	case running[i].job != "":
 		err = fmt.Errorf("libvirt is busy with its job %q", running[i].job)
 	case running[i].paused:
-		out.Consistency, err = api.ConsistencyPaused, h.snapshot(ctx, order)
+		out.Consistency, err = api.ConsistencyPaused, a.snapshot(ctx, order)
 	default:
-		out.Consistency, err = h.snapshotRunning(ctx, d, len(order.Images) == 1,
-			func(ctx context.Context) error { return h.snapshot(ctx, order) })
+		out.Consistency, err = a.snapshotRunning(ctx, d, len(order.Images) == 1,
+			func(ctx context.Context) error { return a.snapshot(ctx, order) })
 	}
 	var newer map[string][]byte
 	if err == nil && i < 0 { // it may have last run elsewhere, or have been restored since
-		newer, err = h.loadNVRAM(ctx, d)
+		newer, err = a.loadNVRAM(ctx, d)
 	}
 	if err == nil {
-		out.Files, err = h.packNVRAM(d, newer)
+		out.Files, err = a.packNVRAM(d, newer)
 	}
 	if err == nil {
 		d.addTo(out.Files)
@@ -81,10 +81,10 @@ func (d *definition) addTo(files map[string][]byte) {
 }
 
 // definitionIfAny returns an empty definition for a VM that has not started since this host was reinstalled.
-func (h *Agent) definitionIfAny(ctx context.Context, id string) (*definition, error) {
-	d, err := h.definition(ctx, id)
+func (a *Agent) definitionIfAny(ctx context.Context, id string) (*definition, error) {
+	d, err := a.definition(ctx, id)
 	if err != nil {
-		defined, failure := h.virsh(ctx, "", "list", "--all", "--uuid")
+		defined, failure := a.virsh(ctx, "", "list", "--all", "--uuid")
 		if failure == nil && !strings.Contains(defined, id) {
 			return &definition{}, nil
 		}
@@ -100,14 +100,14 @@ var frozeSome = regexp.MustCompile(`\b[1-9]\d*\b`)
 
 // snapshotRunning calls take, which is atomic if it covers all disks at one instant. Otherwise the VM is paused for it,
 // also during a freeze: the guest agent omits raw devices and file systems such as ZFS, and still succeeds.
-func (h *Agent) snapshotRunning(
+func (a *Agent) snapshotRunning(
 	ctx context.Context, d *definition, atomic bool, take func(context.Context) error,
 ) (consistency string, err error) {
 	consistency, takeAtOnce := api.ConsistencyCrash, take
 	if !atomic {
 		consistency = api.ConsistencyPaused
 		takeAtOnce = func(ctx context.Context) error {
-			return h.snapshotHeld(ctx, d.ID, func(ctx context.Context, _ []byte) error { return take(ctx) },
+			return a.snapshotHeld(ctx, d.ID, func(ctx context.Context, _ []byte) error { return take(ctx) },
 				"suspend", "resume")
 		}
 	}
@@ -120,7 +120,7 @@ func (h *Agent) snapshotRunning(
 		return takeAtOnce(ctx)
 	}
 	// A thaw can be repeated, and must be if the guest completes its freeze late, or is still paused.
-	err = h.snapshotHeld(ctx, d.ID, takeFrozen, "domfsfreeze", "domfsthaw", "--property=Restart=on-failure",
+	err = a.snapshotHeld(ctx, d.ID, takeFrozen, "domfsfreeze", "domfsthaw", "--property=Restart=on-failure",
 		"--property=RestartSec=2", "--property=StartLimitIntervalSec=1d", "--property=StartLimitBurst=100")
 	switch {
 	case errors.Is(err, errNotHeld):
@@ -133,13 +133,13 @@ func (h *Agent) snapshotRunning(
 
 // snapshotHeld takes the snapshots between two commands of virsh, and passes the output of the first one to take. It
 // first starts a timer for the second one, with further flags of systemd-run.
-func (h *Agent) snapshotHeld(
+func (a *Agent) snapshotHeld(
 	ctx context.Context, vm string, take func(context.Context, []byte) error, hold, release string, flags ...string,
 ) error {
 	held, cancel := context.WithTimeout(ctx, holdLimit-time.Second/2) // it ends before the timer does
 	defer cancel()
 	unit := "roost-release-" + rand.Text()
-	_, err := h.Machine.Run(held, nil, "systemd-run", append(flags, "--quiet", "--collect", "--unit="+unit,
+	_, err := a.Machine.Run(held, nil, "systemd-run", append(flags, "--quiet", "--collect", "--unit="+unit,
 		"--on-active="+holdLimit.String(), "--timer-property=AccuracySec=100ms",
 		"--timer-property=RemainAfterElapse=no", "virsh", "--connect", "qemu:///system", release, vm)...)
 	if err != nil {
@@ -147,7 +147,7 @@ func (h *Agent) snapshotHeld(
 	}
 	holding, cancel := context.WithTimeout(held, freezeLimit)
 	defer cancel()
-	report, err := h.Machine.Run(holding, nil, "virsh", "--connect", "qemu:///system", hold, vm) // --quiet omits it
+	report, err := a.Machine.Run(holding, nil, "virsh", "--connect", "qemu:///system", hold, vm) // --quiet omits it
 	if err != nil {
 		err = fmt.Errorf("%w: %v", errNotHeld, err)
 	} else if err = take(held, report); held.Err() != nil {
@@ -155,18 +155,18 @@ func (h *Agent) snapshotHeld(
 	}
 	ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), holdLimit)
 	defer cancel()
-	if _, failure := h.virsh(ctx, "", release, vm); failure != nil {
+	if _, failure := a.virsh(ctx, "", release, vm); failure != nil {
 		return cmp.Or(err, failure) // the timer tries again
 	}
-	_, _ = h.Machine.Run(ctx, nil, "systemctl", "stop", unit+".timer") // it may have elapsed
+	_, _ = a.Machine.Run(ctx, nil, "systemctl", "stop", unit+".timer") // it may have elapsed
 	return err
 }
 
-func (h *Agent) snapshot(ctx context.Context, order openstack.CaptureOrder) error {
+func (a *Agent) snapshot(ctx context.Context, order openstack.CaptureOrder) error {
 	var group errgroup.Group
 	for _, image := range order.Images {
 		group.Go(func() error {
-			_, err := h.runRBD(ctx, nil, "snap", "create", "--no-progress", image+"@"+order.Snapshot)
+			_, err := a.runRBD(ctx, nil, "snap", "create", "--no-progress", image+"@"+order.Snapshot)
 			return err
 		})
 	}
@@ -175,10 +175,10 @@ func (h *Agent) snapshot(ctx context.Context, order openstack.CaptureOrder) erro
 
 // packNVRAM returns the UEFI variables and the TPM state of a VM. One that has never run has none. newer has the
 // contents that take the place of local files.
-func (h *Agent) packNVRAM(d *definition, newer map[string][]byte) (map[string][]byte, error) {
+func (a *Agent) packNVRAM(d *definition, newer map[string][]byte) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, n := range d.nvram() {
-		content, err := os.ReadFile(filepath.Join("/", h.Root, n.file))
+		content, err := os.ReadFile(filepath.Join("/", a.Root, n.file))
 		if newer[n.file] != nil {
 			content = newer[n.file]
 		} else if os.IsNotExist(err) {

@@ -23,14 +23,14 @@ var diskAuth = regexp.MustCompile("<auth username='" + deployment.CinderUsers + 
 func currentAuth(p *deployment.Plan) string { return "<auth username='" + p.CephUser("cinder") + "'" }
 
 // withFormerUser returns the domains in a directory of libvirt that have a disk with another user.
-func (b *reconciler) withFormerUser(dir string) (domains []string, err error) {
-	files, _ := filepath.Glob(b.Path(dir + "/*.xml")) // the pattern is well-formed
+func (r *reconciler) withFormerUser(dir string) (domains []string, err error) {
+	files, _ := filepath.Glob(r.Path(dir + "/*.xml")) // the pattern is well-formed
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil && !os.IsNotExist(err) {
 			return nil, fmt.Errorf("cannot read the definition of a VM: %w", err)
 		}
-		if diskAuth.ReplaceAllString(string(text), currentAuth(&b.Plan)) != string(text) {
+		if diskAuth.ReplaceAllString(string(text), currentAuth(&r.Plan)) != string(text) {
 			domains = append(domains, strings.TrimSuffix(filepath.Base(file), ".xml"))
 		}
 	}
@@ -38,12 +38,12 @@ func (b *reconciler) withFormerUser(dir string) (domains []string, err error) {
 }
 
 // redefineDomains updates libvirt's definitions. It acts in the step's check, because a migration brings further ones.
-func (b *reconciler) redefineDomains(ctx context.Context) error {
-	domains, err := b.withFormerUser(definitionsDir)
+func (r *reconciler) redefineDomains(ctx context.Context) error {
+	domains, err := r.withFormerUser(definitionsDir)
 	for _, domain := range domains {
-		text, failed := b.agent.virsh(ctx, "", "dumpxml", "--inactive", "--security-info", domain)
+		text, failed := r.agent.virsh(ctx, "", "dumpxml", "--inactive", "--security-info", domain)
 		if failed == nil {
-			_, failed = b.agent.virsh(ctx, diskAuth.ReplaceAllString(text, currentAuth(&b.Plan)), "define",
+			_, failed = r.agent.virsh(ctx, diskAuth.ReplaceAllString(text, currentAuth(&r.Plan)), "define",
 				"/dev/stdin")
 		}
 		err = cmp.Or(err, failed)
@@ -52,14 +52,14 @@ func (b *reconciler) redefineDomains(ctx context.Context) error {
 }
 
 // revocationSteps returns the step that holds a rotation up while a VM would lose its disks.
-func (b *reconciler) revocationSteps() []component.Step {
-	if b.CurrentPlacement().Secrets.Rotation.Stage != api.SecretsReissuing {
+func (r *reconciler) revocationSteps() []component.Step {
+	if r.CurrentPlacement().Secrets.Rotation.Stage != api.SecretsReissuing {
 		return nil
 	}
 	return []component.Step{{Name: "former Ceph user", Serves: component.Always, Check: func(context.Context) error {
-		domains, err := b.withFormerUser(guestsDir)
+		domains, err := r.withFormerUser(guestsDir)
 		if len(domains) > 0 {
-			return fmt.Errorf("%s still uses the former key of Ceph; run roost host restart %s", domains[0], b.NodeName)
+			return fmt.Errorf("%s still uses the former key of Ceph; run roost host restart %s", domains[0], r.NodeName)
 		}
 		return err
 	}}}

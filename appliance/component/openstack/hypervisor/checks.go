@@ -17,18 +17,18 @@ import (
 )
 
 // Checks returns the health checks of this compute host.
-func (h *Agent) Checks() []component.Check {
+func (a *Agent) Checks() []component.Check {
 	return []component.Check{
-		{Source: "openstack-hypervisor", Find: h.findDown("hypervisor-down", stepHypervisor,
+		{Source: "openstack-hypervisor", Find: a.findDown("hypervisor-down", stepHypervisor,
 			(*reconciler).hasHypervisor, unitLibvirt, unitCompute)},
-		{Source: "openstack-network", Find: h.findDown("network-agent-down", stepNetwork,
+		{Source: "openstack-network", Find: a.findDown("network-agent-down", stepNetwork,
 			(*reconciler).hasNetwork, UnitSwitchDatabase, UnitSwitch, UnitChassis, unitMetadata)},
-		{Source: "openstack-uplinks", Find: h.findUplinks},
-		{Source: "openstack-disks", Find: h.findLocalDisks},
-		{Source: "openstack-memory", Find: h.findOvercommitted, Every: 5 * time.Minute},
-		{Source: "openstack-load", Find: h.measureLoad, Every: 30 * time.Second},
-		{Source: "openstack-kvm", Find: h.findEmulation, Every: time.Minute},
-		{Source: "openstack-guests", Find: h.findGuests},
+		{Source: "openstack-uplinks", Find: a.findUplinks},
+		{Source: "openstack-disks", Find: a.findLocalDisks},
+		{Source: "openstack-memory", Find: a.findOvercommitted, Every: 5 * time.Minute},
+		{Source: "openstack-load", Find: a.measureLoad, Every: 30 * time.Second},
+		{Source: "openstack-kvm", Find: a.findEmulation, Every: time.Minute},
+		{Source: "openstack-guests", Find: a.findGuests},
 	}
 }
 
@@ -39,15 +39,15 @@ func (u notRegistered) Error() string { return string(u) }
 
 // findDown returns a check for a group of units. A stopped unit is detected at once. A hung one is detected through
 // OpenStack, which the named step queries once a minute.
-func (h *Agent) findDown(
+func (a *Agent) findDown(
 	kind, step string, isRegistered func(*reconciler, context.Context) error, units ...string,
 ) func(context.Context, *spec.Config, *component.Faults) error {
 	return func(ctx context.Context, c *spec.Config, f *component.Faults) error {
-		if h.drained() || h.Locked != nil && h.Locked() || h.CurrentPlacement().Databases.Restore.Pending() {
+		if a.drained() || a.Locked != nil && a.Locked() || a.CurrentPlacement().Databases.Restore.Pending() {
 			return nil // its services are stopped
 		}
 		for _, unit := range units {
-			state, err := h.Machine.UnitState(ctx, unit)
+			state, err := a.Machine.UnitState(ctx, unit)
 			if err != nil {
 				return err
 			}
@@ -57,15 +57,15 @@ func (h *Agent) findDown(
 				return nil
 			}
 		}
-		b, err := h.newReconciler(c)
+		r, err := a.newReconciler(c)
 		if err != nil {
 			return err
 		}
-		if err := b.ReadSecrets(openstack.HostSecrets()); err != nil {
+		if err := r.ReadSecrets(openstack.HostSecrets()); err != nil {
 			return err
 		}
-		check := func(ctx context.Context) error { return isRegistered(b, ctx) }
-		err = b.Throttled(component.Step{Name: step, Check: check}).Check(ctx)
+		check := func(ctx context.Context) error { return isRegistered(r, ctx) }
+		err = r.Throttled(component.Step{Name: step, Check: check}).Check(ctx)
 		if cause := notRegistered(""); errors.As(err, &cause) {
 			f.Add(kind, f.Host, nil, f.Node+": "+cause.Error())
 			return nil
@@ -82,8 +82,8 @@ type link struct {
 	bridge    bool
 }
 
-func (h *Agent) links() (list []link) {
-	dirs, _ := filepath.Glob(filepath.Join("/", h.Root, "sys/class/net/*")) // the pattern is well-formed
+func (a *Agent) links() (list []link) {
+	dirs, _ := filepath.Glob(filepath.Join("/", a.Root, "sys/class/net/*")) // the pattern is well-formed
 	for _, dir := range dirs {
 		read := func(file string) string {
 			text, _ := os.ReadFile(filepath.Join(dir, file)) // reading the carrier of a down interface fails
@@ -97,8 +97,8 @@ func (h *Agent) links() (list []link) {
 }
 
 // findUplinks detects physical networks whose NIC has no carrier.
-func (h *Agent) findUplinks(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	cut := h.cutUplinks(ctx, c)
+func (a *Agent) findUplinks(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	cut := a.cutUplinks(ctx, c)
 	for _, network := range slices.Sorted(maps.Keys(cut)) {
 		f.Add("provider-network-cut", "openstack/network/"+network, nil, cut[network])
 	}
@@ -106,25 +106,25 @@ func (h *Agent) findUplinks(ctx context.Context, c *spec.Config, f *component.Fa
 }
 
 // cutUplinks returns the physical networks whose uplink is down, each with the cause.
-func (h *Agent) cutUplinks(ctx context.Context, c *spec.Config) map[string]string {
-	cut, links := map[string]string{}, h.links()
+func (a *Agent) cutUplinks(ctx context.Context, c *spec.Config) map[string]string {
+	cut, links := map[string]string{}, a.links()
 	for network, mac := range c.OpenStack.Physical {
 		i := slices.IndexFunc(links, func(l link) bool {
 			return (l.name == mac || strings.EqualFold(l.mac, mac)) && !strings.HasPrefix(l.name, uplinkPrefix)
 		})
 		switch d := c.Devices.Uplink(network); {
 		case d != nil:
-			if problem := h.dpdkLink(ctx, c, *d); problem != "" {
+			if problem := a.dpdkLink(ctx, c, *d); problem != "" {
 				cut[network] = fmt.Sprintf("device %s of %s, the uplink of physical network %s, %s",
-					d.Name, h.Node, network, problem)
+					d.Name, a.Node, network, problem)
 			}
 		case mac == "":
 		case i < 0:
 			cut[network] = fmt.Sprintf("%s has no interface %s, the uplink of physical network %s",
-				h.Node, mac, network)
+				a.Node, mac, network)
 		case !links[i].carrier || links[i].bridge && !bridgeCarrier(links[i].name, links):
 			cut[network] = fmt.Sprintf("interface %s of %s, the uplink of physical network %s, has no carrier",
-				links[i].name, h.Node, network)
+				links[i].name, a.Node, network)
 		}
 	}
 	return cut

@@ -18,20 +18,20 @@ const kvmDevice = "dev/kvm"
 
 // missesKVM reports whether this host emulates its VMs although it should not: it is a physical machine, or other
 // hypervisors have KVM. A site that consists of containers or VMs is a lab.
-func (h *Agent) missesKVM() bool {
-	if h.HasFile(kvmDevice) || h.HasFile("run/systemd/container") {
+func (a *Agent) missesKVM() bool {
+	if a.HasFile(kvmDevice) || a.HasFile("run/systemd/container") {
 		return false
 	}
-	if cloud := h.CurrentPlacement().Cloud; cloud != nil && cloud.KVM {
+	if cloud := a.CurrentPlacement().Cloud; cloud != nil && cloud.KVM {
 		return true
 	}
-	info, err := os.ReadFile(filepath.Join("/", h.Root, "proc/cpuinfo"))
+	info, err := os.ReadFile(filepath.Join("/", a.Root, "proc/cpuinfo"))
 	return err == nil && !slices.Contains(strings.Fields(string(info)), "hypervisor")
 }
 
 // findEmulation detects a hypervisor without KVM.
-func (h *Agent) findEmulation(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	if h.missesKVM() {
+func (a *Agent) findEmulation(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	if a.missesKVM() {
 		f.Add("hypervisor-emulated", f.Host, nil, f.Node+" has no KVM, and emulates the CPUs of VMs")
 	}
 	return nil
@@ -67,9 +67,9 @@ func parseCPUModels(text string, kvm bool) (*cpuModels, error) {
 
 // cpuModelStep returns the step that reads the CPU models for the site, which checks changes against them. A model that
 // was set before, and does not exist, fails here instead of in a restart loop of nova-compute.
-func (h *Agent) cpuModelStep(b *reconciler) component.Step {
+func (a *Agent) cpuModelStep(r *reconciler) component.Step {
 	check := func(ctx context.Context) error {
-		models, want := h.readCPUModels(ctx), b.Spec.CPUModel
+		models, want := a.readCPUModels(ctx), r.Spec.CPUModel
 		if want == "" || models == nil || len(models.known) == 0 ||
 			slices.ContainsFunc(models.known, func(name string) bool { return strings.EqualFold(name, want) }) {
 			return nil
@@ -81,24 +81,24 @@ func (h *Agent) cpuModelStep(b *reconciler) component.Step {
 }
 
 // readCPUModels returns the models, which do not change during a boot, or nil if libvirt does not respond.
-func (h *Agent) readCPUModels(ctx context.Context) *cpuModels {
-	h.mu.Lock()
-	models := h.cpuModels
-	h.mu.Unlock()
+func (a *Agent) readCPUModels(ctx context.Context) *cpuModels {
+	a.mu.Lock()
+	models := a.cpuModels
+	a.mu.Unlock()
 	if models != nil {
 		return models
 	}
-	kind, kvm := "qemu", h.HasFile(kvmDevice)
+	kind, kvm := "qemu", a.HasFile(kvmDevice)
 	if kvm {
 		kind = "kvm"
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	if text, err := h.virsh(ctx, "", "domcapabilities", "--virttype", kind); err == nil {
+	if text, err := a.virsh(ctx, "", "domcapabilities", "--virttype", kind); err == nil {
 		models, _ = parseCPUModels(text, kvm) // nova-compute still checks the model
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.cpuModels = models
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.cpuModels = models
 	return models
 }

@@ -28,9 +28,9 @@ func TestHostWithoutKVM(t *testing.T) {
 		if test.file != "" {
 			openstacktest.WriteFile(t, h.Root, test.file, "")
 		}
-		b, _, _ := h.logIn(t.Context(), c)
+		r, _, _ := h.logIn(t.Context(), c)
 		f := openstacktest.NewFaults()
-		err := h.schedulingStep(b, false).Check(t.Context())
+		err := h.schedulingStep(r, false).Check(t.Context())
 		if err != nil || h.findEmulation(t.Context(), c, f) != nil ||
 			strings.Contains(componenttest.Lines(t, f.Conditions()), "hypervisor-emulated") != test.alarm ||
 			(n.Service.Reason == cordonKVM) != test.disabled {
@@ -54,8 +54,8 @@ func TestCPUModels(t *testing.T) {
 		}
 		for model, starts := range map[string]bool{"": true, "nehalem": true, "EPYC": true, "Nehalen": false} {
 			c.OpenStack.CPUModel = model
-			b, _ := h.newReconciler(c)
-			if err := h.cpuModelStep(b).Check(t.Context()); (err == nil) != starts {
+			r, _ := h.newReconciler(c)
+			if err := h.cpuModelStep(r).Check(t.Context()); (err == nil) != starts {
 				t.Errorf("model %q: %v", model, err)
 			}
 		}

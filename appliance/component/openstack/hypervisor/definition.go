@@ -70,8 +70,8 @@ func parseDefinition(text string) (*definition, error) {
 	return d, nil
 }
 
-func (h *Agent) definition(ctx context.Context, id string) (*definition, error) {
-	text, err := h.virsh(ctx, "", "dumpxml", id)
+func (a *Agent) definition(ctx context.Context, id string) (*definition, error) {
+	text, err := a.virsh(ctx, "", "dumpxml", id)
 	if err != nil {
 		return nil, err
 	}
@@ -106,9 +106,9 @@ func (d *definition) needsNova() bool {
 }
 
 // startDomain starts a VM without nova.
-func (b *reconciler) startDomain(ctx context.Context, d *definition) error {
-	if _, err := b.agent.virsh(ctx, "", "start", d.ID); err != nil {
+func (r *reconciler) startDomain(ctx context.Context, d *definition) error {
+	if _, err := r.agent.virsh(ctx, "", "start", d.ID); err != nil {
 		return err
 	}
-	return b.connectTaps(ctx, d, b.hasKernelDatapath())
+	return r.connectTaps(ctx, d, r.hasKernelDatapath())
 }

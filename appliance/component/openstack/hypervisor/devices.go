@@ -21,13 +21,13 @@ type deviceSet struct {
 
 // devicesStep returns the step that adds the functions to the plan. It precedes nova-compute, which resumes VMs when it
 // starts. A device that the host cannot bind has an alarm, and is omitted.
-func (h *Agent) devicesStep(b *reconciler, c *spec.Config, running bool) component.Step {
+func (a *Agent) devicesStep(r *reconciler, c *spec.Config, running bool) component.Step {
 	return component.Step{
 		Name: "devices", Limit: 6 * time.Minute, Serves: func(context.Context) bool { return running },
 		Check: func(context.Context) error {
-			vms, vmErr := h.Functions(c, spec.ForVMs)
-			uplinks, err := h.Functions(c, spec.ForSwitch)
-			b.functions = append(vms, uplinks...)
+			vms, vmErr := a.Functions(c, spec.ForVMs)
+			uplinks, err := a.Functions(c, spec.ForSwitch)
+			r.functions = append(vms, uplinks...)
 			return cmp.Or(vmErr, err)
 		},
 	}
@@ -42,17 +42,17 @@ func (s *deviceSet) functionsFor(owner spec.Owner) []deployment.Function {
 const sriovConf = deployment.RunDir + "/neutron-sriov.conf"
 
 // sriovAgent returns the configuration of the agent that sets the link state and spoof check of SR-IOV ports.
-func (p layout) sriovAgent() component.File {
+func (l layout) sriovAgent() component.File {
 	var mappings []string
-	for _, f := range p.functionsFor(spec.ForVMs) {
+	for _, f := range l.functionsFor(spec.ForVMs) {
 		if f.Device.Physical != "" && f.Netdev != "" {
 			mappings = append(mappings, f.Device.Physical+":"+f.Netdev)
 		}
 	}
 	return deployment.SettingsFile("neutron-sriov.conf",
 		deployment.Section{Name: "DEFAULT",
-			Values: []string{"transport_url", p.transportURL(), "state_path", "/var/lib/neutron",
-				"host", p.NodeName}},
+			Values: []string{"transport_url", l.transportURL(), "state_path", "/var/lib/neutron",
+				"host", l.NodeName}},
 		deployment.Section{Name: "sriov_nic",
 			Values: []string{"physical_device_mappings", strings.Join(slices.Compact(mappings), ",")}},
 		// The privsep helper inherits the unit's capability, instead of using sudo.

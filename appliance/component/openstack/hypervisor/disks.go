@@ -44,55 +44,55 @@ const (
 	completeFile = instancesDir + "/.disks-complete" // the copies are replacing the local disks
 )
 
-func (h *Agent) isConverted() bool {
-	_, err := h.Keys.Read(convertedFile)
+func (a *Agent) isConverted() bool {
+	_, err := a.Keys.Read(convertedFile)
 	return err == nil
 }
 
 // localDisks returns the disks of VMs that this host has yet to convert.
-func (h *Agent) localDisks() []string {
-	if h.isConverted() {
+func (a *Agent) localDisks() []string {
+	if a.isConverted() {
 		return nil
 	}
-	files, _ := filepath.Glob(filepath.Join("/", h.Root, instancesDir, "*", "disk*")) // the pattern is well-formed
+	files, _ := filepath.Glob(filepath.Join("/", a.Root, instancesDir, "*", "disk*")) // the pattern is well-formed
 	return slices.DeleteFunc(files, func(file string) bool {
 		return filepath.Base(file) == "disk.info" || strings.HasSuffix(filepath.Dir(file), "_del")
 	})
 }
 
 // keepsLocalDisks reports whether VMs of this host use local disks.
-func (h *Agent) keepsLocalDisks() bool { return !h.HasFile(completeFile) && len(h.localDisks()) > 0 }
+func (a *Agent) keepsLocalDisks() bool { return !a.HasFile(completeFile) && len(a.localDisks()) > 0 }
 
 // diskBlocker returns why the local disks cannot move even after a shutdown of their VMs, or "". libvirt has their
 // paths for a VM that is suspended, and nova for a resize that can be reverted.
-func (h *Agent) diskBlocker() string {
-	if saved, _ := filepath.Glob(filepath.Join("/", h.Root, "var/lib/libvirt/qemu/save/*.save")); len(saved) > 0 {
+func (a *Agent) diskBlocker() string {
+	if saved, _ := filepath.Glob(filepath.Join("/", a.Root, "var/lib/libvirt/qemu/save/*.save")); len(saved) > 0 {
 		return "a VM is suspended; resume it with openstack server resume"
 	}
 	resized := func(file string) bool { return strings.HasSuffix(filepath.Dir(file), "_resize") }
-	if slices.ContainsFunc(h.localDisks(), resized) {
+	if slices.ContainsFunc(a.localDisks(), resized) {
 		return "the resize of a VM is unconfirmed; run openstack server resize confirm"
 	}
 	return ""
 }
 
 // reportLocalDisks describes the disks that can move to Ceph. Their size is rounded, so that it seldom changes.
-func (h *Agent) reportLocalDisks() (out api.LocalDisks) {
-	if !h.CurrentPlacement().Cloud.HasCeph() {
+func (a *Agent) reportLocalDisks() (out api.LocalDisks) {
+	if !a.CurrentPlacement().Cloud.HasCeph() {
 		return out
 	}
-	for _, file := range h.localDisks() {
-		out.Count, out.Bytes = out.Count+1, out.Bytes+h.dataOf(file)
+	for _, file := range a.localDisks() {
+		out.Count, out.Bytes = out.Count+1, out.Bytes+a.dataOf(file)
 	}
 	if out.Count > 0 {
-		out.Bytes, out.Blocker = (out.Bytes+1<<30-1)>>30<<30, h.diskBlocker()
+		out.Bytes, out.Blocker = (out.Bytes+1<<30-1)>>30<<30, a.diskBlocker()
 	}
 	return out
 }
 
 // dataOf returns an upper bound of the bytes that a disk takes in Ceph. There, an overlay also has the data of its
 // image, which its header names (QEMU's docs/interop/qcow2).
-func (h *Agent) dataOf(disk string) int64 {
+func (a *Agent) dataOf(disk string) int64 {
 	size := allocated(disk)
 	file, err := os.Open(disk)
 	if err != nil {
@@ -111,7 +111,7 @@ func (h *Agent) dataOf(disk string) int64 {
 	if _, err := file.ReadAt(name, header.NameAt); err != nil {
 		return size
 	}
-	return size + allocated(filepath.Join("/", h.Root, instancesDir, "_base", filepath.Base(string(name))))
+	return size + allocated(filepath.Join("/", a.Root, instancesDir, "_base", filepath.Base(string(name))))
 }
 
 // allocated returns the bytes that a sparse file occupies, or 0 if it has been deleted.
@@ -124,26 +124,26 @@ func allocated(file string) int64 {
 }
 
 // movesDisks reports whether this host is to copy its local disks now. A trial would not outlast the copy.
-func (h *Agent) movesDisks() bool {
-	return h.MovesDisks != nil && h.MovesDisks() && (h.OnTrial == nil || !h.OnTrial()) &&
-		h.CurrentPlacement().Cloud.HasCeph() && len(h.localDisks()) > 0
+func (a *Agent) movesDisks() bool {
+	return a.MovesDisks != nil && a.MovesDisks() && (a.OnTrial == nil || !a.OnTrial()) &&
+		a.CurrentPlacement().Cloud.HasCeph() && len(a.localDisks()) > 0
 }
 
 // diskMoveSteps returns the steps that move the local disks of a locked host, if an operator has requested that.
-func (h *Agent) diskMoveSteps(c *spec.Config) []component.Step {
-	if !h.movesDisks() || !h.HasCeph(c) {
+func (a *Agent) diskMoveSteps(c *spec.Config) []component.Step {
+	if !a.movesDisks() || !a.HasCeph(c) {
 		return nil
 	}
-	b, err := h.newReconciler(c)
+	r, err := a.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	convert := b.convertStep(true)
+	convert := r.convertStep(true)
 	convert.Serves = component.Always
 	return []component.Step{
-		b.CephAccessStep(),
-		component.Settings(b.Root, func() ([]component.File, error) {
-			return append(layout{Plan: &b.Plan}.cephFiles(), convertUnit().Unit().File()), nil
+		r.CephAccessStep(),
+		component.Settings(r.Root, func() ([]component.File, error) {
+			return append(layout{Plan: &r.Plan}.cephFiles(), convertUnit().Unit().File()), nil
 		}),
 		convert,
 	}
@@ -151,62 +151,62 @@ func (h *Agent) diskMoveSteps(c *spec.Config) []component.Step {
 
 // convertStep returns the step that switches this host to Ceph while no VM can start. Unless it may copy disks, it
 // only completes a move whose copies are done.
-func (b *reconciler) convertStep(mayCopy bool) component.Step {
+func (r *reconciler) convertStep(mayCopy bool) component.Step {
 	check := func(context.Context) error {
-		if !b.agent.isConverted() {
-			return fmt.Errorf("%d disks of VMs are being copied to Ceph", len(b.agent.localDisks()))
+		if !r.agent.isConverted() {
+			return fmt.Errorf("%d disks of VMs are being copied to Ceph", len(r.agent.localDisks()))
 		}
 		return nil
 	}
 	return component.Step{Name: "disks in Ceph", Check: check, Apply: func(ctx context.Context) error {
-		if err := errors.Join(b.Machine.StopUnit(ctx, unitCompute), b.Machine.StopUnit(ctx, unitDiscard)); err != nil {
+		if err := errors.Join(r.Machine.StopUnit(ctx, unitCompute), r.Machine.StopUnit(ctx, unitDiscard)); err != nil {
 			return err
 		}
-		switch blocker := b.agent.diskBlocker(); {
-		case !b.agent.keepsLocalDisks():
-		case !mayCopy || b.agent.hasGuests():
+		switch blocker := r.agent.diskBlocker(); {
+		case !r.agent.keepsLocalDisks():
+		case !mayCopy || r.agent.hasGuests():
 			return errors.New("a VM with a local disk has just started")
 		case blocker != "":
 			return fmt.Errorf("cannot move the disks to Ceph; unlock the host, because %s", blocker)
 		}
-		if err := b.runToEnd(ctx, unitConvert); err != nil {
+		if err := r.runToEnd(ctx, unitConvert); err != nil {
 			return err
 		}
-		return b.Keys.Write(convertedFile, nil)
+		return r.Keys.Write(convertedFile, nil)
 	}}
 }
 
 // runToEnd runs a unit that outlasts a cancellation. It resets a failed one, which would fail the host's health gate.
-func (b *reconciler) runToEnd(ctx context.Context, unit string) error {
-	err := b.Machine.RunUnit(ctx, unit)
+func (r *reconciler) runToEnd(ctx context.Context, unit string) error {
+	err := r.Machine.RunUnit(ctx, unit)
 	if err != nil && ctx.Err() == nil {
-		return errors.Join(err, b.Machine.StopUnit(ctx, unit))
+		return errors.Join(err, r.Machine.StopUnit(ctx, unit))
 	}
 	return err
 }
 
 // cancelMoveStep returns the step that ends a copy before VMs start from their local disks again.
-func (b *reconciler) cancelMoveStep() component.Step {
+func (r *reconciler) cancelMoveStep() component.Step {
 	check := func(ctx context.Context) error {
-		switch state, err := b.Machine.UnitState(ctx, unitConvert); {
+		switch state, err := r.Machine.UnitState(ctx, unitConvert); {
 		case err != nil:
 			return err
 		case state != "inactive":
 			return errors.New("the copy of the disks to Ceph is being canceled")
-		case !b.agent.keepsLocalDisks():
+		case !r.agent.keepsLocalDisks():
 			return errors.New("the disks have just moved to Ceph") // the next steps have the settings for that
 		}
 		return nil
 	}
 	return component.Step{Name: "local disks", Check: check, Apply: func(ctx context.Context) error {
-		return cmp.Or(b.Machine.StopUnit(ctx, unitConvert), check(ctx))
+		return cmp.Or(r.Machine.StopUnit(ctx, unitConvert), check(ctx))
 	}}
 }
 
 // partialDisksStep returns the step that deletes the copies of a canceled move from Ceph.
-func (b *reconciler) partialDisksStep() component.Step {
+func (r *reconciler) partialDisksStep() component.Step {
 	return component.Step{Name: "partial disks", Check: func(context.Context) error {
-		if b.Ceph != nil && b.HasFile(partialFile) {
+		if r.Ceph != nil && r.HasFile(partialFile) {
 			return errors.New("the copies of a canceled move of disks are being deleted")
 		}
 		return nil
@@ -214,10 +214,10 @@ func (b *reconciler) partialDisksStep() component.Step {
 		u := convertUnit()
 		u.Name, u.Description = unitDiscard, "OpenStack, once: delete partial copies of disks"
 		u.Exec = append(u.Exec, "--discard")
-		if err := u.Unit().File().Write(b.Root); err != nil {
+		if err := u.Unit().File().Write(r.Root); err != nil {
 			return err
 		}
-		return b.runToEnd(ctx, unitDiscard)
+		return r.runToEnd(ctx, unitDiscard)
 	}}
 }
 
@@ -232,28 +232,28 @@ func convertUnit() deployment.Service {
 }
 
 // cephFiles returns the Ceph client configuration of a hypervisor.
-func (p layout) cephFiles() []component.File {
-	if p.Ceph == nil {
+func (l layout) cephFiles() []component.File {
+	if l.Ceph == nil {
 		return nil
 	}
-	conf := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\nkeyring = /run/credentials/%s/%s\n", p.Ceph.FSID,
-		p.Ceph.Address, unitCompute, filepath.Base(deployment.HypervisorKeyring))
-	section := "[client." + p.CephUser("cinder") + "]\n"
+	conf := fmt.Sprintf("[global]\nfsid = %s\nmon_host = %s\nkeyring = /run/credentials/%s/%s\n", l.Ceph.FSID,
+		l.Ceph.Address, unitCompute, filepath.Base(deployment.HypervisorKeyring))
+	section := "[client." + l.CephUser("cinder") + "]\n"
 	list := []component.File{
 		{Path: deployment.HypervisorConf, Mode: 0o644, Text: conf},
-		{Path: deployment.HypervisorKeyring, Mode: 0o600, Text: section + "\tkey = " + p.Ceph.Keys["cinder"] + "\n"},
-		{Path: convertScriptPath, Mode: 0o644, Text: p.WithCephUser(convertScript)},
+		{Path: deployment.HypervisorKeyring, Mode: 0o600, Text: section + "\tkey = " + l.Ceph.Keys["cinder"] + "\n"},
+		{Path: convertScriptPath, Mode: 0o644, Text: l.WithCephUser(convertScript)},
 	}
-	if p.cephClient { // for QEMU, because an attachment has the monitors of its time
+	if l.cephClient { // for QEMU, because an attachment has the monitors of its time
 		list = append(list, component.File{Path: "etc/ceph/ceph.conf", Mode: 0o644,
-			Text: section + "mon_host_override = " + p.Ceph.Address + "\n"})
+			Text: section + "mon_host_override = " + l.Ceph.Address + "\n"})
 	}
 	return list
 }
 
 // findLocalDisks detects local disks in a cloud whose other hosts have theirs in Ceph.
-func (h *Agent) findLocalDisks(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	if h.CurrentPlacement().Cloud.HasCeph() && h.keepsLocalDisks() {
+func (a *Agent) findLocalDisks(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	if a.CurrentPlacement().Cloud.HasCeph() && a.keepsLocalDisks() {
 		f.Add("machine-disks-local", f.Host, nil, f.Node+" has VMs with local disks, and gets no further VMs")
 	}
 	return nil

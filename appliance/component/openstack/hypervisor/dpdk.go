@@ -33,38 +33,38 @@ type dpdk struct {
 }
 
 // dpdkOfBoot returns the settings of this boot; nil if the switch does not use DPDK.
-func (b *reconciler) dpdkOfBoot(c *spec.Config) (*dpdk, error) {
+func (r *reconciler) dpdkOfBoot(c *spec.Config) (*dpdk, error) {
 	d := &dpdk{Platform: c.CPU.Platform}
-	text, err := os.ReadFile(b.Path(dpdkState))
+	text, err := os.ReadFile(r.Path(dpdkState))
 	switch {
 	case err == nil:
 		return d, json.Unmarshal(text, d)
 	case !os.IsNotExist(err):
 		return nil, err
-	case b.Spec.DPDK == nil || b.exists(switchDir+"/conf.db"):
+	case r.Spec.DPDK == nil || r.exists(switchDir+"/conf.db"):
 		return nil, nil
-	case !b.exists(dpdkProgram):
+	case !r.exists(dpdkProgram):
 		return nil, errors.New("cannot use DPDK: the release does not have it; add roost:parts/openstack-dpdk.yaml " +
 			"to its recipe, or remove openstack.dpdk")
 	}
-	d.CPUs, d.Pages = b.Spec.DPDK.CPUs, b.switchPages()
+	d.CPUs, d.Pages = r.Spec.DPDK.CPUs, r.switchPages()
 	if len(d.Pages) == 0 {
 		return nil, fmt.Errorf("cannot use DPDK: no NUMA node has 1 GiB of huge pages; reserve them in hugePages, "+
-			"and run roost host restart %s", b.NodeName)
+			"and run roost host restart %s", r.NodeName)
 	}
 	return d, nil
 }
 
 // switchPages returns the page size that DPDK chooses on each NUMA node, which is the largest. It is empty if no node
 // has enough pages.
-func (b *reconciler) switchPages() (sizes []int) {
+func (r *reconciler) switchPages() (sizes []int) {
 	const pattern = "sys/devices/system/node/node%v/hugepages/hugepages-%vkB/nr_hugepages"
-	files, _ := filepath.Glob(b.Path(fmt.Sprintf(pattern, "*", "*"))) // the pattern is well-formed
+	files, _ := filepath.Glob(r.Path(fmt.Sprintf(pattern, "*", "*"))) // the pattern is well-formed
 	for _, file := range files {
 		var node, size int
 		text, _ := os.ReadFile(file) // it then has no pages
 		count, _ := strconv.Atoi(strings.TrimSpace(string(text)))
-		_, err := fmt.Sscanf(strings.TrimPrefix(file, b.Path("sys")), strings.TrimPrefix(pattern, "sys"), &node, &size)
+		_, err := fmt.Sscanf(strings.TrimPrefix(file, r.Path("sys")), strings.TrimPrefix(pattern, "sys"), &node, &size)
 		if err == nil && count*size >= spec.SwitchMemory>>10 {
 			sizes = append(sizes, make([]int, max(node+1-len(sizes), 0))...)
 			sizes[node] = max(sizes[node], size)
@@ -160,17 +160,17 @@ func (s *deviceSet) dpdkPort(d spec.Device) (port string, options []string) {
 
 // dpdkLink returns why the switch has no link through a device; "" if it has one. The switch reports the error of a
 // port only in its database.
-func (h *Agent) dpdkLink(ctx context.Context, c *spec.Config, d spec.Device) string {
-	functions, _ := h.Functions(c, spec.ForSwitch) // it then has no port
+func (a *Agent) dpdkLink(ctx context.Context, c *spec.Config, d spec.Device) string {
+	functions, _ := a.Functions(c, spec.ForSwitch) // it then has no port
 	set := deviceSet{functions: functions, dpdk: &dpdk{}}
 	port, _ := set.dpdkPort(d)
-	if _, err := os.Stat(filepath.Join("/", h.Root, dpdkState)); err != nil {
+	if _, err := os.Stat(filepath.Join("/", a.Root, dpdkState)); err != nil {
 		return "needs DPDK, which starts with the next boot"
 	}
 	if port == "" {
 		return "is not bound"
 	}
-	out, err := h.Machine.Run(ctx, nil, "ovs-vsctl", "--timeout=20", "get", "Interface", port, "link_state", "error")
+	out, err := a.Machine.Run(ctx, nil, "ovs-vsctl", "--timeout=20", "get", "Interface", port, "link_state", "error")
 	switch state, cause, _ := strings.Cut(strings.TrimSpace(string(out)), "\n"); {
 	case err != nil:
 		return "is not a port of the switch"

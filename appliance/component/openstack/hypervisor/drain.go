@@ -82,8 +82,8 @@ func departures(
 }
 
 // survey returns the departures of this host's VMs, and all hypervisors.
-func (b *reconciler) survey(ctx context.Context, c *nova.Client) ([]departure, []nova.Node, error) {
-	servers, err := c.Servers(ctx, b.NodeName)
+func (r *reconciler) survey(ctx context.Context, c *nova.Client) ([]departure, []nova.Node, error) {
+	servers, err := c.Servers(ctx, r.NodeName)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -91,29 +91,29 @@ func (b *reconciler) survey(ctx context.Context, c *nova.Client) ([]departure, [
 	if err != nil {
 		return nil, nil, err
 	}
-	running, err := b.agent.guests()
-	return departures(b.NodeName, running, servers, nodes, b.exists("dev/kvm") && b.Spec.CPUModel == ""), nodes, err
+	running, err := r.agent.guests()
+	return departures(r.NodeName, running, servers, nodes, r.exists("dev/kvm") && r.Spec.CPUModel == ""), nodes, err
 }
 
 // Stop reports which virtual machines a restart of this host migrates, and which it stops.
-func (h *Agent) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact, err error) {
-	running, err := h.guests()
-	if h.movesDisks() {
+func (a *Agent) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact, err error) {
+	running, err := a.guests()
+	if a.movesDisks() {
 		out.Blockers = []string{"the disks of virtual machines are being copied to Ceph"}
 	}
 	if err != nil || len(running) == 0 {
-		h.recordOutage(false)
+		a.recordOutage(false)
 		return out, err
 	}
 	var moves, stops []string
-	if !h.CurrentPlacement().Cloud.HasCeph() {
+	if !a.CurrentPlacement().Cloud.HasCeph() {
 		for _, g := range running {
 			if g.pinned == hasDevice { // Ceph would not change that
 				g.name += " (" + g.pinned + ")"
 			}
 			stops = append(stops, g.name)
 		}
-	} else if moves, stops = h.predict(ctx, c, running, &out); len(moves) > 0 {
+	} else if moves, stops = a.predict(ctx, c, running, &out); len(moves) > 0 {
 		out.Moves = []string{"virtual machines " + nova.Listed(moves)}
 	}
 	if len(stops) > 0 {
@@ -129,16 +129,16 @@ func (h *Agent) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact
 
 // predict returns the VMs that would migrate, and those that would stop. It adds the reasons to wait: a VM that was
 // announced to migrate is never shut down without an operator.
-func (h *Agent) predict(
+func (a *Agent) predict(
 	ctx context.Context, c *spec.Config, running []guest, out *api.RestartImpact,
 ) (moves, stops []string) {
 	var list []departure
 	var nodes []nova.Node
-	b, client, err := h.logIn(ctx, c)
+	r, client, err := a.logIn(ctx, c)
 	if err == nil {
-		list, nodes, err = b.survey(ctx, client)
+		list, nodes, err = r.survey(ctx, client)
 	}
-	if outage := h.recordOutage(err != nil); err != nil {
+	if outage := a.recordOutage(err != nil); err != nil {
 		out.Wait = []string{"OpenStack's APIs do not respond, so VMs cannot migrate"}
 		// That wait counts from the request of the restart, so it may be over. Until the outage itself is that long,
 		// each VM that is not pinned still counts as one to migrate.
@@ -151,12 +151,12 @@ func (h *Agent) predict(
 			list = append(list, d)
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	for _, d := range list {
 		switch {
-		case h.drain == nil || h.drain.done || d.stays != "":
-		case h.drain.attempts[d.ID] >= maxAttempts:
+		case a.drain == nil || a.drain.done || d.stays != "":
+		case a.drain.attempts[d.ID] >= maxAttempts:
 			out.Blockers = append(out.Blockers, failedMigration(d.Server))
 		case len(out.Blockers) == 0:
 			out.Blockers = []string{"virtual machines have not migrated yet"}
@@ -169,7 +169,7 @@ func (h *Agent) predict(
 	}
 	for _, n := range nodes {
 		full := slices.ContainsFunc(list, func(d departure) bool { return d.stays == nova.NoRoom })
-		if full && n.Service.Host != h.Node && n.Service.Reason == cordonRestart {
+		if full && n.Service.Host != a.Node && n.Service.Reason == cordonRestart {
 			out.Wait = append(out.Wait, "VMs need the memory of "+n.Service.Host+", which is restarting")
 		}
 	}
@@ -177,37 +177,37 @@ func (h *Agent) predict(
 }
 
 // recordOutage records whether the APIs are down, and returns for how long they have been.
-func (h *Agent) recordOutage(down bool) time.Duration {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+func (a *Agent) recordOutage(down bool) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	if !down {
-		h.silentSince = time.Time{}
+		a.silentSince = time.Time{}
 		return 0
 	}
-	if h.silentSince.IsZero() {
-		h.silentSince = h.Now()
+	if a.silentSince.IsZero() {
+		a.silentSince = a.Now()
 	}
-	return h.Now().Sub(h.silentSince)
+	return a.Now().Sub(a.silentSince)
 }
 
 // Move migrates the next VM before a restart, and returns those that it is waiting for.
-func (h *Agent) Move(ctx context.Context, c *spec.Config) []string {
-	if !h.CurrentPlacement().Cloud.HasCeph() {
+func (a *Agent) Move(ctx context.Context, c *spec.Config) []string {
+	if !a.CurrentPlacement().Cloud.HasCeph() {
 		return nil
 	}
-	return h.migrate(ctx, c, cordonRestart)
+	return a.migrate(ctx, c, cordonRestart)
 }
 
 // Drain migrates the VMs that can move, unless force is set, and then has the steps shut the others down. It returns
 // those that remain.
-func (h *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
-	if !force && h.CurrentPlacement().Cloud != nil && !h.drained() && (h.runsCompute(ctx) || h.hasGuests()) {
-		if left = h.migrate(ctx, c, cordonLock); len(left) > 0 {
+func (a *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
+	if !force && a.CurrentPlacement().Cloud != nil && !a.drained() && (a.runsCompute(ctx) || a.hasGuests()) {
+		if left = a.migrate(ctx, c, cordonLock); len(left) > 0 {
 			return left, nil
 		}
 	}
-	h.update(func(d *drain) { d.done = true })
-	running, err := h.guests()
+	a.update(func(d *drain) { d.done = true })
+	running, err := a.guests()
 	for _, g := range running {
 		left = append(left, "virtual machine "+g.name+" is shutting down")
 	}
@@ -215,83 +215,83 @@ func (h *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []s
 }
 
 // Uncordon ends a drain. The steps then start everything, and enable the compute service.
-func (h *Agent) Uncordon(context.Context, *spec.Config) error {
-	stopped := h.drained()
-	h.mu.Lock()
-	h.drain, h.resuming = nil, true
-	h.mu.Unlock()
-	h.Throttle.Forget(stepScheduling)
-	h.Throttle.Forget(stepCordon)
-	if stopped && h.Restart != nil {
-		h.Restart()
+func (a *Agent) Uncordon(context.Context, *spec.Config) error {
+	stopped := a.drained()
+	a.mu.Lock()
+	a.drain, a.resuming = nil, true
+	a.mu.Unlock()
+	a.Throttle.Forget(stepScheduling)
+	a.Throttle.Forget(stepCordon)
+	if stopped && a.Restart != nil {
+		a.Restart()
 	}
 	return nil
 }
 
 // update changes the current drain, which it begins if there is none.
-func (h *Agent) update(change func(*drain)) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.drain == nil {
-		h.drain = &drain{attempts: map[string]int{}, started: map[string]time.Time{}}
+func (a *Agent) update(change func(*drain)) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.drain == nil {
+		a.drain = &drain{attempts: map[string]int{}, started: map[string]time.Time{}}
 	}
-	change(h.drain)
+	change(a.drain)
 }
 
 // drained reports whether the remaining VMs are to be shut down.
-func (h *Agent) drained() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.drain != nil && h.drain.done
+func (a *Agent) drained() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.drain != nil && a.drain.done
 }
 
-func (h *Agent) runsCompute(ctx context.Context) bool {
-	state, err := h.Machine.UnitState(ctx, unitCompute)
+func (a *Agent) runsCompute(ctx context.Context) bool {
+	state, err := a.Machine.UnitState(ctx, unitCompute)
 	return err != nil || state != "inactive" && state != "failed"
 }
 
 // migrate runs one round of a drain, and returns what it is waiting for.
-func (h *Agent) migrate(ctx context.Context, c *spec.Config, reason string) (left []string) {
-	h.rounds.Lock()
-	defer h.rounds.Unlock()
+func (a *Agent) migrate(ctx context.Context, c *spec.Config, reason string) (left []string) {
+	a.rounds.Lock()
+	defer a.rounds.Unlock()
 	var last drain
-	h.update(func(d *drain) { last = *d })
-	if h.Now().Sub(last.polled).Abs() < pollPause {
+	a.update(func(d *drain) { last = *d })
+	if a.Now().Sub(last.polled).Abs() < pollPause {
 		return last.left
 	}
-	left, err := h.round(ctx, c, reason)
+	left, err := a.round(ctx, c, reason)
 	// A gateway fails over only while the control plane runs, so a restart also waits for the end of its move.
-	if err != nil && (h.hasGuests() || last.reached) {
+	if err != nil && (a.hasGuests() || last.reached) {
 		left = []string{"waiting for OpenStack's APIs"}
 	}
-	h.update(func(d *drain) { d.polled, d.reached, d.left = h.Now(), d.reached || err == nil, left })
+	a.update(func(d *drain) { d.polled, d.reached, d.left = a.Now(), d.reached || err == nil, left })
 	return left
 }
 
 // round cordons this host, and requests the next live migration unless one is in progress.
-func (h *Agent) round(ctx context.Context, c *spec.Config, reason string) (left []string, err error) {
-	b, client, err := h.logIn(ctx, c)
+func (a *Agent) round(ctx context.Context, c *spec.Config, reason string) (left []string, err error) {
+	r, client, err := a.logIn(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.cordon(ctx, client, reason); err != nil {
+	if err := r.cordon(ctx, client, reason); err != nil {
 		return nil, err
 	}
-	list, _, err := b.survey(ctx, client)
+	list, _, err := r.survey(ctx, client)
 	busy := slices.ContainsFunc(list, func(d departure) bool { return d.Task == "migrating" })
 	for _, d := range list {
 		var attempts int
 		var started time.Time
-		h.update(func(state *drain) { attempts, started = state.attempts[d.ID], state.started[d.ID] })
+		a.update(func(state *drain) { attempts, started = state.attempts[d.ID], state.started[d.ID] })
 		switch {
 		case d.Task == "migrating":
 			left = append(left, fmt.Sprintf("virtual machine %s is migrating (%d %%)", d.Name, d.Progress))
 		case d.Task != "":
 			left = append(left, "virtual machine "+d.Name+" is busy: "+strings.ReplaceAll(d.Task, "_", " "))
 		case d.stays != "":
-		case attempts >= maxAttempts && (busy || h.Now().Sub(started).Abs() < failurePause):
+		case attempts >= maxAttempts && (busy || a.Now().Sub(started).Abs() < failurePause):
 			left = append(left, failedMigration(d.Server))
-		case busy || h.Now().Sub(started).Abs() < attemptPause:
+		case busy || a.Now().Sub(started).Abs() < attemptPause:
 			left = append(left, "virtual machine "+d.Name+" waits for its live migration")
 		default:
 			err = client.Act(ctx, d.Server, "os-migrateLive", nova.Object{"host": nil, "block_migration": false})
@@ -302,14 +302,14 @@ func (h *Agent) round(ctx context.Context, c *spec.Config, reason string) (left 
 			if err != nil {
 				return nil, err
 			}
-			h.update(func(state *drain) { state.attempts[d.ID], state.started[d.ID] = attempts+1, h.Now() })
+			a.update(func(state *drain) { state.attempts[d.ID], state.started[d.ID] = attempts+1, a.Now() })
 			left, busy = append(left, "virtual machine "+d.Name+" is migrating (0 %)"), true
 		}
 	}
 	if err != nil || len(left) > 0 {
 		return left, err
 	}
-	return finishingMigrations(ctx, client, b.NodeName)
+	return finishingMigrations(ctx, client, r.NodeName)
 }
 
 // finishingMigrations reports a live migration whose VM has left a host that has yet to release its resources. If
@@ -335,8 +335,8 @@ func failedMigration(s nova.Server) string {
 }
 
 // cordon disables this host's compute service for a reason, or enables it if that is empty.
-func (b *reconciler) cordon(ctx context.Context, c *nova.Client, reason string) error {
-	s, err := c.ComputeService(ctx, b.NodeName)
+func (r *reconciler) cordon(ctx context.Context, c *nova.Client, reason string) error {
+	s, err := c.ComputeService(ctx, r.NodeName)
 	switch {
 	case err != nil || s == nil:
 		return err
@@ -357,13 +357,13 @@ const (
 )
 
 // schedulingStep returns the step that lets nova schedule VMs here again after a drain or an evacuation.
-func (h *Agent) schedulingStep(b *reconciler, local bool) component.Step {
+func (a *Agent) schedulingStep(r *reconciler, local bool) component.Step {
 	check := func(ctx context.Context) error {
-		c, err := b.Connect(ctx)
+		c, err := r.Connect(ctx)
 		if err != nil {
 			return err
 		}
-		s, err := c.ComputeService(ctx, b.NodeName)
+		s, err := c.ComputeService(ctx, r.NodeName)
 		if err != nil || s == nil {
 			return cmp.Or(err, error(notRegistered("this host has not registered with nova yet")))
 		}
@@ -372,57 +372,57 @@ func (h *Agent) schedulingStep(b *reconciler, local bool) component.Step {
 				return notRegistered("nova has not accepted this host after its evacuation: " + err.Error())
 			}
 		}
-		h.rounds.Lock()
-		defer h.rounds.Unlock()
+		a.rounds.Lock()
+		defer a.rounds.Unlock()
 		reason := ""
 		switch {
-		case h.cordoned():
+		case a.cordoned():
 			return nil
 		case local:
 			reason = cordonDisks
-		case b.Cloud.KVM && h.missesKVM():
+		case r.Cloud.KVM && a.missesKVM():
 			reason = cordonKVM
 		}
-		if err = b.cordon(ctx, c, reason); err == nil {
-			h.setResumed()
+		if err = r.cordon(ctx, c, reason); err == nil {
+			a.setResumed()
 		}
 		return err
 	}
 	step := component.Step{Name: stepScheduling, Check: check}
-	if h.cordoned() {
+	if a.cordoned() {
 		step.Name = stepCordon // its result is cached under that name
 	}
-	return b.registered(step)
+	return r.registered(step)
 }
 
-func (h *Agent) cordoned() bool { return h.Cordoned != nil && h.Cordoned() }
+func (a *Agent) cordoned() bool { return a.Cordoned != nil && a.Cordoned() }
 
-func (h *Agent) setResumed() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.resuming = false
+func (a *Agent) setResumed() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.resuming = false
 }
 
 // Report adds this host's part in the cloud.
-func (h *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
-	if c == nil || c.OpenStack == nil || !h.RunsWorkloads || !h.HasPart(h.Name()) {
+func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
+	if c == nil || c.OpenStack == nil || !a.RunsWorkloads || !a.HasPart(a.Name()) {
 		return
 	}
 	out := cmp.Or(status.OpenStack, &api.OpenStackStatus{})
-	running, _ := h.guests() // Stop reports the error
+	running, _ := a.guests() // Stop reports the error
 	out.Hypervisor, out.Guests = true, len(running) > 0
 	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
 	out.ChecksPeers = true
-	out.KVM, out.LocalDisks = h.HasFile(kvmDevice), h.reportLocalDisks()
-	out.Load = h.load.Load()
-	wanted := h.Wanted(c)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	status.Cordoned = status.Cordoned || wanted && h.resuming
-	if h.cpuModels != nil {
-		out.CPUModels = h.cpuModels.usable
+	out.KVM, out.LocalDisks = a.HasFile(kvmDevice), a.reportLocalDisks()
+	out.Load = a.load.Load()
+	wanted := a.Wanted(c)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	status.Cordoned = status.Cordoned || wanted && a.resuming
+	if a.cpuModels != nil {
+		out.CPUModels = a.cpuModels.usable
 	}
-	if d := h.drain; d != nil && (d.reached || d.done) {
+	if d := a.drain; d != nil && (d.reached || d.done) {
 		out.Migrates = len(d.left) > 0 && !d.done
 	}
 	status.OpenStack = out

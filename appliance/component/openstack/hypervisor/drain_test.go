@@ -162,8 +162,8 @@ func TestResumesAfterUnlock(t *testing.T) {
 	n, h, c := drainedHost(t)
 	restarts := 0
 	h.Restart = func() { restarts++ }
-	b, _, _ := h.logIn(t.Context(), c)
-	steps := []component.Step{h.requestsStep(b), h.schedulingStep(b, false)}
+	r, _, _ := h.logIn(t.Context(), c)
+	steps := []component.Step{h.requestsStep(r), h.schedulingStep(r, false)}
 	cordoned := func() bool {
 		_ = applySteps(t.Context(), steps, "requests", stepScheduling) // the report has the result
 		var status api.ServiceStatus
@@ -193,9 +193,9 @@ func TestSchedulingKeepsTheAdminsDecision(t *testing.T) {
 	} {
 		n, h, c := drainedHost(t)
 		n.Service.Status, n.Service.Reason, n.Service.ForcedDown = "disabled", reason, true
-		b, _, err := h.logIn(t.Context(), c)
+		r, _, err := h.logIn(t.Context(), c)
 		if err == nil {
-			err = h.schedulingStep(b, false).Check(t.Context())
+			err = h.schedulingStep(r, false).Check(t.Context())
 		}
 		if err != nil || n.Service.Status != want || n.Service.ForcedDown {
 			t.Errorf("%s: %+v, %v", reason, n.Service, err)
@@ -207,8 +207,8 @@ func TestPortThatIsDown(t *testing.T) {
 	n, h, c := drainedHost(t)
 	openstacktest.WriteFile(t, h.Root, "sys/class/net/tapdown/flags", "0x1102\n")
 	openstacktest.WriteFile(t, h.Root, "sys/class/net/tapup/flags", "0x1103\n")
-	b, _ := h.newReconciler(c)
-	if err := b.ensureTapsUp(t.Context()); err != nil || fmt.Sprint(n.Ran) != "[ip link set dev tapdown up]" {
+	r, _ := h.newReconciler(c)
+	if err := r.ensureTapsUp(t.Context()); err != nil || fmt.Sprint(n.Ran) != "[ip link set dev tapdown up]" {
 		t.Errorf("it ran %v: %v", n.Ran, err)
 	}
 }
@@ -217,8 +217,8 @@ func TestPortWithoutDevice(t *testing.T) {
 	n, h, c := drainedHost(t)
 	openstacktest.WriteFile(t, h.Root, "sys/class/net/tapused/flags", "0x1103\n")
 	n.Ports = "1\ntapused\n\n2\ntapstale\n"
-	b, _ := h.newReconciler(c)
-	err := b.removeStalePorts(t.Context())
+	r, _ := h.newReconciler(c)
+	err := r.removeStalePorts(t.Context())
 	if err != nil || len(n.Ran) != 1 || !strings.HasSuffix(n.Ran[0], "get interface 2 name -- del-port tapstale") {
 		t.Errorf("it ran %v: %v", n.Ran, err)
 	}
@@ -242,9 +242,9 @@ func TestHookReplacesUserspacePorts(t *testing.T) {
 func TestCordonOutlastsReconnection(t *testing.T) {
 	n, h, c := drainedHost(t)
 	n.Service.Status, n.Service.Reason = "disabled", "AUTO: Failed to connect to libvirt: Failed to connect socket"
-	b, client, err := h.logIn(t.Context(), c)
+	r, client, err := h.logIn(t.Context(), c)
 	if err == nil {
-		err = b.cordon(t.Context(), client, cordonLock)
+		err = r.cordon(t.Context(), client, cordonLock)
 	}
 	if err != nil || n.Service.Reason != cordonLock {
 		t.Errorf("got %+v, %v", n.Service, err)

@@ -35,8 +35,8 @@ const (
 )
 
 // guests lists the running VMs, sorted by their display names.
-func (h *Agent) guests() (list []guest, err error) {
-	files, _ := filepath.Glob(filepath.Join("/", h.Root, guestsDir, "*.xml")) // the pattern is well-formed
+func (a *Agent) guests() (list []guest, err error) {
+	files, _ := filepath.Glob(filepath.Join("/", a.Root, guestsDir, "*.xml")) // the pattern is well-formed
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if os.IsNotExist(err) {
@@ -49,13 +49,13 @@ func (h *Agent) guests() (list []guest, err error) {
 			list = append(list, g)
 		}
 	}
-	slices.SortFunc(list, func(a, b guest) int { return cmp.Compare(a.name, b.name) })
+	slices.SortFunc(list, func(x, y guest) int { return cmp.Compare(x.name, y.name) })
 	return list, nil
 }
 
 // hasGuests reports whether VMs may be running.
-func (h *Agent) hasGuests() bool {
-	running, err := h.guests()
+func (a *Agent) hasGuests() bool {
+	running, err := a.guests()
 	return err != nil || len(running) > 0
 }
 

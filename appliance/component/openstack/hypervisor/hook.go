@@ -110,9 +110,9 @@ func askDaemon(ctx context.Context, socket, request string, wait time.Duration) 
 }
 
 // listenForHook opens the socket, in a directory that only root can enter.
-func (h *Agent) listenForHook() (net.Listener, error) {
-	path := filepath.Join("/", h.Root, hookSocket)
-	if err := errors.Join(os.MkdirAll(filepath.Join("/", h.Root, deployment.RunDir), 0o755),
+func (a *Agent) listenForHook() (net.Listener, error) {
+	path := filepath.Join("/", a.Root, hookSocket)
+	if err := errors.Join(os.MkdirAll(filepath.Join("/", a.Root, deployment.RunDir), 0o755),
 		os.MkdirAll(filepath.Dir(path), 0o700), os.RemoveAll(path)); err != nil {
 		return nil, fmt.Errorf("cannot listen for libvirt's hook: %w", err)
 	}
@@ -120,7 +120,7 @@ func (h *Agent) listenForHook() (net.Listener, error) {
 }
 
 // serveHook responds to the hook until ctx ends.
-func (h *Agent) serveHook(ctx context.Context, listener net.Listener) {
+func (a *Agent) serveHook(ctx context.Context, listener net.Listener) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	context.AfterFunc(ctx, func() { listener.Close() })
@@ -136,7 +136,7 @@ func (h *Agent) serveHook(ctx context.Context, listener net.Listener) {
 			request, err := io.ReadAll(io.LimitReader(conn, 16<<20))
 			var files map[string][]byte
 			if operation, domain, _ := strings.Cut(string(request), "\n"); err == nil {
-				files, err = h.hook(ctx, operation, domain)
+				files, err = a.hook(ctx, operation, domain)
 			}
 			encoded, _ := json.Marshal(files) // only bytes
 			response := "OK" + string(encoded)
@@ -149,33 +149,33 @@ func (h *Agent) serveHook(ctx context.Context, listener net.Listener) {
 }
 
 // hook decides on an operation, and returns the files of nvram.go that must replace the local ones.
-func (h *Agent) hook(ctx context.Context, operation, domain string) (files map[string][]byte, err error) {
+func (a *Agent) hook(ctx context.Context, operation, domain string) (files map[string][]byte, err error) {
 	d, err := parseDefinition(domain)
 	if err != nil {
 		return nil, err
 	}
 	if operation == "release" {
-		if err := h.copyLastNVRAM(ctx, d); err != nil { // libvirt ignores the result
+		if err := a.copyLastNVRAM(ctx, d); err != nil { // libvirt ignores the result
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
-			_ = h.event(ctx, api.Warning, "UEFI variables or TPM not copied", err.Error())
+			_ = a.event(ctx, api.Warning, "UEFI variables or TPM not copied", err.Error())
 		}
 		return nil, nil
 	}
-	incoming := h.noteArrival(d.ID, operation == "migrate")
+	incoming := a.noteArrival(d.ID, operation == "migrate")
 	if operation == "migrate" {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, startWait)
 	defer cancel()
 	prepare := func() (err error) {
-		if err = h.take(ctx, d, incoming); err != nil || incoming { // a migration includes the files
+		if err = a.take(ctx, d, incoming); err != nil || incoming { // a migration includes the files
 			return err
 		}
-		if files, err = h.loadNVRAM(ctx, d); err != nil {
+		if files, err = a.loadNVRAM(ctx, d); err != nil {
 			return err
 		}
-		return h.reconnectTaps(ctx, d)
+		return a.reconnectTaps(ctx, d)
 	}
 	err = prepare()
 	for err != nil && sleep.For(ctx, time.Second) {
@@ -187,48 +187,48 @@ func (h *Agent) hook(ctx context.Context, operation, domain string) (files map[s
 }
 
 // noteArrival records whether the next start of a VM is an incoming migration, and returns what was recorded before.
-func (h *Agent) noteArrival(id string, arriving bool) (before bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	since, found := h.vms.arriving[id]
-	if delete(h.vms.arriving, id); arriving {
-		if h.vms.arriving == nil {
-			h.vms.arriving = map[string]time.Time{}
+func (a *Agent) noteArrival(id string, arriving bool) (before bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	since, found := a.vms.arriving[id]
+	if delete(a.vms.arriving, id); arriving {
+		if a.vms.arriving == nil {
+			a.vms.arriving = map[string]time.Time{}
 		}
-		h.vms.arriving[id] = h.Now()
+		a.vms.arriving[id] = a.Now()
 	}
-	return found && h.Now().Sub(since).Abs() < arrivalExpiry
+	return found && a.Now().Sub(since).Abs() < arrivalExpiry
 }
 
 // isShared reports whether another host could run a VM from the same disks.
-func (h *Agent) isShared(d *definition) bool {
-	return len(d.images()) > 0 && h.CurrentPlacement().Cloud.HasCeph()
+func (a *Agent) isShared(d *definition) bool {
+	return len(d.images()) > 0 && a.CurrentPlacement().Cloud.HasCeph()
 }
 
 // take makes this host a holder of a VM, or returns why the VM must not start now.
-func (h *Agent) take(ctx context.Context, d *definition, incoming bool) error {
-	if h.isShared(d) && !incoming {
-		if err := h.isClosedElsewhere(ctx, d); err != nil {
+func (a *Agent) take(ctx context.Context, d *definition, incoming bool) error {
+	if a.isShared(d) && !incoming {
+		if err := a.isClosedElsewhere(ctx, d); err != nil {
 			return err
 		}
 	}
-	h.vms.claiming.Lock()
-	defer h.vms.claiming.Unlock()
-	if h.isShared(d) {
-		if _, err := h.sendClaim(ctx, api.Claim{Start: d.ID, Incoming: incoming}); err != nil {
+	a.vms.claiming.Lock()
+	defer a.vms.claiming.Unlock()
+	if a.isShared(d) {
+		if _, err := a.sendClaim(ctx, api.Claim{Start: d.ID, Incoming: incoming}); err != nil {
 			return err
 		}
 	}
-	return component.File{Path: startingDir + "/" + filepath.Base(d.Name), Mode: 0o600, Text: d.ID}.Write(h.Root)
+	return component.File{Path: startingDir + "/" + filepath.Base(d.Name), Mode: 0o600, Text: d.ID}.Write(a.Root)
 }
 
 // isClosedElsewhere returns nil if no other host has a disk of a VM open. That finds the VMs of which the site has no
 // record, as after a restore of the site. A crashed QEMU of this host stays listed a while.
-func (h *Agent) isClosedElsewhere(ctx context.Context, d *definition) error {
-	b := &deployment.Reconciler{Part: &h.Part, User: "nova"}
+func (a *Agent) isClosedElsewhere(ctx context.Context, d *definition) error {
+	r := &deployment.Reconciler{Part: &a.Part, User: "nova"}
 	for _, image := range d.images() {
 		var status struct{ Watchers []struct{ Address string } }
-		out, err := b.RBD(ctx, "status", image)
+		out, err := r.RBD(ctx, "status", image)
 		if err == nil {
 			err = json.Unmarshal(out, &status)
 		}
@@ -238,7 +238,7 @@ func (h *Agent) isClosedElsewhere(ctx context.Context, d *definition) error {
 		for _, w := range status.Watchers {
 			endpoint, _, _ := strings.Cut(w.Address, "/")
 			client, _ := netip.ParseAddrPort(endpoint) // one that is invalid counts as another host's
-			if !slices.Contains(h.Machine.Addresses(), client.Addr().String()) {
+			if !slices.Contains(a.Machine.Addresses(), client.Addr().String()) {
 				return fmt.Errorf("%w, from %s; roost alarm list shows VMs on the wrong host", deployment.ErrDiskOpen,
 					w.Address)
 			}
@@ -248,29 +248,29 @@ func (h *Agent) isClosedElsewhere(ctx context.Context, d *definition) error {
 }
 
 // reportVMs sends the VMs that this host holds, and returns the stopped ones that the site confirms as its own.
-func (h *Agent) reportVMs(ctx context.Context) (own []string, err error) {
-	h.vms.claiming.Lock()
-	defer h.vms.claiming.Unlock()
-	return h.sendClaim(ctx, api.Claim{})
+func (a *Agent) reportVMs(ctx context.Context) (own []string, err error) {
+	a.vms.claiming.Lock()
+	defer a.vms.claiming.Unlock()
+	return a.sendClaim(ctx, api.Claim{})
 }
 
 // sendClaim completes a claim and sends it. The caller holds the mutex claiming.
-func (h *Agent) sendClaim(ctx context.Context, c api.Claim) (own []string, err error) {
+func (a *Agent) sendClaim(ctx context.Context, c api.Claim) (own []string, err error) {
 	var now unix.Timespec // unlike a counter, it continues after a restart of the daemon
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &now); err != nil {
 		return nil, fmt.Errorf("cannot read the clock: %w", err)
 	}
-	h.vms.serial = max(h.vms.serial+1, now.Nano()/1000)
-	restored, _ := h.Keys.Read(restoredFile) // it is missing until the first restore
-	c.BootID, c.Serial, c.Restored, c.Resume = h.BootID, h.vms.serial, string(restored), h.roster().resumable()
-	if c.Held, err = h.held(); err != nil {
+	a.vms.serial = max(a.vms.serial+1, now.Nano()/1000)
+	restored, _ := a.Keys.Read(restoredFile) // it is missing until the first restore
+	c.BootID, c.Serial, c.Restored, c.Resume = a.BootID, a.vms.serial, string(restored), a.roster().resumable()
+	if c.Held, err = a.held(); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 	defer cancel()
-	switch result, err := h.Claim(ctx, c); {
+	switch result, err := a.Claim(ctx, c); {
 	case err != nil:
-		return nil, fmt.Errorf("the site has not confirmed the VMs of %s; see roost site status: %w", h.Node, err)
+		return nil, fmt.Errorf("the site has not confirmed the VMs of %s; see roost site status: %w", a.Node, err)
 	case result.Refusal != "":
 		return nil, result.RefusalCode.Wrap(errors.New(result.Refusal))
 	default:
@@ -279,8 +279,8 @@ func (h *Agent) sendClaim(ctx context.Context, c api.Claim) (own []string, err e
 }
 
 // held returns the IDs of the VMs that are starting or running. It reads them in that order, so that it misses none.
-func (h *Agent) held() (ids []string, err error) {
-	files, _ := filepath.Glob(filepath.Join("/", h.Root, startingDir, "*")) // the pattern is well-formed
+func (a *Agent) held() (ids []string, err error) {
+	files, _ := filepath.Glob(filepath.Join("/", a.Root, startingDir, "*")) // the pattern is well-formed
 	for _, file := range files {
 		id, readErr := os.ReadFile(file)
 		info, statErr := os.Stat(file)
@@ -292,7 +292,7 @@ func (h *Agent) held() (ids []string, err error) {
 			ids = append(ids, string(id))
 		}
 	}
-	running, err := h.guests()
+	running, err := a.guests()
 	for _, g := range running {
 		ids = append(ids, g.id)
 	}

@@ -21,20 +21,20 @@ const libvirtWait = 15 * time.Minute
 
 // libvirtStep returns the step that starts libvirtd, and restarts it once no VM is busy. It succeeds during that wait,
 // because the later steps must keep running.
-func (h *Agent) libvirtStep(b *reconciler) component.Step {
-	step := b.Start(unitLibvirt)
+func (a *Agent) libvirtStep(r *reconciler) component.Step {
+	step := r.Start(unitLibvirt)
 	runs, start := step.Check, step.Apply
 	step.Apply = func(ctx context.Context) error {
-		defer b.Throttle.Reset() // nova disables the compute service, and the step "scheduling" enables it
-		h.libvirtStarted.Store(true)
+		defer r.Throttle.Reset() // nova disables the compute service, and the step "scheduling" enables it
+		a.libvirtStarted.Store(true)
 		return start(ctx)
 	}
 	step.Check = func(ctx context.Context) error {
 		err := runs(ctx)
 		if err == nil {
-			h.libvirtDeadline.Store(nil)
+			a.libvirtDeadline.Store(nil)
 		}
-		if errors.Is(err, component.ErrOutdated) && h.delaysLibvirt(ctx, b) {
+		if errors.Is(err, component.ErrOutdated) && a.delaysLibvirt(ctx, r) {
 			return nil
 		}
 		return err
@@ -43,25 +43,25 @@ func (h *Agent) libvirtStep(b *reconciler) component.Step {
 }
 
 // delaysLibvirt reports whether a restart of libvirtd must wait. It logs the beginning of a wait.
-func (h *Agent) delaysLibvirt(ctx context.Context, b *reconciler) bool {
-	deadline := h.libvirtDeadline.Load()
-	if deadline != nil && h.Now().After(*deadline) || !h.hasBusyGuests() && !h.hasNovaTasks(ctx, b) {
+func (a *Agent) delaysLibvirt(ctx context.Context, r *reconciler) bool {
+	deadline := a.libvirtDeadline.Load()
+	if deadline != nil && a.Now().After(*deadline) || !a.hasBusyGuests() && !a.hasNovaTasks(ctx, r) {
 		return false
 	}
 	if deadline == nil {
-		h.libvirtDeadline.Store(new(h.Now().Add(libvirtWait)))
+		a.libvirtDeadline.Store(new(a.Now().Add(libvirtWait)))
 		ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 		defer cancel()
-		_ = h.event(ctx, api.Warning, "Restart of libvirt delayed", fmt.Sprintf("libvirt keeps its former settings "+
+		_ = a.event(ctx, api.Warning, "Restart of libvirt delayed", fmt.Sprintf("libvirt keeps its former settings "+
 			"and hypervisors while VMs start, migrate or change, for up to %.0f minutes", libvirtWait.Minutes()))
 	}
 	return true
 }
 
 // hasBusyGuests reports whether libvirt is known to be starting or migrating a VM.
-func (h *Agent) hasBusyGuests() bool {
-	held, heldErr := h.held()
-	running, err := h.guests()
+func (a *Agent) hasBusyGuests() bool {
+	held, heldErr := a.held()
+	running, err := a.guests()
 	if heldErr != nil || err != nil {
 		return false
 	}
@@ -73,36 +73,36 @@ func (h *Agent) hasBusyGuests() bool {
 
 // hasNovaTasks reports whether nova is known to be changing a VM of this host. libvirt shows only a part of a start:
 // nova defines the domain before it, and afterwards resumes the VM when its ports are up.
-func (h *Agent) hasNovaTasks(ctx context.Context, b *reconciler) bool {
-	if !h.isActive(ctx, unitCompute) {
+func (a *Agent) hasNovaTasks(ctx context.Context, r *reconciler) bool {
+	if !a.isActive(ctx, unitCompute) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 	defer cancel()
-	c, err := b.Connect(ctx)
+	c, err := r.Connect(ctx)
 	if err != nil {
 		return false
 	}
-	servers, _ := c.Servers(ctx, b.NodeName) // without its API, nova gets no new tasks
+	servers, _ := c.Servers(ctx, r.NodeName) // without its API, nova gets no new tasks
 	return slices.ContainsFunc(servers, func(s nova.Server) bool { return s.Task != "" && s.Task != "image_uploading" })
 }
 
 // reconnectStep returns the step that makes nova-compute connect to a restarted libvirtd. It misses the events of VMs
 // until its next call of libvirt, so the step requests the diagnostics of one VM. If that fails, a periodic task makes
 // such a call within a minute.
-func (h *Agent) reconnectStep(b *reconciler) component.Step {
+func (a *Agent) reconnectStep(r *reconciler) component.Step {
 	return component.Step{Name: "events of VMs", Check: func(ctx context.Context) error {
-		if !h.libvirtStarted.Swap(false) || !h.isActive(ctx, unitCompute) {
+		if !a.libvirtStarted.Swap(false) || !a.isActive(ctx, unitCompute) {
 			return nil
 		}
-		running, _ := h.guests()
+		running, _ := a.guests()
 		i := slices.IndexFunc(running, func(g guest) bool { return !g.paused }) // nova refuses the others
 		if i < 0 {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 		defer cancel()
-		if c, err := b.Connect(ctx); err == nil {
+		if c, err := r.Connect(ctx); err == nil {
 			_ = c.Do(ctx, http.MethodGet, "servers/"+running[i].id+"/diagnostics", nil, nil)
 		}
 		return nil

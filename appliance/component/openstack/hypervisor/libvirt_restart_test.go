@@ -36,19 +36,19 @@ func staleHypervisor(t *testing.T, state string, guest component.File) (*novates
 	n, h := novatest.New(), &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
 	n.Attach(t, &h.Part, "a")
 	n.Servers = []nova.Server{novatest.VM("web", 1)}
-	b, _, err := h.logIn(t.Context(), openstacktest.Controller().Config)
+	r, _, err := h.logIn(t.Context(), openstacktest.Controller().Config)
 	if err != nil {
 		t.Fatal(err)
 	}
 	h.Machine = staleUnits{n, state}
 	p := someHypervisor()
-	b.Deploy(p)
+	r.Deploy(p)
 	for _, f := range append(p.Files(), guest) {
 		if err := f.Write(h.Root); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return n, h, b
+	return n, h, r
 }
 
 // TestLibvirtRestartWaits restarts an outdated libvirtd beside running VMs. It waits for one that starts or migrates,
@@ -70,17 +70,17 @@ func TestLibvirtRestartWaits(t *testing.T) {
 		"awaiting its ports": {"active", "spawning", domainWithJob("none"), true},
 		"libvirtd is down":   {"failed", "", domainWithJob(jobOutgoing), false},
 	} {
-		n, h, b := staleHypervisor(t, test.state, test.guest)
+		n, h, r := staleHypervisor(t, test.state, test.guest)
 		n.Servers[0].Task = test.task
 		events := 0
 		h.Notify = func(context.Context, api.Notice) error { events++; return nil }
 		for range 2 {
-			if err := h.libvirtStep(b).Check(t.Context()); (err == nil) != test.waits || (events == 1) != test.waits {
+			if err := h.libvirtStep(r).Check(t.Context()); (err == nil) != test.waits || (events == 1) != test.waits {
 				t.Errorf("%s: got %v and %d events", name, err, events)
 			}
 			n.Now = n.Now.Add(libvirtWait * 2 / 3)
 		}
-		if h.libvirtStep(b).Check(t.Context()) == nil {
+		if h.libvirtStep(r).Check(t.Context()) == nil {
 			t.Errorf("%s: it waits beyond the deadline", name)
 		}
 	}
@@ -88,9 +88,9 @@ func TestLibvirtRestartWaits(t *testing.T) {
 
 // TestNovaReconnects makes nova call libvirt once after each restart.
 func TestNovaReconnects(t *testing.T) {
-	n, h, b := staleHypervisor(t, "active", domainWithJob("none"))
-	reconnect := h.reconnectStep(b).Check
-	for _, do := range []func(context.Context) error{reconnect, h.libvirtStep(b).Apply, reconnect, reconnect} {
+	n, h, r := staleHypervisor(t, "active", domainWithJob("none"))
+	reconnect := h.reconnectStep(r).Check
+	for _, do := range []func(context.Context) error{reconnect, h.libvirtStep(r).Apply, reconnect, reconnect} {
 		if err := do(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -237,7 +237,7 @@ func backupRequest(d *definition, files []fs.FileInfo, socket string) (request s
 		`</disks></domainbackup>`, exports
 }
 
-func (h *Agent) scratchDir() string { return filepath.Join("/", h.Root, filepath.Dir(backupPrefix)) }
+func (a *Agent) scratchDir() string { return filepath.Join("/", a.Root, filepath.Dir(backupPrefix)) }
 
 // watchScratch ends libvirt's job with the returned context. That also ends before the scratch files fill the disk,
 // which would stop the guest's writes.

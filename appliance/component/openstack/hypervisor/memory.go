@@ -14,39 +14,39 @@ import (
 )
 
 // withOverhead adds the overhead to the MiB that this host reserves for the platform and for pods.
-func (h *Agent) withOverhead(c *spec.Config, reserved int) (int, error) {
-	total, err := h.Machine.Memory()
-	return reserved + openstack.MemoryOverhead(c, h.CurrentPlacement(), int(total>>20)-reserved,
-		h.mayRunControlPlane()), err
+func (a *Agent) withOverhead(c *spec.Config, reserved int) (int, error) {
+	total, err := a.Machine.Memory()
+	return reserved + openstack.MemoryOverhead(c, a.CurrentPlacement(), int(total>>20)-reserved,
+		a.mayRunControlPlane()), err
 }
 
-func (h *Agent) mayRunControlPlane() bool {
-	return h.RunsControlPlane && h.HasPart(deployment.ControllerPart)
+func (a *Agent) mayRunControlPlane() bool {
+	return a.RunsControlPlane && a.HasPart(deployment.ControllerPart)
 }
 
 // findOvercommitted detects VMs that have taken the memory of the overhead, whether or not that is withheld.
-func (h *Agent) findOvercommitted(ctx context.Context, c *spec.Config, f *component.Faults) error {
-	if !h.hasGuests() {
+func (a *Agent) findOvercommitted(ctx context.Context, c *spec.Config, f *component.Faults) error {
+	if !a.hasGuests() {
 		return nil
 	}
-	b, client, err := h.logIn(ctx, c)
+	r, client, err := a.logIn(ctx, c)
 	if err != nil {
 		return err
 	}
-	reserved, _, err := b.allocate(c)
+	reserved, _, err := r.allocate(c)
 	if err != nil {
 		return err
 	}
-	total, err := h.Machine.Memory()
+	total, err := a.Machine.Memory()
 	if err != nil {
 		return err
 	}
-	servers, err := client.Servers(ctx, h.Node)
+	servers, err := client.Servers(ctx, a.Node)
 	used, share := 0, int(total>>20)-reserved
 	for _, s := range slices.DeleteFunc(servers, func(s nova.Server) bool { return s.State == "stopped" }) {
 		used += s.Flavor.RAM
 	}
-	if safe := share - c.OpenStack.Overhead(share, h.mayRunControlPlane()); used > safe {
+	if safe := share - c.OpenStack.Overhead(share, a.mayRunControlPlane()); used > safe {
 		f.Add("hypervisor-overcommitted", f.Host, nil,
 			fmt.Sprintf("the VMs of %s have %d MiB of memory, and it has room for %d MiB", f.Node, used, safe))
 	}
@@ -54,21 +54,21 @@ func (h *Agent) findOvercommitted(ctx context.Context, c *spec.Config, f *compon
 }
 
 // measureLoad records the VMs of this host while a reserve of memory waits for room. It raises no alarm.
-func (h *Agent) measureLoad(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
+func (a *Agent) measureLoad(ctx context.Context, c *spec.Config, _ *component.Faults) (err error) {
 	var load *api.HypervisorLoad
-	if p := h.CurrentPlacement(); !p.AutoOSDMemory || !p.AutoMemoryOverhead {
-		load, err = h.readLoad(ctx, c)
+	if p := a.CurrentPlacement(); !p.AutoOSDMemory || !p.AutoMemoryOverhead {
+		load, err = a.readLoad(ctx, c)
 	}
-	h.load.Store(load)
+	a.load.Store(load)
 	return err
 }
 
-func (h *Agent) readLoad(ctx context.Context, c *spec.Config) (*api.HypervisorLoad, error) {
-	_, client, err := h.logIn(ctx, c)
+func (a *Agent) readLoad(ctx context.Context, c *spec.Config) (*api.HypervisorLoad, error) {
+	_, client, err := a.logIn(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	servers, err := client.Servers(ctx, h.Node)
+	servers, err := client.Servers(ctx, a.Node)
 	if err != nil {
 		return nil, err
 	}

@@ -61,96 +61,96 @@ func (f firmware) nvram() (list []nvram) {
 }
 
 // copyNVRAM copies the files of the running VMs that have changed.
-func (h *Agent) copyNVRAM(ctx context.Context, _ *spec.Config) error {
-	running, err := h.guests()
+func (a *Agent) copyNVRAM(ctx context.Context, _ *spec.Config) error {
+	running, err := a.guests()
 	if err != nil {
 		return err
 	}
-	shared := h.CurrentPlacement().Cloud.HasCeph()
+	shared := a.CurrentPlacement().Cloud.HasCeph()
 	for _, g := range running {
 		var failure error
 		for _, n := range g.firmware.nvram() {
 			if shared && g.pinned != hasLocalDisk {
-				failure = errors.Join(failure, h.copyRunningNVRAM(ctx, g, n))
+				failure = errors.Join(failure, a.copyRunningNVRAM(ctx, g, n))
 			}
 		}
 		if failure == nil && !g.paused && g.job == "" { // otherwise another host could not find the new copies
-			failure = h.removeRestoredNVRAM(ctx, g)
+			failure = a.removeRestoredNVRAM(ctx, g)
 		}
 		err = errors.Join(err, failure)
 	}
 	if !shared {
 		return err
 	}
-	return errors.Join(err, h.copyStoppedNVRAM(ctx))
+	return errors.Join(err, a.copyStoppedNVRAM(ctx))
 }
 
 // copyStoppedNVRAM makes the first copies for VMs that have not run since they could move to other hosts. It does that
 // once, and again when the host's disks have moved to Ceph.
-func (h *Agent) copyStoppedNVRAM(ctx context.Context) error {
-	h.vms.copying.Lock()
-	defer h.vms.copying.Unlock()
-	converted := h.isConverted()
-	if last := h.vms.copiedStopped; last != nil && *last == converted {
+func (a *Agent) copyStoppedNVRAM(ctx context.Context) error {
+	a.vms.copying.Lock()
+	defer a.vms.copying.Unlock()
+	converted := a.isConverted()
+	if last := a.vms.copiedStopped; last != nil && *last == converted {
 		return nil
 	}
 	listImages := sync.OnceValues(func() ([]string, error) {
-		return (&deployment.Reconciler{Part: &h.Part, User: "nova"}).CephImages(ctx)
+		return (&deployment.Reconciler{Part: &a.Part, User: "nova"}).CephImages(ctx)
 	})
-	files, _ := filepath.Glob(filepath.Join("/", h.Root, definitionsDir, "*.xml")) // the pattern is well-formed
+	files, _ := filepath.Glob(filepath.Join("/", a.Root, definitionsDir, "*.xml")) // the pattern is well-formed
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // the VM may just have been deleted
 		d, err := parseDefinition(string(text))
-		if err != nil || h.runs(d.ID) || !converted && !h.isShared(d) {
+		if err != nil || a.runs(d.ID) || !converted && !a.isShared(d) {
 			continue
 		}
 		for _, n := range d.nvram() {
 			images, err := listImages()
-			if err == nil && h.HasFile(n.file) && !slices.Contains(images, n.image) &&
+			if err == nil && a.HasFile(n.file) && !slices.Contains(images, n.image) &&
 				!slices.Contains(images, n.image+nextSuffix) {
-				_, err = h.saveNVRAM(ctx, d.ID, n, time.Time{})
+				_, err = a.saveNVRAM(ctx, d.ID, n, time.Time{})
 			}
 			if err != nil {
 				return err
 			}
 		}
 	}
-	h.vms.copiedStopped = &converted
+	a.vms.copiedStopped = &converted
 	return nil
 }
 
-func (h *Agent) copyRunningNVRAM(ctx context.Context, g guest, n nvram) (err error) {
-	h.vms.copying.Lock()
-	defer h.vms.copying.Unlock()
-	last, known := h.vms.copied[n.image]
+func (a *Agent) copyRunningNVRAM(ctx context.Context, g guest, n nvram) (err error) {
+	a.vms.copying.Lock()
+	defer a.vms.copying.Unlock()
+	last, known := a.vms.copied[n.image]
 	switch {
 	case g.job == jobOutgoing: // the target takes over
-		delete(h.vms.copied, n.image)
+		delete(a.vms.copied, n.image)
 		return nil
 	case known:
-	case g.paused || !h.runs(g.id): // after a migration, QEMU writes the file only when the guest continues
+	case g.paused || !a.runs(g.id): // after a migration, QEMU writes the file only when the guest continues
 		return nil
-	case h.vms.copied == nil:
-		h.vms.copied = map[string]time.Time{}
+	case a.vms.copied == nil:
+		a.vms.copied = map[string]time.Time{}
 	}
-	h.vms.copied[n.image], err = h.saveNVRAM(ctx, g.id, n, last)
+	a.vms.copied[n.image], err = a.saveNVRAM(ctx, g.id, n, last)
 	return err
 }
 
 // copyLastNVRAM copies the last changes of a VM that has stopped. One that has not run here may have outdated files.
-func (h *Agent) copyLastNVRAM(ctx context.Context, d *definition) (err error) {
+func (a *Agent) copyLastNVRAM(ctx context.Context, d *definition) (err error) {
 	if len(d.nvram()) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, lastTimeout) // including the wait, because the VM may then start elsewhere
 	defer cancel()
-	h.vms.copying.Lock()
-	defer h.vms.copying.Unlock()
+	a.vms.copying.Lock()
+	defer a.vms.copying.Unlock()
 	for _, n := range d.nvram() {
-		if last, known := h.vms.copied[n.image]; known {
-			_, failed := h.saveNVRAM(ctx, d.ID, n, last)
+		if last, known := a.vms.copied[n.image]; known {
+			_, failed := a.saveNVRAM(ctx, d.ID, n, last)
 			err = errors.Join(err, failed)
-			delete(h.vms.copied, n.image)
+			delete(a.vms.copied, n.image)
 		}
 	}
 	return err
@@ -158,8 +158,8 @@ func (h *Agent) copyLastNVRAM(ctx context.Context, d *definition) (err error) {
 
 // saveNVRAM replaces the copy of a VM's file, unless its modification time is last, and returns the time that is
 // copied now. The caller holds the mutex copying.
-func (h *Agent) saveNVRAM(ctx context.Context, id string, n nvram, last time.Time) (time.Time, error) {
-	path := filepath.Join("/", h.Root, n.file)
+func (a *Agent) saveNVRAM(ctx context.Context, id string, n nvram, last time.Time) (time.Time, error) {
+	path := filepath.Join("/", a.Root, n.file)
 	info, err := os.Stat(path)
 	if err == nil && info.ModTime().Equal(last) {
 		return last, nil
@@ -170,7 +170,7 @@ func (h *Agent) saveNVRAM(ctx context.Context, id string, n nvram, last time.Tim
 	}
 	var packed bytes.Buffer
 	w := gzip.NewWriter(&packed)
-	w.Name = h.Node
+	w.Name = a.Node
 	_, err = w.Write(content)
 	if err := errors.Join(err, w.Close()); err != nil {
 		return last, fmt.Errorf("cannot compress the %s of VM %s: %w", n.what, id, err)
@@ -178,10 +178,10 @@ func (h *Agent) saveNVRAM(ctx context.Context, id string, n nvram, last time.Tim
 	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
 	defer cancel()
 	// An image to remove may be missing. If it remains, the next command fails.
-	_, _ = h.runRBD(ctx, nil, "rm", "--no-progress", n.image+nextSuffix)
-	if _, err = h.runRBD(ctx, packed.Bytes(), "import", "--no-progress", "-", n.image+nextSuffix); err == nil {
-		_, _ = h.runRBD(ctx, nil, "rm", "--no-progress", n.image)
-		_, err = h.runRBD(ctx, nil, "rename", n.image+nextSuffix, "cinder/"+n.image)
+	_, _ = a.runRBD(ctx, nil, "rm", "--no-progress", n.image+nextSuffix)
+	if _, err = a.runRBD(ctx, packed.Bytes(), "import", "--no-progress", "-", n.image+nextSuffix); err == nil {
+		_, _ = a.runRBD(ctx, nil, "rm", "--no-progress", n.image)
+		_, err = a.runRBD(ctx, nil, "rename", n.image+nextSuffix, "cinder/"+n.image)
 	}
 	if err != nil {
 		return last, fmt.Errorf("cannot copy the %s of VM %s to Ceph: %w", n.what, id, err)
@@ -190,26 +190,26 @@ func (h *Agent) saveNVRAM(ctx context.Context, id string, n nvram, last time.Tim
 }
 
 // loadNVRAM returns the contents with which a VM must start, by file. It omits the files that are right already.
-func (h *Agent) loadNVRAM(ctx context.Context, d *definition) (map[string][]byte, error) {
+func (a *Agent) loadNVRAM(ctx context.Context, d *definition) (map[string][]byte, error) {
 	if len(d.nvram()) == 0 {
 		return nil, nil
 	}
 	files := map[string][]byte{}
-	if h.isShared(d) {
-		if err := h.loadCopies(ctx, d, files); err != nil {
+	if a.isShared(d) {
+		if err := a.loadCopies(ctx, d, files); err != nil {
 			return nil, err
 		}
 	}
-	return files, h.loadRestoredNVRAM(ctx, d, files)
+	return files, a.loadRestoredNVRAM(ctx, d, files)
 }
 
-func (h *Agent) loadCopies(ctx context.Context, d *definition, files map[string][]byte) error {
-	images, err := (&deployment.Reconciler{Part: &h.Part, User: "nova"}).CephImages(ctx)
+func (a *Agent) loadCopies(ctx context.Context, d *definition, files map[string][]byte) error {
+	images, err := (&deployment.Reconciler{Part: &a.Part, User: "nova"}).CephImages(ctx)
 	if err != nil {
 		return err
 	}
 	for _, n := range d.nvram() {
-		content, err := h.loadCopy(ctx, n, images)
+		content, err := a.loadCopy(ctx, n, images)
 		if err != nil {
 			return fmt.Errorf("cannot read its %s from Ceph: %w", n.what, err)
 		}
@@ -221,7 +221,7 @@ func (h *Agent) loadCopies(ctx context.Context, d *definition, files map[string]
 }
 
 // loadCopy returns the newest complete copy among the images, unless the local file is at least as new.
-func (h *Agent) loadCopy(ctx context.Context, n nvram, images []string) ([]byte, error) {
+func (a *Agent) loadCopy(ctx context.Context, n nvram, images []string) ([]byte, error) {
 	var copies []string
 	if slices.Contains(images, n.image+nextSuffix) {
 		copies = []string{n.image + nextSuffix, n.image} // it may have been renamed since
@@ -229,7 +229,7 @@ func (h *Agent) loadCopy(ctx context.Context, n nvram, images []string) ([]byte,
 		copies = []string{n.image}
 	}
 	for _, image := range copies {
-		packed, err := h.runRBD(ctx, nil, "export", "--no-progress", image, "-")
+		packed, err := a.runRBD(ctx, nil, "export", "--no-progress", image, "-")
 		var exit interface{ ExitCode() int }
 		if errors.As(err, &exit) && exit.ExitCode() == int(syscall.ENOENT) {
 			continue // Ceph also lists an image whose creation or removal was interrupted
@@ -240,8 +240,8 @@ func (h *Agent) loadCopy(ctx context.Context, n nvram, images []string) ([]byte,
 		if err != nil {
 			continue // its host failed during the copy
 		}
-		local, err := os.Stat(filepath.Join("/", h.Root, n.file))
-		if host == h.Node && err == nil && local.Size() > 0 {
+		local, err := os.Stat(filepath.Join("/", a.Root, n.file))
+		if host == a.Node && err == nil && local.Size() > 0 {
 			return nil, nil // the VM last ran here
 		}
 		return content, nil
@@ -260,7 +260,7 @@ func unpackNVRAM(packed []byte) (content []byte, host string, err error) {
 }
 
 // runRBD runs a command of rbd that has no output in JSON.
-func (h *Agent) runRBD(ctx context.Context, input []byte, args ...string) ([]byte, error) {
-	flags := (&deployment.Reconciler{Part: &h.Part, User: "nova"}).CephFlags("cinder")
-	return h.Machine.Run(ctx, input, "rbd", append(flags, args...)...)
+func (a *Agent) runRBD(ctx context.Context, input []byte, args ...string) ([]byte, error) {
+	flags := (&deployment.Reconciler{Part: &a.Part, User: "nova"}).CephFlags("cinder")
+	return a.Machine.Run(ctx, input, "rbd", append(flags, args...)...)
 }

@@ -20,14 +20,14 @@ import (
 func (n nvram) backupFile() string { return n.image[strings.LastIndex(n.image, "_")+1:] + ".gz" }
 
 // rootMetadata returns the metadata of the disks in Ceph that are the first on their bus, by POOL/NAME.
-func (h *Agent) rootMetadata(ctx context.Context, disks []disk) (map[string]map[string]string, error) {
+func (a *Agent) rootMetadata(ctx context.Context, disks []disk) (map[string]map[string]string, error) {
 	all := map[string]map[string]string{}
 	for _, d := range disks {
 		if d.Source.Protocol != "rbd" || !slices.Contains([]string{"vda", "sda", "hda"}, d.Target.Device) {
 			continue
 		}
 		var metadata map[string]string
-		out, err := (&deployment.Reconciler{Part: &h.Part, User: "nova"}).RBD(ctx, "image-meta", "list", d.Source.Name)
+		out, err := (&deployment.Reconciler{Part: &a.Part, User: "nova"}).RBD(ctx, "image-meta", "list", d.Source.Name)
 		if err == nil && len(strings.TrimSpace(string(out))) > 0 { // without metadata, rbd prints nothing
 			err = json.Unmarshal(out, &metadata)
 		}
@@ -40,8 +40,8 @@ func (h *Agent) rootMetadata(ctx context.Context, disks []disk) (map[string]map[
 }
 
 // loadRestoredNVRAM adds the contents that a restore has left for a VM to files.
-func (h *Agent) loadRestoredNVRAM(ctx context.Context, d *definition, files map[string][]byte) error {
-	all, err := h.rootMetadata(ctx, d.Disks)
+func (a *Agent) loadRestoredNVRAM(ctx context.Context, d *definition, files map[string][]byte) error {
+	all, err := a.rootMetadata(ctx, d.Disks)
 	for _, metadata := range all {
 		for _, n := range d.nvram() {
 			text, found := metadata[openstack.RestoredKey(n.backupFile())]
@@ -52,28 +52,28 @@ func (h *Agent) loadRestoredNVRAM(ctx context.Context, d *definition, files map[
 			if files[n.file], _, err = unpackNVRAM(packed); err != nil {
 				return fmt.Errorf("cannot read its restored %s; restore it again: %w", n.what, err)
 			}
-			h.vms.current.Delete(d.ID)
+			a.vms.current.Delete(d.ID)
 		}
 	}
 	return err
 }
 
 // removeRestoredNVRAM removes them for a VM that runs. It checks each VM once, in case the daemon has restarted.
-func (h *Agent) removeRestoredNVRAM(ctx context.Context, g guest) error {
-	if _, done := h.vms.current.Load(g.id); done || len(g.firmware.nvram()) == 0 {
+func (a *Agent) removeRestoredNVRAM(ctx context.Context, g guest) error {
+	if _, done := a.vms.current.Load(g.id); done || len(g.firmware.nvram()) == 0 {
 		return nil
 	}
-	all, err := h.rootMetadata(ctx, g.disks)
+	all, err := a.rootMetadata(ctx, g.disks)
 	for image, metadata := range all {
 		for _, file := range openstack.FirmwareFiles() {
 			if _, found := metadata[openstack.RestoredKey(file)]; found && err == nil {
-				_, err = h.runRBD(ctx, nil, "image-meta", "remove", image, openstack.RestoredKey(file))
+				_, err = a.runRBD(ctx, nil, "image-meta", "remove", image, openstack.RestoredKey(file))
 			}
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("cannot remove the restored UEFI variables and TPM state of VM %s: %w", g.name, err)
 	}
-	h.vms.current.Store(g.id, true)
+	a.vms.current.Store(g.id, true)
 	return nil
 }

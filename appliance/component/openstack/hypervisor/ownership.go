@@ -24,16 +24,16 @@ import (
 const identityFile = deployment.RunDir + "/compute_id"
 
 // admitted returns the steps that start nova-compute only with an admission.
-func (b *reconciler) admitted(start component.Step) []component.Step {
+func (r *reconciler) admitted(start component.Step) []component.Step {
 	wait, apply := component.Step{Name: "admission", Limit: 10 * time.Minute}, start.Apply
 	wait.Check = func(ctx context.Context) error {
 		if start.Check(ctx) == nil {
 			return nil
 		}
-		return b.admission(ctx)
+		return r.admission(ctx)
 	}
 	start.Apply = func(ctx context.Context) error {
-		if err := b.admission(ctx); err != nil { // it may have failed since the first step
+		if err := r.admission(ctx); err != nil { // it may have failed since the first step
 			return err
 		}
 		return apply(ctx)
@@ -42,39 +42,39 @@ func (b *reconciler) admitted(start component.Step) []component.Step {
 }
 
 // admission returns nil if nova-compute may start, because no other host can have its VMs.
-func (b *reconciler) admission(ctx context.Context) error {
+func (r *reconciler) admission(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	requests := map[string]string{openstack.Admission: string(b.ReadKey(restoredFile))}
-	if _, err := b.Join(ctx, api.CredentialRequest{Schema: 1, Requests: requests}); err != nil {
+	requests := map[string]string{openstack.Admission: string(r.ReadKey(restoredFile))}
+	if _, err := r.Join(ctx, api.CredentialRequest{Schema: 1, Requests: requests}); err != nil {
 		return err
 	}
-	c, err := b.Connect(ctx)
+	c, err := r.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	if err := b.migrationsHaveEnded(ctx, c); err != nil {
+	if err := r.migrationsHaveEnded(ctx, c); err != nil {
 		return err
 	}
-	return b.claim(ctx, c, func(s nova.Server) error {
+	return r.claim(ctx, c, func(s nova.Server) error {
 		if s.Task != "migrating" {
 			return nil
 		}
-		return b.DisksAreFree(ctx, s)
+		return r.DisksAreFree(ctx, s)
 	})
 }
 
 // migrationsHaveEnded returns nil unless a start of nova-compute would lose track of a live migration. libvirt would
 // complete that alone, so one that nova-compute has left behind is aborted.
-func (b *reconciler) migrationsHaveEnded(ctx context.Context, c *nova.Client) error {
-	running, err := b.agent.guests()
-	state, stateErr := b.Machine.UnitState(ctx, unitCompute)
+func (r *reconciler) migrationsHaveEnded(ctx context.Context, c *nova.Client) error {
+	running, err := r.agent.guests()
+	state, stateErr := r.Machine.UnitState(ctx, unitCompute)
 	if err := errors.Join(err, stateErr); err != nil {
 		return err
 	}
 	for _, g := range running {
 		if g.job == jobOutgoing && state != "active" {
-			_, _ = b.agent.virsh(ctx, "", "domjobabort", g.id) // it fails if the migration has just ended
+			_, _ = r.agent.virsh(ctx, "", "domjobabort", g.id) // it fails if the migration has just ended
 		}
 		if g.job == jobOutgoing || g.job == jobIncoming && state == "active" {
 			return fmt.Errorf("VM %s is migrating", g.name)
@@ -83,7 +83,7 @@ func (b *reconciler) migrationsHaveEnded(ctx context.Context, c *nova.Client) er
 	if state != "active" {
 		return nil
 	}
-	left, err := finishingMigrations(ctx, c, b.NodeName)
+	left, err := finishingMigrations(ctx, c, r.NodeName)
 	if len(left) > 0 {
 		return errors.New(left[0])
 	}
@@ -91,16 +91,16 @@ func (b *reconciler) migrationsHaveEnded(ctx context.Context, c *nova.Client) er
 }
 
 // claim returns nil if each VM of this host runs here or is free, and adopts nova's ID of this host.
-func (b *reconciler) claim(ctx context.Context, c *nova.Client, free func(nova.Server) error) error {
-	servers, serversErr := c.Servers(ctx, b.NodeName)
+func (r *reconciler) claim(ctx context.Context, c *nova.Client, free func(nova.Server) error) error {
+	servers, serversErr := c.Servers(ctx, r.NodeName)
 	nodes, nodesErr := c.Nodes(ctx)
-	running, err := b.agent.guests()
+	running, err := r.agent.guests()
 	if err := errors.Join(serversErr, nodesErr, err); err != nil {
 		return err
 	}
 	for _, s := range servers {
 		here := slices.ContainsFunc(running, func(g guest) bool { return g.id == s.ID })
-		if b.Ceph == nil || here {
+		if r.Ceph == nil || here {
 			continue
 		}
 		if err := free(s); err != nil && !errors.Is(err, deployment.ErrLocalDisk) &&
@@ -108,26 +108,26 @@ func (b *reconciler) claim(ctx context.Context, c *nova.Client, free func(nova.S
 			return fmt.Errorf("VM %s may have migrated: %w", s.Name, err)
 		}
 	}
-	if i := slices.IndexFunc(nodes, func(n nova.Node) bool { return n.Service.Host == b.NodeName }); i >= 0 {
-		return component.File{Path: identityFile, Mode: 0o644, Text: nodes[i].ID}.Write(b.Root)
+	if i := slices.IndexFunc(nodes, func(n nova.Node) bool { return n.Service.Host == r.NodeName }); i >= 0 {
+		return component.File{Path: identityFile, Mode: 0o644, Text: nodes[i].ID}.Write(r.Root)
 	}
-	return os.RemoveAll(b.Path(identityFile))
+	return os.RemoveAll(r.Path(identityFile))
 }
 
 // compareWithNova copies nova's record of the running VMs into the roster, and looks after those that it has elsewhere.
-func (h *Agent) compareWithNova(ctx context.Context, config *spec.Config) error {
-	running, err := h.guests()
+func (a *Agent) compareWithNova(ctx context.Context, config *spec.Config) error {
+	running, err := a.guests()
 	if err != nil || len(running) == 0 {
-		h.setMisplaced(nil)
+		a.setMisplaced(nil)
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	b, c, err := h.logIn(ctx, config)
-	if err != nil || b.restoring() {
+	r, c, err := a.logIn(ctx, config)
+	if err != nil || r.restoring() {
 		return errUnsettled // the control plane has its own alarms
 	}
-	servers, err := c.Servers(ctx, h.Node)
+	servers, err := c.Servers(ctx, a.Node)
 	if err != nil {
 		return errUnsettled
 	}
@@ -140,33 +140,33 @@ func (h *Agent) compareWithNova(ctx context.Context, config *spec.Config) error 
 		}
 		s, failure := c.Server(ctx, g.id)
 		switch {
-		case isNotFound(failure) && !h.roster()[g.id].Unverified: // it is not nova's, or nova-compute removes it
+		case isNotFound(failure) && !a.roster()[g.id].Unverified: // it is not nova's, or nova-compute removes it
 			continue
-		case failure == nil && s.Host != h.Node && mustYield(ctx, c, s):
+		case failure == nil && s.Host != a.Node && mustYield(ctx, c, s):
 			// Nova refuses to evacuate a VM to a host that has its domain. This fails for one that is transient.
-			_, _ = h.virsh(ctx, "", "undefine", "--keep-nvram", g.id)
+			_, _ = a.virsh(ctx, "", "undefine", "--keep-nvram", g.id)
 			fallthrough
 		case isNotFound(failure):
-			err = errors.Join(err, h.destroyStray(ctx, g))
+			err = errors.Join(err, a.destroyStray(ctx, g))
 		case failure != nil:
 			return errUnsettled
-		case s.Host != h.Node:
+		case s.Host != a.Node:
 			misplaced[g.id] = s
 		}
 		settled = false
 	}
-	h.setMisplaced(misplaced)
-	err = errors.Join(err, h.editRoster(func(r roster) {
+	a.setMisplaced(misplaced)
+	err = errors.Join(err, a.editRoster(func(vms roster) {
 		for _, g := range running {
-			if _, found := r[g.id]; !found && h.runs(g.id) {
-				r[g.id] = resident{Name: g.name}
+			if _, found := vms[g.id]; !found && a.runs(g.id) {
+				vms[g.id] = resident{Name: g.name}
 			}
 		}
 		for _, s := range servers {
-			r.follow(s)
+			vms.follow(s)
 		}
 		for id := range misplaced {
-			r.edit(id, func(vm *resident) { vm.Active = false })
+			vms.edit(id, func(vm *resident) { vm.Active = false })
 		}
 	}))
 	if err == nil && !settled {
@@ -175,20 +175,20 @@ func (h *Agent) compareWithNova(ctx context.Context, config *spec.Config) error 
 	return err
 }
 
-func (h *Agent) setMisplaced(list map[string]nova.Server) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.vms.misplaced = list
+func (a *Agent) setMisplaced(list map[string]nova.Server) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.vms.misplaced = list
 }
 
 // destroyStray powers off a VM that nova has deleted, or starts on another host.
-func (h *Agent) destroyStray(ctx context.Context, g guest) error {
-	if _, err := h.virsh(ctx, "", "destroy", g.id); err != nil {
+func (a *Agent) destroyStray(ctx context.Context, g guest) error {
+	if _, err := a.virsh(ctx, "", "destroy", g.id); err != nil {
 		return err
 	}
-	_ = h.event(ctx, api.Minor, "Virtual machine powered off",
-		"virtual machine "+g.name+" was powered off on "+h.Node+", because Nova does not have it there")
-	return h.discharge(g.id)
+	_ = a.event(ctx, api.Minor, "Virtual machine powered off",
+		"virtual machine "+g.name+" was powered off on "+a.Node+", because Nova does not have it there")
+	return a.discharge(g.id)
 }
 
 // mustYield reports whether a VM that nova has on another host is about to start there or elsewhere. It has arrived

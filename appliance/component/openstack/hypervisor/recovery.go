@@ -15,30 +15,30 @@ import (
 const recoveredFile = "recovered"
 
 // awaitsData reports whether Ceph has started empty, and this host has yet to follow that.
-func (h *Agent) awaitsData() bool {
-	emptied := h.CurrentPlacement().Emptied
+func (a *Agent) awaitsData() bool {
+	emptied := a.CurrentPlacement().Emptied
 	if emptied == 0 {
 		return false
 	}
-	text, _ := h.Keys.Read(recoveredFile) // it is missing until the first time
+	text, _ := a.Keys.Read(recoveredFile) // it is missing until the first time
 	recovered, _ := strconv.ParseInt(string(text), 10, 64)
 	return emptied > recovered
 }
 
 // checkData returns an error while the site waits for its data. It powers off the VMs that have lost their disks.
-func (h *Agent) checkData(ctx context.Context) error {
-	if !h.awaitsData() {
+func (a *Agent) checkData(ctx context.Context) error {
+	if !a.awaitsData() {
 		return nil
 	}
-	running, err := h.guests()
+	running, err := a.guests()
 	if err != nil {
 		return err
 	}
 	inCeph := func(d disk) bool { return d.Source.Protocol == "rbd" }
 	running = slices.DeleteFunc(running, func(g guest) bool { return !slices.ContainsFunc(g.disks, inCeph) })
-	if err := h.powerOff(ctx, running); err != nil {
+	if err := a.powerOff(ctx, running); err != nil {
 		return fmt.Errorf("cannot power off the VMs that have lost their disks: %w", err)
 	}
-	_, err = h.reportVMs(ctx)
+	_, err = a.reportVMs(ctx)
 	return err
 }

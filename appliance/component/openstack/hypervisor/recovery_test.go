@@ -13,9 +13,9 @@ import (
 func TestHypervisorAwaitsData(t *testing.T) {
 	site := claimtest.NewLedger("a")
 	f, h := newFakeHypervisor(t, site)
-	b := reconcilerOf(h, deployment.Plan{})
+	r := reconcilerOf(h, deployment.Plan{})
 	noError(t, f.boot("web", "running", ""))
-	if noError(t, h.checkData(t.Context())); b.restoring() || !h.runs("web") {
+	if noError(t, h.checkData(t.Context())); r.restoring() || !h.runs("web") {
 		t.Fatal("the host waits although Ceph has its data")
 	}
 	f.Placement.Emptied, site.AwaitsData = 7, true
@@ -23,12 +23,12 @@ func TestHypervisorAwaitsData(t *testing.T) {
 		t.Errorf("without the data: %v, after %v", err, f.commands)
 	}
 	if claimtest.Commit(site, "a", api.Claim{BootID: "1", Serial: 1 << 62, Start: "web"}).Refusal == "" ||
-		!b.restoring() {
+		!r.restoring() {
 		t.Error("a VM may start without its data")
 	}
 	f.site = claimtest.NewLedger("a")
 	noError(t, h.checkData(t.Context()))
-	if noError(t, h.Keys.Write(recoveredFile, []byte("7"))); b.restoring() {
+	if noError(t, h.Keys.Write(recoveredFile, []byte("7"))); r.restoring() {
 		t.Error("the host still waits")
 	}
 }

@@ -28,19 +28,19 @@ const (
 
 // restoring reports whether the databases are being restored, or this host has yet to follow a restore of them or
 // of the data in Ceph.
-func (b *reconciler) restoring() bool {
-	d := b.CurrentPlacement().Databases
-	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(b.ReadKey(restoredFile)) ||
-		b.agent.awaitsData()
+func (r *reconciler) restoring() bool {
+	d := r.CurrentPlacement().Databases
+	return d.Restore.Pending() || d.Restored != "" && d.Restored != string(r.ReadKey(restoredFile)) ||
+		r.agent.awaitsData()
 }
 
 // restoreSteps returns the steps that precede nova-compute.
-func (b *reconciler) restoreSteps(h *Agent) []component.Step {
+func (r *reconciler) restoreSteps(h *Agent) []component.Step {
 	stopped := func(ctx context.Context) error {
-		if !b.restoring() {
+		if !r.restoring() {
 			return nil
 		}
-		state, err := b.Machine.UnitState(ctx, unitCompute)
+		state, err := r.Machine.UnitState(ctx, unitCompute)
 		if err == nil && state != "inactive" && state != "failed" {
 			err = errors.New("nova-compute is stopping")
 		}
@@ -48,13 +48,13 @@ func (b *reconciler) restoreSteps(h *Agent) []component.Step {
 	}
 	return []component.Step{
 		{Name: "restore", Check: stopped, Apply: func(ctx context.Context) error {
-			return b.Machine.StopUnit(ctx, unitCompute)
+			return r.Machine.StopUnit(ctx, unitCompute)
 		}},
 		{Name: "restored VMs", Limit: time.Hour, Check: func(ctx context.Context) error {
-			if !b.restoring() {
+			if !r.restoring() {
 				return nil
 			}
-			d, emptied := b.CurrentPlacement().Databases, b.CurrentPlacement().Emptied
+			d, emptied := r.CurrentPlacement().Databases, r.CurrentPlacement().Emptied
 			if d.Restore.Pending() {
 				return errors.New("OpenStack's databases are being restored")
 			}
@@ -66,22 +66,22 @@ func (b *reconciler) restoreSteps(h *Agent) []component.Step {
 			if err := h.checkData(ctx); err != nil {
 				return err
 			}
-			b.ForgetResponses()
-			c, err := b.Connect(ctx)
+			r.ForgetResponses()
+			c, err := r.Connect(ctx)
 			if err != nil {
 				return err
 			}
-			if err := b.followRestore(ctx, c); err != nil {
+			if err := r.followRestore(ctx, c); err != nil {
 				return err
 			}
-			return cmp.Or(b.Keys.Write(restoredFile, []byte(d.Restored)),
-				b.Keys.Write(recoveredFile, fmt.Append(nil, emptied)))
+			return cmp.Or(r.Keys.Write(restoredFile, []byte(d.Restored)),
+				r.Keys.Write(recoveredFile, fmt.Append(nil, emptied)))
 		}},
 	}
 }
 
-func (b *reconciler) followRestore(ctx context.Context, c *nova.Client) error {
-	domains, err := b.agent.virsh(ctx, "", "list", "--all", "--uuid")
+func (r *reconciler) followRestore(ctx context.Context, c *nova.Client) error {
+	domains, err := r.agent.virsh(ctx, "", "list", "--all", "--uuid")
 	if err != nil {
 		return err
 	}
@@ -94,78 +94,78 @@ func (b *reconciler) followRestore(ctx context.Context, c *nova.Client) error {
 		if err != nil {
 			unknown = append(unknown, id)
 		}
-		definition, err := b.agent.virsh(ctx, "", "dumpxml", id)
+		definition, err := r.agent.virsh(ctx, "", "dumpxml", id)
 		if err != nil {
 			return err
 		}
-		if s.Host != b.NodeName || !hasVolumes(definition, s) {
+		if s.Host != r.NodeName || !hasVolumes(definition, s) {
 			foreign = append(foreign, id)
 		}
 	}
-	if err := b.removeDomains(ctx, foreign, unknown); err != nil {
+	if err := r.removeDomains(ctx, foreign, unknown); err != nil {
 		return err
 	}
 	var returned []string
-	err = b.claim(ctx, c, func(s nova.Server) error {
+	err = r.claim(ctx, c, func(s nova.Server) error {
 		if s.State == "active" {
 			returned = append(returned, s.ID)
 		}
-		if !b.Cloud.HasCeph() {
-			if err := b.agent.replaceScratchDisks(ctx, s); err != nil {
+		if !r.Cloud.HasCeph() {
+			if err := r.agent.replaceScratchDisks(ctx, s); err != nil {
 				return err
 			}
 		}
-		return b.allDisksAreFree(ctx, c, s)
+		return r.allDisksAreFree(ctx, c, s)
 	})
-	return cmp.Or(err, b.Keys.Write(returnedFile, []byte(strings.Join(returned, " "))))
+	return cmp.Or(err, r.Keys.Write(returnedFile, []byte(strings.Join(returned, " "))))
 }
 
 // returnedStep returns the step that reboots, once, the VMs that nova-compute could not start after a restore. Only
 // with a request's token can it download a kernel that is an image of its own.
-func (b *reconciler) returnedStep() component.Step {
+func (r *reconciler) returnedStep() component.Step {
 	return component.Step{Name: "returned VMs", Serves: component.Always, Check: func(ctx context.Context) error {
-		ids := strings.Fields(string(b.ReadKey(returnedFile)))
+		ids := strings.Fields(string(r.ReadKey(returnedFile)))
 		if len(ids) == 0 {
 			return nil
 		}
 		ctx, cancel := context.WithTimeout(ctx, time.Minute)
 		defer cancel()
-		c, err := b.Connect(ctx)
+		c, err := r.Connect(ctx)
 		if err != nil {
 			return err
 		}
-		servers, err := c.Servers(ctx, b.NodeName)
+		servers, err := c.Servers(ctx, r.NodeName)
 		for _, s := range servers {
 			switch {
 			case !slices.Contains(ids, s.ID) || s.Task != "":
 			case s.State == "error":
 				err = errors.Join(err, c.Act(ctx, s, "reboot", nova.Object{"type": "HARD"}))
-			case s.State == "active" && !b.agent.runs(s.ID):
+			case s.State == "active" && !r.agent.runs(s.ID):
 				return fmt.Errorf("VM %s is starting", s.Name)
 			}
 		}
 		if err != nil {
 			return err
 		}
-		return b.Keys.Write(returnedFile, nil)
+		return r.Keys.Write(returnedFile, nil)
 	}, Limit: 10 * time.Minute}
 }
 
 // runs reports whether a VM may be running on this host.
-func (h *Agent) runs(id string) bool {
-	list, err := h.guests()
+func (a *Agent) runs(id string) bool {
+	list, err := a.guests()
 	return err != nil || slices.ContainsFunc(list, func(g guest) bool { return g.id == id })
 }
 
 // allDisksAreFree returns nil if no client has a disk of a VM open, apart from volumes that several VMs may share.
-func (b *reconciler) allDisksAreFree(ctx context.Context, c *nova.Client, s nova.Server) error {
-	images, err := b.CephImages(ctx)
+func (r *reconciler) allDisksAreFree(ctx context.Context, c *nova.Client, s nova.Server) error {
+	images, err := r.CephImages(ctx)
 	for _, image := range images {
 		id, isVolume := strings.CutPrefix(image, "volume-")
 		if !strings.HasPrefix(image, s.ID+"_disk") && !slices.Contains(s.Volumes, struct{ ID string }{id}) {
 			continue
 		}
-		if open, err := b.IsOpen(ctx, image); err != nil || open && !(isVolume && isSharedServer(ctx, c, id)) {
+		if open, err := r.IsOpen(ctx, image); err != nil || open && !(isVolume && isSharedServer(ctx, c, id)) {
 			return cmp.Or(err, deployment.ErrDiskOpen)
 		}
 	}
@@ -189,8 +189,8 @@ func hasVolumes(definition string, s nova.Server) bool {
 
 // removeDomains shuts VMs down, and frees their names in libvirt. Nova gives the names of the unknown ones to new VMs,
 // which must not inherit their UEFI variables.
-func (b *reconciler) removeDomains(ctx context.Context, ids, unknown []string) error {
-	if err := b.agent.shutDown(ctx, b.Spec.Grace(), func(g guest) bool {
+func (r *reconciler) removeDomains(ctx context.Context, ids, unknown []string) error {
+	if err := r.agent.shutDown(ctx, r.Spec.Grace(), func(g guest) bool {
 		return slices.Contains(ids, g.id)
 	}); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (b *reconciler) removeDomains(ctx context.Context, ids, unknown []string) e
 		if slices.Contains(unknown, id) {
 			variables = "--nvram"
 		}
-		if _, err := b.agent.virsh(ctx, "", "undefine", "--managed-save", variables, id); err != nil {
+		if _, err := r.agent.virsh(ctx, "", "undefine", "--managed-save", variables, id); err != nil {
 			return err
 		}
 	}

@@ -57,9 +57,9 @@ func TestHypervisorFollowsRestore(t *testing.T) {
 		runGuest(t, &h.Part, name, "network")
 	}
 	h.Machine = l
-	b := reconcilerOf(h, deployment.Plan{NodeName: "a", Ceph: &deployment.CephAccess{}})
+	r := reconcilerOf(h, deployment.Plan{NodeName: "a", Ceph: &deployment.CephAccess{}})
 	c := &nova.Client{Session: n.Session}
-	if err := b.followRestore(t.Context(), c); err == nil || !strings.Contains(err.Error(), "VM left") {
+	if err := r.followRestore(t.Context(), c); err == nil || !strings.Contains(err.Error(), "VM left") {
 		t.Errorf("while another host runs one of its VMs: %v", err)
 	}
 	if running, _ := h.guests(); len(l.domains) != 1 || len(running) != 1 || running[0].id != "same" {
@@ -69,7 +69,7 @@ func TestHypervisorFollowsRestore(t *testing.T) {
 		t.Errorf("it has deleted the UEFI variables of %v", l.erased)
 	}
 	n.Disks["left_disk"] = 0
-	if err := b.followRestore(t.Context(), c); err != nil {
+	if err := r.followRestore(t.Context(), c); err != nil {
 		t.Error(err)
 	}
 }

@@ -17,70 +17,70 @@ import (
 // is left to nova-compute, which starts later and finds the others running.
 
 // resumeStep returns the step that starts these VMs, once after each start of libvirt's units.
-func (h *Agent) resumeStep(b *reconciler, p *layout, c *spec.Config, running bool) component.Step {
-	converts := p.sharedDisks && !b.agent.isConverted() // the definitions name the local files
+func (a *Agent) resumeStep(r *reconciler, p *layout, c *spec.Config, running bool) component.Step {
+	converts := p.sharedDisks && !r.agent.isConverted() // the definitions name the local files
 	return component.Step{Name: "VMs", Limit: 10 * time.Minute, Check: func(ctx context.Context) error {
-		if h.hasResumed(ctx) {
+		if a.hasResumed(ctx) {
 			return nil
 		}
-		started, err := h.Machine.UnitStarted(ctx, unitGuests)
-		if err == nil && !running && !converts && !b.restoring() && (h.Locked == nil || !h.Locked()) {
-			err = h.resume(ctx, b, c)
+		started, err := a.Machine.UnitStarted(ctx, unitGuests)
+		if err == nil && !running && !converts && !r.restoring() && (a.Locked == nil || !a.Locked()) {
+			err = a.resume(ctx, r, c)
 		}
-		h.mu.Lock()
-		defer h.mu.Unlock()
+		a.mu.Lock()
+		defer a.mu.Unlock()
 		if err == nil {
-			h.vms.resumed = started
+			a.vms.resumed = started
 		}
 		return err
 	}}
 }
 
-func (h *Agent) hasResumed(ctx context.Context) bool {
-	started, err := h.Machine.UnitStarted(ctx, unitGuests)
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return err == nil && !started.IsZero() && started.Equal(h.vms.resumed)
+func (a *Agent) hasResumed(ctx context.Context) bool {
+	started, err := a.Machine.UnitStarted(ctx, unitGuests)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return err == nil && !started.IsZero() && started.Equal(a.vms.resumed)
 }
 
 // resume starts the VMs one after another. It returns an error while the site or Ceph does not respond.
-func (h *Agent) resume(ctx context.Context, b *reconciler, c *spec.Config) error {
-	if b.hasUplinks(ctx) != nil { // also without VMs, because this host may be the gateway of others
-		_ = b.ensureUplinks(ctx) // a later step reports the error
+func (a *Agent) resume(ctx context.Context, r *reconciler, c *spec.Config) error {
+	if r.hasUplinks(ctx) != nil { // also without VMs, because this host may be the gateway of others
+		_ = r.ensureUplinks(ctx) // a later step reports the error
 	}
-	if len(h.roster().resumable()) == 0 {
+	if len(a.roster().resumable()) == 0 {
 		return nil
 	}
-	servers, verified := h.listServers(ctx, c)
-	if err := h.editRoster(func(r roster) {
+	servers, verified := a.listServers(ctx, c)
+	if err := a.editRoster(func(vms roster) {
 		for _, s := range servers {
-			r.follow(s)
+			vms.follow(s)
 		}
 	}); err != nil {
 		return nil // a full disk must not keep nova-compute from starting
 	}
-	vms := h.roster()
+	vms := a.roster()
 	for _, id := range vms.resumable() {
 		idle := func(s nova.Server) bool { return s.ID == id && s.Task == "" }
-		if h.runs(id) || verified && !slices.ContainsFunc(servers, idle) {
+		if a.runs(id) || verified && !slices.ContainsFunc(servers, idle) {
 			continue
 		}
-		d, err := h.definition(ctx, id)
-		if err != nil || d.needsNova() || d.Console.Address != consoleAddress(&b.Plan) {
+		d, err := a.definition(ctx, id)
+		if err != nil || d.needsNova() || d.Console.Address != consoleAddress(&r.Plan) {
 			continue
 		}
-		switch own, err := h.mayResume(ctx, b, d); {
+		switch own, err := a.mayResume(ctx, r, d); {
 		case err != nil:
 			return err
 		case !own:
 			continue
 		}
-		err = h.editRoster(func(r roster) { r.edit(id, func(vm *resident) { vm.Unverified = !verified }) })
+		err = a.editRoster(func(vms roster) { vms.edit(id, func(vm *resident) { vm.Unverified = !verified }) })
 		if err == nil {
-			err = b.startDomain(ctx, d)
+			err = r.startDomain(ctx, d)
 		}
 		if err != nil && ctx.Err() == nil {
-			_ = h.event(ctx, api.Warning, "Virtual machine waits for Nova",
+			_ = a.event(ctx, api.Warning, "Virtual machine waits for Nova",
 				"cannot start virtual machine "+vms[id].Name+" without Nova: "+err.Error())
 		}
 	}
@@ -88,31 +88,31 @@ func (h *Agent) resume(ctx context.Context, b *reconciler, c *spec.Config) error
 }
 
 // mayResume reports whether a VM is this host's own. It returns an error until its disks are available.
-func (h *Agent) mayResume(ctx context.Context, b *reconciler, d *definition) (bool, error) {
-	if down, _ := h.Machine.ShuttingDown(ctx); down || h.drained() {
+func (a *Agent) mayResume(ctx context.Context, r *reconciler, d *definition) (bool, error) {
+	if down, _ := a.Machine.ShuttingDown(ctx); down || a.drained() {
 		return false, nil
 	}
-	if len(d.images()) > 0 && b.Ceph != nil {
-		if err := b.PoolStep("cinder").Check(ctx); err != nil {
+	if len(d.images()) > 0 && r.Ceph != nil {
+		if err := r.PoolStep("cinder").Check(ctx); err != nil {
 			return false, err
 		}
 	}
-	if b.Cloud == nil {
+	if r.Cloud == nil {
 		return true, nil
 	}
-	own, err := h.reportVMs(ctx)
+	own, err := a.reportVMs(ctx)
 	return slices.Contains(own, d.ID), err
 }
 
 // listServers returns the VMs that nova has on this host, and false unless it responds soon.
-func (h *Agent) listServers(ctx context.Context, c *spec.Config) ([]nova.Server, bool) {
+func (a *Agent) listServers(ctx context.Context, c *spec.Config) ([]nova.Server, bool) {
 	ctx, cancel := context.WithTimeout(ctx, novaTimeout)
 	defer cancel()
-	_, client, err := h.logIn(ctx, c)
+	_, client, err := a.logIn(ctx, c)
 	if err != nil {
 		return nil, false
 	}
-	servers, err := client.Servers(ctx, h.Node)
+	servers, err := client.Servers(ctx, a.Node)
 	return servers, err == nil
 }
 

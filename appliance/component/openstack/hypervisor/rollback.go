@@ -26,26 +26,26 @@ type liveMigration struct {
 }
 
 // rollBackMigrations rolls back, once each, the incomplete migrations whose VMs run on this host.
-func (h *Agent) rollBackMigrations(ctx context.Context, config *spec.Config) error {
-	running, err := h.guests()
-	if err != nil || len(running) == 0 || h.CurrentPlacement().Cloud == nil {
+func (a *Agent) rollBackMigrations(ctx context.Context, config *spec.Config) error {
+	running, err := a.guests()
+	if err != nil || len(running) == 0 || a.CurrentPlacement().Cloud == nil {
 		return err
 	}
-	b, c, err := h.logIn(ctx, config)
+	r, c, err := a.logIn(ctx, config)
 	var page struct{ Migrations []liveMigration }
-	if err != nil || b.restoring() ||
-		c.Do(ctx, http.MethodGet, "os-migrations?migration_type=live-migration&source_compute="+h.Node,
+	if err != nil || r.restoring() ||
+		c.Do(ctx, http.MethodGet, "os-migrations?migration_type=live-migration&source_compute="+a.Node,
 			nil, &page) != nil {
 		return errUnsettled // the control plane has its own alarms
 	}
 	for _, m := range page.Migrations {
 		here := slices.ContainsFunc(running, func(g guest) bool { return g.id == m.Server && g.job == "" })
-		if !here || m.Status == "completed" || slices.Contains(h.vms.rolledBack, m.ID) {
+		if !here || m.Status == "completed" || slices.Contains(a.vms.rolledBack, m.ID) {
 			continue
 		}
-		switch failure := rollBack(ctx, c, m, h.Node); {
+		switch failure := rollBack(ctx, c, m, a.Node); {
 		case failure == nil:
-			h.vms.rolledBack = append(h.vms.rolledBack, m.ID)
+			a.vms.rolledBack = append(a.vms.rolledBack, m.ID)
 		case err == nil || err == errUnsettled:
 			err = failure
 		}

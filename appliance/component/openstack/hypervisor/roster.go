@@ -64,30 +64,30 @@ func (r roster) resumable() []string {
 }
 
 // roster reads the roster. One that is missing or damaged is empty, which leaves the VMs to nova.
-func (h *Agent) roster() roster {
+func (a *Agent) roster() roster {
 	var r roster
-	if text, err := h.Keys.Read(rosterFile); err != nil || json.Unmarshal(text, &r) != nil || r == nil {
+	if text, err := a.Keys.Read(rosterFile); err != nil || json.Unmarshal(text, &r) != nil || r == nil {
 		return roster{}
 	}
 	return r
 }
 
 // editRoster changes the roster durably.
-func (h *Agent) editRoster(change func(roster)) error {
-	h.vms.editing.Lock()
-	defer h.vms.editing.Unlock()
-	r := h.roster()
+func (a *Agent) editRoster(change func(roster)) error {
+	a.vms.editing.Lock()
+	defer a.vms.editing.Unlock()
+	r := a.roster()
 	before := maps.Clone(r)
 	if change(r); maps.Equal(r, before) {
 		return nil
 	}
 	text, _ := json.Marshal(r) // only strings and booleans
-	return h.Keys.Write(rosterFile, text)
+	return a.Keys.Write(rosterFile, text)
 }
 
 // enroll adds the running VMs to the roster.
-func (h *Agent) enroll(running []guest) error {
-	return h.editRoster(func(r roster) {
+func (a *Agent) enroll(running []guest) error {
+	return a.editRoster(func(r roster) {
 		for _, g := range running {
 			vm := r[g.id]
 			vm.Name, vm.Crashed, vm.GivenUp = cmp.Or(vm.Name, g.name), false, false

@@ -20,25 +20,25 @@ var metadataScript string
 const metadataScriptPath = deployment.RunDir + "/metadata_agent.py"
 
 // Files returns the configuration and units of a compute host, except the CA certificate.
-func (p layout) Files() []component.File {
-	list := append([]component.File{p.compute(), p.metadata(), hookFile(p.Plan), {
-		Path: graceFile, Mode: 0o644, Text: lines(p.Spec.Grace().String()),
+func (l layout) Files() []component.File {
+	list := append([]component.File{l.compute(), l.metadata(), hookFile(l.Plan), {
+		Path: graceFile, Mode: 0o644, Text: lines(l.Spec.Grace().String()),
 	}, {
 		Path: metadataScriptPath, Mode: 0o644, Text: metadataScript,
-	}}, append(p.libvirtFiles(), p.cephFiles()...)...)
-	if owner := cmp.Or(p.Owner, p.Address); p.Cloud != nil {
+	}}, append(l.libvirtFiles(), l.cephFiles()...)...)
+	if owner := cmp.Or(l.Owner, l.Address); l.Cloud != nil {
 		list = append(list, tlsproxy.RelayFile(tlsproxy.UnitRelayClient, tlsproxy.Relay{Routes: map[string]string{
 			deployment.RelayedQueue:      net.JoinHostPort(owner, tlsproxy.PortQueue),
 			"/" + tlsproxy.RelayedSocket: net.JoinHostPort(owner, tlsproxy.PortSouth),
 		}}))
 	}
-	if p.devices.HasPorts() {
-		list = append(list, p.sriovAgent())
+	if l.devices.HasPorts() {
+		list = append(list, l.sriovAgent())
 	}
-	if p.dpdk != nil {
-		list = append(list, p.dpdk.file())
+	if l.dpdk != nil {
+		list = append(list, l.dpdk.file())
 	}
-	for _, u := range p.Units() {
+	for _, u := range l.Units() {
 		list = append(list, u.Unit().File())
 	}
 	return list
@@ -47,20 +47,20 @@ func (p layout) Files() []component.File {
 func lines(list ...string) string { return strings.Join(list, "\n") + "\n" }
 
 // libvirtFiles returns the settings of libvirt and QEMU. VMs are confined by their user, seccomp and a private /dev.
-func (p layout) libvirtFiles() (list []component.File) {
+func (l layout) libvirtFiles() (list []component.File) {
 	daemon := lines(`unix_sock_group = "libvirt"`, `unix_sock_ro_perms = "0770"`, `unix_sock_rw_perms = "0770"`,
 		`auth_unix_ro = "none"`, `auth_unix_rw = "none"`)
 	qemu := lines(`user = "libvirt-qemu"`, `group = "kvm"`, `security_driver = "none"`, `vnc_listen = "127.0.0.1"`,
 		`max_core = 0`)
-	if p.Cloud != nil {
+	if l.Cloud != nil {
 		names := [3]string{libvirtPKI + "/clientcert.pem", libvirtPKI + "/clientkey.pem", libvirtPKI + "/cacert.pem"}
 		for i, name := range names {
-			list = append(list, component.File{Path: name, Mode: 0o600, Text: p.libvirtKeys[i]})
+			list = append(list, component.File{Path: name, Mode: 0o600, Text: l.libvirtKeys[i]})
 		}
-		daemon += lines(`listen_tls = 1`, `listen_addr = "`+p.Address+`"`, `cert_file = "/`+names[0]+`"`,
+		daemon += lines(`listen_tls = 1`, `listen_addr = "`+l.Address+`"`, `cert_file = "/`+names[0]+`"`,
 			`key_file = "/`+names[1]+`"`, `ca_file = "/`+names[2]+`"`,
 			`host_uuid_source = "machine-id"`) // some boards share their SMBIOS UUID
-		daemon += allowedNames(p.Plan)
+		daemon += allowedNames(l.Plan)
 		qemu += lines(`default_tls_x509_cert_dir = "`+qemuPKI+`"`, `default_tls_x509_verify = 1`, `vnc_tls = 1`,
 			`vnc_tls_x509_verify = 1`, `migrate_tls_force = 1`)
 	}
@@ -69,66 +69,66 @@ func (p layout) libvirtFiles() (list []component.File) {
 }
 
 // driver returns the settings of nova's libvirt driver.
-func (p layout) driver() deployment.Section {
+func (l layout) driver() deployment.Section {
 	// Each disk or NIC of a q35 VM needs a PCIe port. libvirt would leave only one free for hot-plugging.
 	s := deployment.Section{Name: "libvirt", Values: []string{"virt_type", "qemu", "num_pcie_ports", "14"}}
-	if p.kvm {
+	if l.kvm {
 		s.Values[1] = "kvm"
 	}
 	s.Values = append(s.Values, "hw_disk_discard", "unmap") // guests return unused space
-	if p.Spec.CPUModel != "" {
-		s.Values = append(s.Values, "cpu_mode", "custom", "cpu_models", p.Spec.CPUModel)
+	if l.Spec.CPUModel != "" {
+		s.Values = append(s.Values, "cpu_mode", "custom", "cpu_models", l.Spec.CPUModel)
 	}
-	if p.Cloud != nil {
+	if l.Cloud != nil {
 		// A VM that changes its memory faster than that is copied gets throttled, and at last paused for the rest.
 		s.Values = append(s.Values, "live_migration_uri", "qemu+tls://%s/system?pkipath=/"+libvirtPKI,
-			"live_migration_inbound_addr", p.Address, "live_migration_with_native_tls", "true",
+			"live_migration_inbound_addr", l.Address, "live_migration_with_native_tls", "true",
 			"live_migration_permit_auto_converge", "true", "live_migration_timeout_action", "force_complete",
 			"live_migration_downtime_delay", "3", // its ten steps from 50 to 500 ms take as long as the timeout
 			"live_migration_completion_timeout", "30") // seconds for each GiB, and at least 2 GiB
 	}
-	if p.sharedDisks {
+	if l.sharedDisks {
 		s.Values = append(s.Values, "images_type", "rbd", "images_rbd_pool", "cinder", "images_rbd_ceph_conf",
-			"/"+deployment.HypervisorConf, "rbd_user", p.CephUser("cinder"), "rbd_secret_uuid", p.Ceph.FSID)
+			"/"+deployment.HypervisorConf, "rbd_user", l.CephUser("cinder"), "rbd_secret_uuid", l.Ceph.FSID)
 	}
 	return s
 }
 
 // transportURL returns the URL at which this host reaches the message queue.
-func (p layout) transportURL() string {
-	if p.Cloud != nil {
-		return p.QueueURL(deployment.RelayedQueue)
+func (l layout) transportURL() string {
+	if l.Cloud != nil {
+		return l.QueueURL(deployment.RelayedQueue)
 	}
-	return p.QueueURL(deployment.LocalQueue)
+	return l.QueueURL(deployment.LocalQueue)
 }
 
 // compute returns nova-compute's configuration.
-func (p layout) compute() component.File {
-	listen, console, reserved := consoleAddress(p.Plan), consoleAddress(p.Plan), p.space
-	if p.sharedDisks {
+func (l layout) compute() component.File {
+	listen, console, reserved := consoleAddress(l.Plan), consoleAddress(l.Plan), l.space
+	if l.sharedDisks {
 		reserved = 0
 	}
 	var cpus []string
-	if p.cpus != "" {
-		cpus = []string{"cpu_shared_set", p.cpus}
+	if l.cpus != "" {
+		cpus = []string{"cpu_shared_set", l.cpus}
 	}
-	if p.Spec.DedicatedCPUs != "" {
-		cpus = append(cpus, "cpu_dedicated_set", string(p.Spec.DedicatedCPUs))
+	if l.Spec.DedicatedCPUs != "" {
+		cpus = append(cpus, "cpu_dedicated_set", string(l.Spec.DedicatedCPUs))
 	}
 	helper := []string{"helper_command", "/usr/bin/privsep-helper"}
 	return deployment.SettingsFile("nova-compute.conf",
 		deployment.Section{Name: "DEFAULT",
-			Values: append([]string{"transport_url", p.transportURL(), "my_ip", p.Address, "host", p.NodeName,
+			Values: append([]string{"transport_url", l.transportURL(), "my_ip", l.Address, "host", l.NodeName,
 				"state_path", "/var/lib/nova", "instances_path", instancesDir, "compute_driver",
 				"libvirt.LibvirtDriver",
 				"resume_guests_state_on_host_boot", "true", "periodic_fuzzy_delay", "0",
-				"reserved_host_memory_mb", strconv.Itoa(p.reserved), "reserved_host_disk_mb", strconv.Itoa(reserved),
-				"allow_resize_to_same_host", "true"}, p.dpdk.reservedPages()...)},
-		deployment.Section{Name: "compute", Values: cpus}, p.driver(), p.PCI(p.functionsFor(spec.ForVMs)),
+				"reserved_host_memory_mb", strconv.Itoa(l.reserved), "reserved_host_disk_mb", strconv.Itoa(reserved),
+				"allow_resize_to_same_host", "true"}, l.dpdk.reservedPages()...)},
+		deployment.Section{Name: "compute", Values: cpus}, l.driver(), l.PCI(l.functionsFor(spec.ForVMs)),
 		// Debian's QEMU has no SPICE, and consoles are reachable only through the site's console proxy.
 		deployment.Section{Name: "vnc",
 			Values: []string{"enabled", "true", "server_listen", listen, "server_proxyclient_address", console,
-				"novncproxy_base_url", p.URL(deployment.PortConsole, "/vnc_lite.html")}},
+				"novncproxy_base_url", l.URL(deployment.PortConsole, "/vnc_lite.html")}},
 		deployment.Section{Name: "spice", Values: []string{"enabled", "false"}},
 		// Nova's comparison can refuse a migration between equal hosts (bug 2039803). libvirt makes its own.
 		deployment.Section{Name: "workarounds", Values: []string{"skip_cpu_compare_on_dest", "true"}},
@@ -141,29 +141,29 @@ func (p layout) compute() component.File {
 		deployment.Section{Name: "nova_sys_admin", Values: helper},
 		deployment.Section{Name: "privsep_osbrick", Values: helper},
 		deployment.Section{Name: "glance",
-			Values: []string{"region_name", p.Spec.Region, "cafile", "/" + deployment.CAFile}},
-		p.Access("service_user", "nova", "send_service_user_token", "true"), p.Access("placement", "nova"),
-		p.Access("neutron", "nova"),
-		p.Access("cinder", "nova", "catalog_info", "volumev3::internalURL", "os_region_name", p.Spec.Region),
+			Values: []string{"region_name", l.Spec.Region, "cafile", "/" + deployment.CAFile}},
+		l.Access("service_user", "nova", "send_service_user_token", "true"), l.Access("placement", "nova"),
+		l.Access("neutron", "nova"),
+		l.Access("cinder", "nova", "catalog_info", "volumev3::internalURL", "os_region_name", l.Spec.Region),
 		deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/nova/tmp"}},
 		deployment.Section{Name: "oslo_messaging_notifications", Values: []string{"driver", "noop"}})
 }
 
 // metadata returns the configuration of the agent that proxies the metadata requests of VMs to nova.
-func (p layout) metadata() component.File {
+func (l layout) metadata() component.File {
 	return deployment.SettingsFile("neutron-metadata.conf",
 		deployment.Section{Name: "DEFAULT",
-			Values: []string{"state_path", "/var/lib/neutron", "host", p.NodeName, "nova_metadata_protocol",
-				"https", "nova_metadata_host", p.Endpoint(), "nova_metadata_port", "8775", "auth_ca_cert",
+			Values: []string{"state_path", "/var/lib/neutron", "host", l.NodeName, "nova_metadata_protocol",
+				"https", "nova_metadata_host", l.Endpoint(), "nova_metadata_port", "8775", "auth_ca_cert",
 				"/" + deployment.CAFile,
-				"metadata_proxy_shared_secret", p.Secrets[openstack.SecretMetadata],
+				"metadata_proxy_shared_secret", l.Secrets[openstack.SecretMetadata],
 				"metadata_proxy_user", "neutron", "metadata_proxy_group", "neutron"}},
 		// it already runs as root with the capabilities that it needs
 		deployment.Section{Name: "agent", Values: []string{"root_helper", "/usr/bin/env"}},
 		// neutron's own, and that to stop the proxy of a network whose last VM has left
 		deployment.Section{Name: "privsep", Values: []string{"capabilities",
 			"CAP_SYS_ADMIN,CAP_NET_ADMIN,CAP_DAC_OVERRIDE,CAP_DAC_READ_SEARCH,CAP_SYS_PTRACE,CAP_KILL"}},
-		deployment.Section{Name: "ovn", Values: []string{"ovn_sb_connection", p.south()}},
+		deployment.Section{Name: "ovn", Values: []string{"ovn_sb_connection", l.south()}},
 		deployment.Section{Name: "ovs", Values: []string{"ovsdb_connection", "unix:/" + switchSocket}},
 		deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/neutron/tmp"}})
 }

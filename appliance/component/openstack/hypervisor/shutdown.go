@@ -31,29 +31,29 @@ const (
 )
 
 // ShutDownGuests shuts all VMs of this host down, and powers off those that exceed the grace period.
-func (h *Agent) ShutDownGuests(ctx context.Context) error {
-	text, _ := os.ReadFile(filepath.Join("/", h.Root, graceFile)) // without it, the default applies
+func (a *Agent) ShutDownGuests(ctx context.Context) error {
+	text, _ := os.ReadFile(filepath.Join("/", a.Root, graceFile)) // without it, the default applies
 	grace := spec.OpenStack{ShutdownGracePeriod: strings.TrimSpace(string(text))}.Grace()
-	return h.shutDown(ctx, grace, func(guest) bool { return true })
+	return a.shutDown(ctx, grace, func(guest) bool { return true })
 }
 
 // shutDown asks the selected VMs to shut down, all at once and repeatedly, and powers off those that remain.
-func (h *Agent) shutDown(ctx context.Context, grace time.Duration, selected func(guest) bool) error {
+func (a *Agent) shutDown(ctx context.Context, grace time.Duration, selected func(guest) bool) error {
 	var asked time.Time
 	for end := time.Now().Add(grace); ; {
-		left, err := h.guests()
+		left, err := a.guests()
 		if err != nil {
 			return err
 		}
 		left = slices.DeleteFunc(left, func(g guest) bool { return !selected(g) })
 		if !time.Now().Before(end) || !slices.ContainsFunc(left, func(g guest) bool { return !g.paused }) {
-			return h.powerOff(ctx, left)
+			return a.powerOff(ctx, left)
 		}
 		if time.Since(asked) >= shutdownRepeat {
-			if asked = time.Now(); time.Until(end) > powerOffGrace && h.isPoweringOff(ctx) {
+			if asked = time.Now(); time.Until(end) > powerOffGrace && a.isPoweringOff(ctx) {
 				end = asked.Add(powerOffGrace)
 			}
-			_ = h.forEach(ctx, left, shutdownRepeat, "shutdown") // the next round repeats it
+			_ = a.forEach(ctx, left, shutdownRepeat, "shutdown") // the next round repeats it
 		}
 		if !sleep.For(ctx, 500*time.Millisecond) {
 			return ctx.Err()
@@ -62,21 +62,21 @@ func (h *Agent) shutDown(ctx context.Context, grace time.Duration, selected func
 }
 
 // isPoweringOff reports whether the deadline of a power-off is running.
-func (h *Agent) isPoweringOff(ctx context.Context) bool {
-	out, _ := h.Machine.Run(ctx, nil, "systemctl", "list-units", "--no-legend", "--state=active,activating",
+func (a *Agent) isPoweringOff(ctx context.Context) bool {
+	out, _ := a.Machine.Run(ctx, nil, "systemctl", "list-units", "--no-legend", "--state=active,activating",
 		"roost-poweroff@*.service") // on failure, the VMs keep their time
 	return strings.Contains(string(out), "roost-poweroff@")
 }
 
 // forEach runs a command of libvirt for VMs in parallel, so that one that hangs delays no other.
-func (h *Agent) forEach(ctx context.Context, list []guest, timeout time.Duration, command string) error {
+func (a *Agent) forEach(ctx context.Context, list []guest, timeout time.Duration, command string) error {
 	var group errgroup.Group
 	group.SetLimit(16) // libvirtd has 20 workers
 	for _, g := range list {
 		group.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, timeout)
 			defer cancel()
-			if _, err := h.virsh(ctx, "", command, g.id); err != nil && h.runs(g.id) {
+			if _, err := a.virsh(ctx, "", command, g.id); err != nil && a.runs(g.id) {
 				return err
 			}
 			return nil
@@ -86,31 +86,31 @@ func (h *Agent) forEach(ctx context.Context, list []guest, timeout time.Duration
 }
 
 // powerOff destroys VMs, and leaves an event for each.
-func (h *Agent) powerOff(ctx context.Context, list []guest) error {
+func (a *Agent) powerOff(ctx context.Context, list []guest) error {
 	if len(list) == 0 {
 		return nil
 	}
-	events, _ := h.Keys.Read(powerOffsFile) // it is missing until the first
+	events, _ := a.Keys.Read(powerOffsFile) // it is missing until the first
 	for _, g := range list {
 		why := "it had not shut down"
 		if g.paused {
 			why = "it was paused"
 		}
 		events = fmt.Appendf(events, "virtual machine %s was powered off at %s, because %s\n",
-			api.Sanitize(g.name, 255), h.Now().UTC().Format(time.RFC3339), why)
+			api.Sanitize(g.name, 255), a.Now().UTC().Format(time.RFC3339), why)
 	}
-	return errors.Join(h.Keys.Write(powerOffsFile, events), h.forEach(ctx, list, 40*time.Second, "destroy"))
+	return errors.Join(a.Keys.Write(powerOffsFile, events), a.forEach(ctx, list, 40*time.Second, "destroy"))
 }
 
-func (h *Agent) logPowerOffs(ctx context.Context, _ *spec.Config) error {
-	events, _ := h.Keys.Read(powerOffsFile) // likewise
+func (a *Agent) logPowerOffs(ctx context.Context, _ *spec.Config) error {
+	events, _ := a.Keys.Read(powerOffsFile) // likewise
 	if len(events) == 0 {
 		return nil
 	}
 	for line := range strings.Lines(string(events)) {
-		if err := h.event(ctx, api.Minor, "Virtual machine powered off", strings.TrimSpace(line)); err != nil {
+		if err := a.event(ctx, api.Minor, "Virtual machine powered off", strings.TrimSpace(line)); err != nil {
 			return err
 		}
 	}
-	return h.Keys.Write(powerOffsFile, nil)
+	return a.Keys.Write(powerOffsFile, nil)
 }

@@ -16,16 +16,16 @@ import (
 // shutdownStep returns a step that succeeds unless the host is shutting down. libvirt inhibits a shutdown while VMs
 // run, and nothing else would stop them before that delay ends. This step therefore shuts them down at once, while the
 // kubelet terminates pods.
-func (b *reconciler) shutdownStep() component.Step {
+func (r *reconciler) shutdownStep() component.Step {
 	check := func(ctx context.Context) error {
-		down, err := b.Machine.ShuttingDown(ctx)
+		down, err := r.Machine.ShuttingDown(ctx)
 		if err == nil && down {
 			err = errors.New("the host is shutting down, and its virtual machines with it")
 		}
 		return err
 	}
 	return component.Step{Name: "host", Check: check, Apply: func(ctx context.Context) error {
-		if err := b.agent.stopVMs(ctx); err != nil {
+		if err := r.agent.stopVMs(ctx); err != nil {
 			return err
 		}
 		return check(ctx)
@@ -35,14 +35,14 @@ func (b *reconciler) shutdownStep() component.Step {
 // vmUnits returns the units that run VMs, in stop order.
 func vmUnits() []string { return []string{unitCompute, unitGuests, unitLibvirt} }
 
-func (h *Agent) stopVMs(ctx context.Context) error {
+func (a *Agent) stopVMs(ctx context.Context) error {
 	for _, name := range vmUnits() {
 		if name == unitLibvirt {
-			if err := h.destroyGuests(ctx); err != nil {
+			if err := a.destroyGuests(ctx); err != nil {
 				return err
 			}
 		}
-		if err := h.Machine.StopUnit(ctx, name); err != nil {
+		if err := a.Machine.StopUnit(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -50,20 +50,20 @@ func (h *Agent) stopVMs(ctx context.Context) error {
 }
 
 // destroyGuests powers off the VMs that their unit has left running. They would outlive libvirt.
-func (h *Agent) destroyGuests(ctx context.Context) error {
-	running, err := h.guests()
+func (a *Agent) destroyGuests(ctx context.Context) error {
+	running, err := a.guests()
 	if len(running) > 0 {
-		err = h.Machine.RunUnit(ctx, unitLibvirt)
+		err = a.Machine.RunUnit(ctx, unitLibvirt)
 	}
-	return errors.Join(err, h.powerOff(ctx, running))
+	return errors.Join(err, a.powerOff(ctx, running))
 }
 
 // lockStep returns the step that keeps VMs stopped on a locked host. Nova schedules none to a host whose nova-compute
 // is down, and resumes those that were running when it returns.
-func (h *Agent) lockStep() component.Step {
+func (a *Agent) lockStep() component.Step {
 	stopped := func(ctx context.Context) error {
 		for _, name := range vmUnits() {
-			state, err := h.Machine.UnitState(ctx, name)
+			state, err := a.Machine.UnitState(ctx, name)
 			if err != nil {
 				return err
 			}
@@ -71,12 +71,12 @@ func (h *Agent) lockStep() component.Step {
 				return fmt.Errorf("the host is locked, and %s is %s", name, state)
 			}
 		}
-		if h.hasGuests() {
+		if a.hasGuests() {
 			return errors.New("the host is locked, and VMs are running")
 		}
 		return nil
 	}
 	return component.Step{
-		Name: "lock", Check: stopped, Apply: h.stopVMs, Limit: 3 * time.Minute, Serves: component.Always,
+		Name: "lock", Check: stopped, Apply: a.stopVMs, Limit: 3 * time.Minute, Serves: component.Always,
 	}
 }

@@ -49,23 +49,23 @@ type supervisor struct {
 var errUnsettled = errors.New("a VM is changing")
 
 // Run serves libvirt's hook and supervises the VMs of this host until ctx ends.
-func (h *Agent) Run(ctx context.Context, log *slog.Logger) error {
-	listener, err := h.listenForHook()
+func (a *Agent) Run(ctx context.Context, log *slog.Logger) error {
+	listener, err := a.listenForHook()
 	if err != nil {
 		return err
 	}
 	var loops sync.WaitGroup
 	for _, w := range []watcher{
-		{"claim VMs", guestPoll, time.Minute, h.syncClaim},
-		{"restart VMs", guestPoll, time.Minute, h.restartCrashed},
-		{"compare VMs with nova", 10 * time.Second, 2 * time.Minute, h.compareWithNova},
-		{"roll back migrations", 10 * time.Second, 2 * time.Minute, h.rollBackMigrations},
-		{"copy UEFI variables and TPM state", guestPoll, 10 * time.Second, h.copyNVRAM},
-		{"log VMs that were powered off", guestPoll, time.Minute, h.logPowerOffs},
+		{"claim VMs", guestPoll, time.Minute, a.syncClaim},
+		{"restart VMs", guestPoll, time.Minute, a.restartCrashed},
+		{"compare VMs with nova", 10 * time.Second, 2 * time.Minute, a.compareWithNova},
+		{"roll back migrations", 10 * time.Second, 2 * time.Minute, a.rollBackMigrations},
+		{"copy UEFI variables and TPM state", guestPoll, 10 * time.Second, a.copyNVRAM},
+		{"log VMs that were powered off", guestPoll, time.Minute, a.logPowerOffs},
 	} {
-		loops.Go(func() { h.watch(ctx, log, w) })
+		loops.Go(func() { a.watch(ctx, log, w) })
 	}
-	h.serveHook(ctx, listener)
+	a.serveHook(ctx, listener)
 	loops.Wait()
 	return nil
 }
@@ -77,17 +77,17 @@ type watcher struct {
 	round        func(context.Context, *spec.Config) error
 }
 
-func (h *Agent) watch(ctx context.Context, log *slog.Logger, w watcher) {
+func (a *Agent) watch(ctx context.Context, log *slog.Logger, w watcher) {
 	var last time.Time
 	var err error
 	for seen, logged := "", ""; sleep.Aligned(ctx, w.poll); {
-		h.mu.Lock()
-		config := h.vms.config
-		h.mu.Unlock()
+		a.mu.Lock()
+		config := a.vms.config
+		a.mu.Unlock()
 		if config == nil {
 			continue
 		}
-		now := h.guestFiles()
+		now := a.guestFiles()
 		if now == seen && err == nil && time.Since(last) < w.resync {
 			continue
 		}
@@ -103,9 +103,9 @@ func (h *Agent) watch(ctx context.Context, log *slog.Logger, w watcher) {
 }
 
 // guestFiles returns a text that changes with the state of any VM, without reading that.
-func (h *Agent) guestFiles() (text string) {
+func (a *Agent) guestFiles() (text string) {
 	for _, pattern := range []string{startingDir + "/*", guestsDir + "/*.xml"} {
-		files, _ := filepath.Glob(filepath.Join("/", h.Root, pattern)) // the pattern is well-formed
+		files, _ := filepath.Glob(filepath.Join("/", a.Root, pattern)) // the pattern is well-formed
 		for _, file := range files {
 			if info, err := os.Stat(file); err == nil {
 				text += fmt.Sprintln(info.Name(), info.ModTime().UnixNano())
@@ -116,36 +116,36 @@ func (h *Agent) guestFiles() (text string) {
 }
 
 // supervise sets the configuration of the watchers.
-func (h *Agent) supervise(c *spec.Config) {
-	if !h.Wanted(c) {
+func (a *Agent) supervise(c *spec.Config) {
+	if !a.Wanted(c) {
 		c = nil
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.vms.config = c
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.vms.config = c
 }
 
-func (h *Agent) syncClaim(ctx context.Context, _ *spec.Config) (err error) {
-	if h.CurrentPlacement().Cloud != nil {
-		_, err = h.reportVMs(ctx)
+func (a *Agent) syncClaim(ctx context.Context, _ *spec.Config) (err error) {
+	if a.CurrentPlacement().Cloud != nil {
+		_, err = a.reportVMs(ctx)
 	}
 	return err
 }
 
 // event writes to the site's event log. A failure must not keep a VM from starting, so most callers ignore it.
-func (h *Agent) event(ctx context.Context, severity api.Severity, title, text string) error {
-	return h.Notify(ctx, api.Notice{
-		Verb: api.Log, Program: h.Name(), Severity: severity, Title: title, Text: api.Sanitize(text, 450),
+func (a *Agent) event(ctx context.Context, severity api.Severity, title, text string) error {
+	return a.Notify(ctx, api.Notice{
+		Verb: api.Log, Program: a.Name(), Severity: severity, Title: title, Text: api.Sanitize(text, 450),
 	})
 }
 
 // findGuests detects the VMs of this host that have crashed, are paused, or belong elsewhere.
-func (h *Agent) findGuests(_ context.Context, _ *spec.Config, f *component.Faults) error {
-	running, err := h.guests()
+func (a *Agent) findGuests(_ context.Context, _ *spec.Config, f *component.Faults) error {
+	running, err := a.guests()
 	if err != nil {
 		return err
 	}
-	vms := h.roster()
+	vms := a.roster()
 	add := func(kind, id, name, text string) *api.Condition {
 		return f.Add(kind, api.VMEntity+id, component.Names{"SERVER": id}, "virtual machine "+name+" "+text)
 	}
@@ -157,10 +157,10 @@ func (h *Agent) findGuests(_ context.Context, _ *spec.Config, f *component.Fault
 			add("machine-failed", id, vm.Name, "stopped unexpectedly, and has not restarted yet")
 		}
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	a.mu.Lock()
+	defer a.mu.Unlock()
 	for _, g := range running {
-		switch s, misplaced := h.vms.misplaced[g.id]; {
+		switch s, misplaced := a.vms.misplaced[g.id]; {
 		case g.job != "":
 		case misplaced:
 			text := "runs on " + f.Node + ", but Nova has it on " + cmp.Or(s.Host, "no host")

@@ -235,16 +235,16 @@ func TestAdmissionDuringMigration(t *testing.T) {
 	f, h := newFakeHypervisor(t, claimtest.NewLedger("a"))
 	h.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, nil }
 	f.launch(t, h, "web")
-	b, _, err := h.logIn(t.Context(), cephConfig())
+	r, _, err := h.logIn(t.Context(), cephConfig())
 	noError(t, errors.Join(err, f.boot("web", "running", "<job type='none' async='migration out'/>")))
 	for _, want := range []string{"", "domjobabort web"} {
-		if err := b.admission(t.Context()); err == nil || strings.Join(f.commands, "") != want {
+		if err := r.admission(t.Context()); err == nil || strings.Join(f.commands, "") != want {
 			t.Errorf("it ran %v: %v", f.commands, err)
 		}
 		delete(f.Running, unitCompute)
 	}
 	noError(t, f.boot("web", "running", ""))
-	noError(t, b.admission(t.Context()))
+	noError(t, r.admission(t.Context()))
 }
 
 // TestShutdownOfManyVMs has 30 guests that each need three requests.
@@ -294,9 +294,9 @@ func TestResume(t *testing.T) {
 	claimtest.Commit(site, "b", api.Claim{BootID: "1", Serial: 1, Start: "moved"})
 
 	c := cephConfig()
-	b, err := h.newReconciler(c)
+	r, err := h.newReconciler(c)
 	noError(t, err)
-	step := h.resumeStep(b, &layout{Plan: &b.Plan}, c, false)
+	step := h.resumeStep(r, &layout{Plan: &r.Plan}, c, false)
 	if f.settle(t, h); step.Check(t.Context()) == nil || len(f.commands) > 0 {
 		t.Errorf("without Ceph it ran %v", f.commands)
 	}

@@ -67,7 +67,7 @@ const (
 const switchUser = "openvswitch"
 
 // Units returns the services of a compute host.
-func (p layout) Units() []deployment.Service {
+func (l layout) Units() []deployment.Service {
 	compute := deployment.Service{
 		Name: unitCompute, Description: "OpenStack nova-compute", User: "nova",
 		Groups: []string{"libvirt", switchUser}, Wants: []string{unitGuests},
@@ -84,17 +84,17 @@ func (p layout) Units() []deployment.Service {
 				"CAP_NET_ADMIN",
 				"CAP_SYS_ADMIN")...),
 	}
-	list := append(p.network(), p.libvirtUnits()...)
-	if p.Cloud != nil {
+	list := append(l.network(), l.libvirtUnits()...)
+	if l.Cloud != nil {
 		compute.Lines = append(compute.Lines, "Environment=PATH="+stubSSHDir+":/usr/sbin:/usr/bin",
 			"Restart=no") // each start needs an admission
 		list = append(list, tlsproxy.RelayUnit(tlsproxy.UnitRelayClient, computeKeys))
 	}
-	if p.sharedDisks {
+	if l.sharedDisks {
 		compute.Keys = append(compute.Keys, deployment.HypervisorKeyring)
 		list = append(list, convertUnit())
 	}
-	if p.devices.HasPorts() {
+	if l.devices.HasPorts() {
 		list = append(list, deployment.OrderAfter(sriovUnit(), deployment.UnitQueue, tlsproxy.UnitRelayClient))
 	}
 	return append(list, deployment.OrderAfter(compute, deployment.UnitDatabase, deployment.UnitQueue,
@@ -102,8 +102,8 @@ func (p layout) Units() []deployment.Service {
 }
 
 // south returns the address of OVN's southbound database.
-func (p layout) south() string {
-	if p.Cloud != nil {
+func (l layout) south() string {
+	if l.Cloud != nil {
 		return "unix:/" + tlsproxy.RelayedSocket
 	}
 	return "unix:/" + deployment.OVNSocket("sb")
@@ -111,7 +111,7 @@ func (p layout) south() string {
 
 // network returns the units of Open vSwitch and OVN on this host. The switch's database is repopulated at each boot,
 // so it is volatile.
-func (p layout) network() []deployment.Service {
+func (l layout) network() []deployment.Service {
 	const file = "/" + switchDir + "/conf.db"
 	home := []string{"Type=exec", "UMask=0007", "RuntimeDirectory=openvswitch", "RuntimeDirectoryPreserve=yes",
 		"Environment=OVS_RUNDIR=/" + switchDir}
@@ -125,7 +125,7 @@ func (p layout) network() []deployment.Service {
 				switchDir + "/ovsdb-server.ctl", "-vsyslog:off", file},
 			Lines: append(home, "MemoryDenyWriteExecute=yes",
 				"ExecStartPost=/usr/bin/ovs-vsctl --no-wait --timeout=20 init -- set Open_vSwitch . "+
-					strings.Join(p.switchSettings(), " "))},
+					strings.Join(l.switchSettings(), " "))},
 		{Name: UnitSwitch, Description: "Open vSwitch", User: switchUser, Wants: []string{UnitSwitchDatabase},
 			Exec: []string{"/usr/sbin/ovs-vswitchd", "unix:/" + switchSocket, "--pidfile", "-vsyslog:off"},
 			Lines: append(append(home,
@@ -149,13 +149,13 @@ func (p layout) network() []deployment.Service {
 				"CAP_FOWNER", "CAP_KILL", "CAP_NET_ADMIN", "CAP_NET_BIND_SERVICE",
 				"CAP_NET_RAW", "CAP_SETGID", "CAP_SETUID", "CAP_SYS_ADMIN", "CAP_SYS_PTRACE")...)},
 	}
-	if p.dpdk != nil {
-		list[1] = p.dpdk.apply(list[1])
+	if l.dpdk != nil {
+		list[1] = l.dpdk.apply(list[1])
 	}
-	if p.Cloud != nil {
+	if l.Cloud != nil {
 		list = append(list, deregisterUnit())
 	}
-	if functions := p.functionsFor(spec.ForSwitch); len(functions) > 0 {
+	if functions := l.functionsFor(spec.ForSwitch); len(functions) > 0 {
 		list = append(list, switchDevicesUnit(functions))
 	}
 	return list
@@ -170,29 +170,29 @@ func datapath(kernel bool) string {
 }
 
 // switchSettings returns what OVN and the switch read from the switch's database.
-func (p layout) switchSettings() (list []string) {
-	endpoint := p.Address
-	if p.Spec.Tunnel != nil {
-		endpoint, _, _ = strings.Cut(p.Spec.Tunnel.Address, "/")
+func (l layout) switchSettings() (list []string) {
+	endpoint := l.Address
+	if l.Spec.Tunnel != nil {
+		endpoint, _, _ = strings.Cut(l.Spec.Tunnel.Address, "/")
 	}
 	for _, pair := range [][2]string{
-		{"system-id", p.NodeName}, {"hostname", p.NodeName}, {"ovn-remote", p.south()},
+		{"system-id", l.NodeName}, {"hostname", l.NodeName}, {"ovn-remote", l.south()},
 		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", endpoint},
-		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(p.kernelDatapath)},
+		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(l.kernelDatapath)},
 		{"ovn-cms-options", deployment.OptionGateway},
 	} {
 		list = append(list, `external_ids:`+pair[0]+`=\"`+pair[1]+`\"`)
 	}
-	if !p.kernelDatapath && p.dpdk == nil { // guests leave checksums and segmentation to the switch behind their tap
+	if !l.kernelDatapath && l.dpdk == nil { // guests leave checksums and segmentation to the switch behind their tap
 		list = append(list, "other_config:userspace-tso-enable=true")
 	}
-	return append(list, p.dpdk.switchSettings()...)
+	return append(list, l.dpdk.switchSettings()...)
 }
 
 // libvirtUnits returns libvirtd, virtlogd, which rotates VM logs, and the unit that shuts VMs down with the
 // host. That happens after nova-compute has stopped, which would otherwise record that their owners stopped them. That
 // unit must not depend on the plan, because its restart would do the same.
-func (p layout) libvirtUnits() []deployment.Service {
+func (l layout) libvirtUnits() []deployment.Service {
 	home := []string{"RuntimeDirectory=libvirt", "RuntimeDirectoryPreserve=yes"}
 	list := []deployment.Service{
 		{Name: unitGuestLog, Description: "Logs of virtual machines", User: "root",
@@ -222,10 +222,10 @@ func (p layout) libvirtUnits() []deployment.Service {
 				fmt.Sprintf("TimeoutStopSec=%.0fs", (spec.MaxVMGrace + time.Minute).Seconds()),
 				"CapabilityBoundingSet=CAP_DAC_OVERRIDE"}},
 	}
-	if p.Spec.HasHugePages() { // libvirtd looks for the mounts when it starts
+	if l.Spec.HasHugePages() { // libvirtd looks for the mounts when it starts
 		list[1].Wants = append(list[1].Wants, "dev-hugepages.mount", "dev-hugepages1G.mount")
 	}
-	if p.Cloud != nil {
+	if l.Cloud != nil {
 		list[1] = withTLS(list[1])
 	}
 	return list

@@ -34,23 +34,23 @@ type nic struct {
 func (c *nic) isBridge() bool { return c.Info.Kind == spec.KindBridge }
 
 // hasUplinks returns nil if the physical networks are connected.
-func (b *reconciler) hasUplinks(ctx context.Context) error {
-	commands, err := b.uplinks(ctx)
+func (r *reconciler) hasUplinks(ctx context.Context) error {
+	commands, err := r.uplinks(ctx)
 	if err == nil && len(commands) > 0 {
 		err = fmt.Errorf("physical networks are not connected yet; next command: %s", strings.Join(commands[0], " "))
 	}
 	return err
 }
 
-func (b *reconciler) ensureUplinks(ctx context.Context) error {
-	if len(b.functionsFor(spec.ForSwitch)) > 0 {
-		if err := b.Machine.RunUnit(ctx, unitSwitchDevices); err != nil {
+func (r *reconciler) ensureUplinks(ctx context.Context) error {
+	if len(r.functionsFor(spec.ForSwitch)) > 0 {
+		if err := r.Machine.RunUnit(ctx, unitSwitchDevices); err != nil {
 			return err
 		}
 	}
-	commands, err := b.uplinks(ctx)
+	commands, err := r.uplinks(ctx)
 	for _, command := range commands {
-		if _, err := b.Machine.Run(ctx, nil, command[0], command[1:]...); err != nil {
+		if _, err := r.Machine.Run(ctx, nil, command[0], command[1:]...); err != nil {
 			return err
 		}
 	}
@@ -59,33 +59,33 @@ func (b *reconciler) ensureUplinks(ctx context.Context) error {
 
 // uplinks returns the remaining commands until each configured physical network has a bridge, with its interface as a
 // port, and OVN uses it.
-func (b *reconciler) uplinks(ctx context.Context) ([][]string, error) {
-	if err := b.checkPhysicalNetworks(); err != nil {
+func (r *reconciler) uplinks(ctx context.Context) ([][]string, error) {
+	if err := r.checkPhysicalNetworks(); err != nil {
 		return nil, err
 	}
-	bridges, err := b.vsctl(ctx, "list-br")
+	bridges, err := r.vsctl(ctx, "list-br")
 	if err != nil {
 		return nil, err
 	}
 	w := &wiring{}
-	if w.nics, err = b.nics(ctx); err != nil {
+	if w.nics, err = r.nics(ctx); err != nil {
 		return nil, err
 	}
-	b.removeVeths(w)
+	r.removeVeths(w)
 	for _, bridge := range bridges {
 		name, ours := strings.CutPrefix(bridge, uplinkPrefix)
-		if _, wanted := b.Spec.Physical[name]; ours && !wanted {
+		if _, wanted := r.Spec.Physical[name]; ours && !wanted {
 			w.removals = append(w.removals, "--", "del-br", bridge)
 		}
 	}
 	var mappings []string
-	for _, name := range slices.Sorted(maps.Keys(b.Spec.Physical)) {
+	for _, name := range slices.Sorted(maps.Keys(r.Spec.Physical)) {
 		mappings = append(mappings, name+":"+uplinkPrefix+name)
-		if err := b.uplink(ctx, w, name, slices.Contains(bridges, uplinkPrefix+name)); err != nil {
+		if err := r.uplink(ctx, w, name, slices.Contains(bridges, uplinkPrefix+name)); err != nil {
 			return nil, err
 		}
 	}
-	current, err := b.vsctl(ctx, "--if-exists", "get", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings")
+	current, err := r.vsctl(ctx, "--if-exists", "get", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings")
 	if err != nil {
 		return nil, err
 	}
@@ -99,12 +99,12 @@ func (b *reconciler) uplinks(ctx context.Context) ([][]string, error) {
 	if changes := append(w.removals, w.additions...); len(changes) > 0 {
 		w.commands = append(w.commands, append([]string{"ovs-vsctl", "--timeout=20"}, changes...))
 	}
-	return append(w.commands, b.tunnelCommands(w.nics)...), nil
+	return append(w.commands, r.tunnelCommands(w.nics)...), nil
 }
 
 // tunnelCommands returns the remaining commands until the bridge of the tunnels has their address.
-func (b *reconciler) tunnelCommands(all []nic) [][]string {
-	t := b.Spec.Tunnel
+func (r *reconciler) tunnelCommands(all []nic) [][]string {
+	t := r.Spec.Tunnel
 	if t == nil {
 		return nil
 	}
@@ -120,8 +120,8 @@ func (b *reconciler) tunnelCommands(all []nic) [][]string {
 		{"ip", "address", "add", t.Address, "dev", bridge}, {"ip", "link", "set", "dev", bridge, "up"}}
 }
 
-func (b *reconciler) nics(ctx context.Context) (all []nic, err error) {
-	out, err := b.Machine.Run(ctx, nil, "ip", "-details", "-json", "address")
+func (r *reconciler) nics(ctx context.Context) (all []nic, err error) {
+	out, err := r.Machine.Run(ctx, nil, "ip", "-details", "-json", "address")
 	if err != nil {
 		return nil, err
 	}
@@ -141,35 +141,35 @@ type wiring struct {
 func (w *wiring) run(command ...string) { w.commands = append(w.commands, command) }
 
 // uplink adds the missing changes for one physical network. exists is whether its bridge exists.
-func (b *reconciler) uplink(ctx context.Context, w *wiring, name string, exists bool) error {
+func (r *reconciler) uplink(ctx context.Context, w *wiring, name string, exists bool) error {
 	bridge, port, shared := uplinkPrefix+name, "", false
 	var options []string
-	if d := b.devices.Uplink(name); d != nil {
-		if b.dpdk == nil && exists {
+	if d := r.devices.Uplink(name); d != nil {
+		if r.dpdk == nil && exists {
 			return nil // the bridge keeps its port until the next boot
 		}
-		port, options = b.dpdkPort(*d)
-	} else if mac := b.Spec.Physical[name]; mac != "" {
-		c, err := b.findNIC(w.nics, name, mac)
+		port, options = r.dpdkPort(*d)
+	} else if mac := r.Spec.Physical[name]; mac != "" {
+		c, err := r.findNIC(w.nics, name, mac)
 		if err != nil {
 			return err
 		}
 		if port, shared = c.Name, c.isBridge(); shared {
-			port = b.shareBridge(w, name, c)
+			port = r.shareBridge(w, name, c)
 		} else if !slices.Contains(c.Flags, "UP") {
 			w.run("ip", "link", "set", "dev", port, "up")
 		}
 	}
 	var ports []string
 	if exists {
-		list, err := b.vsctl(ctx, "list-ports", bridge)
+		list, err := r.vsctl(ctx, "list-ports", bridge)
 		if err != nil {
 			return err
 		}
 		ports = list
 	} else {
 		w.additions = append(w.additions, "--", "add-br", bridge, "--", "set", "Bridge", bridge,
-			"datapath_type="+datapath(b.hasKernelDatapath()))
+			"datapath_type="+datapath(r.hasKernelDatapath()))
 	}
 	for _, other := range ports {
 		if other != port && !strings.HasPrefix(other, "patch-") { // OVN owns patch ports
@@ -180,16 +180,16 @@ func (b *reconciler) uplink(ctx context.Context, w *wiring, name string, exists 
 		w.additions = slices.Concat(w.additions, []string{"--", "add-port", bridge, port}, options)
 	}
 	if shared {
-		return b.filterVLANs(ctx, w, name, port, slices.Contains(ports, port))
+		return r.filterVLANs(ctx, w, name, port, slices.Contains(ports, port))
 	}
 	return nil
 }
 
 // checkPhysicalNetworks rejects declared networks on unknown physical networks.
-func (b *reconciler) checkPhysicalNetworks() error {
-	for _, name := range slices.Sorted(maps.Keys(b.Spec.Networks)) {
-		on := b.Spec.Networks[name].Physical
-		if _, ok := b.Spec.Physical[on]; on != "" && !ok {
+func (r *reconciler) checkPhysicalNetworks() error {
+	for _, name := range slices.Sorted(maps.Keys(r.Spec.Networks)) {
+		on := r.Spec.Networks[name].Physical
+		if _, ok := r.Spec.Physical[on]; on != "" && !ok {
 			return fmt.Errorf(
 				"cannot create network %s: the configuration names no interface for physical network %s; add it to openstack.physical", name, on)
 		}
@@ -198,14 +198,14 @@ func (b *reconciler) checkPhysicalNetworks() error {
 }
 
 // vsctl queries a list from Open vSwitch.
-func (b *reconciler) vsctl(ctx context.Context, args ...string) ([]string, error) {
-	out, err := b.Machine.Run(ctx, nil, "ovs-vsctl", append([]string{"--timeout=20"}, args...)...)
+func (r *reconciler) vsctl(ctx context.Context, args ...string) ([]string, error) {
+	out, err := r.Machine.Run(ctx, nil, "ovs-vsctl", append([]string{"--timeout=20"}, args...)...)
 	return strings.Fields(string(out)), err
 }
 
 // findNIC returns the NIC or the bridge of a physical network. It rejects a NIC that the host uses, because the switch
 // would take its packets and the host would become unreachable.
-func (b *reconciler) findNIC(all []nic, network, mac string) (*nic, error) {
+func (r *reconciler) findNIC(all []nic, network, mac string) (*nic, error) {
 	for _, c := range all {
 		// Virtual interfaces on top of a NIC, such as our bridge, have the same MAC address. In a container, all NICs
 		// are of kind veth.
@@ -226,5 +226,5 @@ func (b *reconciler) findNIC(all []nic, network, mac string) (*nic, error) {
 		return &c, nil
 	}
 	return nil, fmt.Errorf("this host has no interface %s, which the configuration names for physical network %s; "+
-		"add that bridge, or set its own interface in openstack.physical, with roost host config %s --edit", mac, network, b.NodeName)
+		"add that bridge, or set its own interface in openstack.physical, with roost host config %s --edit", mac, network, r.NodeName)
 }

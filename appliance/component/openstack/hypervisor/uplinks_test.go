@@ -106,19 +106,19 @@ func TestUplinks(t *testing.T) {
 		{map[string]string{"yard": second}, "map[br-int:[patch-x] phy-yard:[eth2]]", `"yard:phy-yard"`},
 		{nil, "map[br-int:[patch-x]]", ""},
 	} {
-		b := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: s}},
+		r := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: s}},
 			deployment.Plan{Spec: spec.OpenStack{Physical: step.physical}})
-		if err := b.hasUplinks(t.Context()); (err == nil) != (n == 0) {
+		if err := r.hasUplinks(t.Context()); (err == nil) != (n == 0) {
 			t.Errorf("step %d holds before it is made: %v", n, err)
 		}
-		if err := b.ensureUplinks(t.Context()); err != nil {
+		if err := r.ensureUplinks(t.Context()); err != nil {
 			t.Fatalf("step %d: %v", n, err)
 		}
 		if got := fmt.Sprint(s.bridges); got != step.bridges || s.mapping != step.mapping || n > 0 && s.down["eth1"] {
 			t.Errorf("step %d: %s, mapping %s, down %v", n, got, s.mapping, s.down)
 		}
 		done := s.acts
-		if err := errors.Join(b.ensureUplinks(t.Context()), b.hasUplinks(t.Context())); err != nil || s.acts != done {
+		if err := errors.Join(r.ensureUplinks(t.Context()), r.hasUplinks(t.Context())); err != nil || s.acts != done {
 			t.Errorf("step %d at the second look: %d acts, %v", n, s.acts-done, err)
 		}
 	}
@@ -141,9 +141,9 @@ func TestNoUplink(t *testing.T) {
 		"no such network": {spec.OpenStack{Networks: plant}, "cannot create network hall"},
 	} {
 		s := &switches{bridges: map[string][]string{"br-int": {}}}
-		b := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: s}},
+		r := reconcilerOf(&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: s}},
 			deployment.Plan{Spec: test.spec})
-		for _, err := range []error{b.ensureUplinks(t.Context()), b.hasUplinks(t.Context())} {
+		for _, err := range []error{r.ensureUplinks(t.Context()), r.hasUplinks(t.Context())} {
 			if err == nil || !strings.Contains(err.Error(), test.says) || s.acts > 0 {
 				t.Errorf("%s: got %v after %d acts", name, err, s.acts)
 			}

@@ -20,10 +20,10 @@ const usageInterval = 10 * time.Second
 type domainStats map[string]float64
 
 // MeasureGuests calls report with the usage of this host's VMs by UUID, at an interval until ctx ends.
-func (h *Agent) MeasureGuests(ctx context.Context, report func(map[string]api.Usage)) error {
+func (a *Agent) MeasureGuests(ctx context.Context, report func(map[string]api.Usage)) error {
 	var before map[string]domainStats
 	for then := time.Now(); sleep.Aligned(ctx, usageInterval); {
-		stats, now := h.readStats(ctx), time.Now()
+		stats, now := a.readStats(ctx), time.Now()
 		all := map[string]api.Usage{}
 		for id, s := range stats {
 			all[id] = s.since(before[id], now.Sub(then))
@@ -35,17 +35,17 @@ func (h *Agent) MeasureGuests(ctx context.Context, report func(map[string]api.Us
 }
 
 // readStats returns the statistics of the running VMs by UUID, as far as libvirt provides them in time.
-func (h *Agent) readStats(ctx context.Context) map[string]domainStats {
-	if !h.hasGuests() {
+func (a *Agent) readStats(ctx context.Context) map[string]domainStats {
+	if !a.hasGuests() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, usageInterval)
 	defer cancel()
-	out, _ := h.Machine.Run(ctx, nil, "virsh", "--connect", "qemu:///system", "domstats", "--list-active", "--nowait",
+	out, _ := a.Machine.Run(ctx, nil, "virsh", "--connect", "qemu:///system", "domstats", "--list-active", "--nowait",
 		"--cpu-total", "--vcpu", "--balloon", "--interface", "--block") // a failure leaves a gap in the graphs
 	byID := map[string]domainStats{}
 	for name, stats := range parseStats(string(out)) {
-		if text, err := os.ReadFile(filepath.Join("/", h.Root, guestsDir, name+".xml")); err == nil {
+		if text, err := os.ReadFile(filepath.Join("/", a.Root, guestsDir, name+".xml")); err == nil {
 			byID[parseGuest(text).id] = stats
 		}
 	}

@@ -67,8 +67,8 @@ func VM(name string, memory int) nova.Server {
 	return s
 }
 
-func (n *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
-	if n.Down {
+func (c *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
+	if c.Down {
 		return nil, errors.New("connection refused")
 	}
 	var in, out nova.Object
@@ -78,41 +78,41 @@ func (n *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	path := strings.TrimPrefix(r.URL.Path, "/v2.1/")
-	i := slices.IndexFunc(n.Servers, func(s nova.Server) bool {
+	i := slices.IndexFunc(c.Servers, func(s nova.Server) bool {
 		return strings.HasPrefix(path+"/", "servers/"+s.ID+"/")
 	})
 	switch {
 	case path == "servers/detail":
-		out = nova.Object{"servers": slices.DeleteFunc(slices.Clone(n.Servers),
+		out = nova.Object{"servers": slices.DeleteFunc(slices.Clone(c.Servers),
 			func(s nova.Server) bool { return s.Host != r.URL.Query().Get("host") })}
 	case path == "os-hypervisors/detail":
-		out = nova.Object{"hypervisors": n.Nodes}
+		out = nova.Object{"hypervisors": c.Nodes}
 	case path == "os-services":
-		out = nova.Object{"services": []nova.ComputeService{n.Service}}
+		out = nova.Object{"services": []nova.ComputeService{c.Service}}
 	case path == "os-migrations" && r.URL.Query().Get("migration_type") == "live-migration":
-		out = nova.Object{"migrations": []nova.Object{{"updated_at": n.Migrated}}}
+		out = nova.Object{"migrations": []nova.Object{{"updated_at": c.Migrated}}}
 	case path == "os-migrations":
 		list := []nova.Object{{"instance_uuid": "web", "status": "accepted",
 			"created_at": "2001-01-01T00:00:00.000000"}}
-		for _, id := range n.Evacuating {
+		for _, id := range c.Evacuating {
 			list = append(list, nova.Object{"instance_uuid": id, "status": "accepted",
 				"created_at": time.Now().UTC().Format("2006-01-02T15:04:05.000000")})
 		}
 		out = nova.Object{"migrations": list}
 	case path == "os-services/s" && in["forced_down"] != nil:
-		n.Service.ForcedDown = in["forced_down"].(bool)
+		c.Service.ForcedDown = in["forced_down"].(bool)
 	case path == "os-services/s" && r.Method == http.MethodPut:
-		n.Service.Status = in["status"].(string)
-		n.Service.Reason, _ = in["disabled_reason"].(string)
+		c.Service.Status = in["status"].(string)
+		c.Service.Reason, _ = in["disabled_reason"].(string)
 	case i >= 0 && strings.HasSuffix(path, "/diagnostics"):
-		n.Actions = append(n.Actions, "diagnostics "+n.Servers[i].Name)
+		c.Actions = append(c.Actions, "diagnostics "+c.Servers[i].Name)
 	case i >= 0 && r.Method == http.MethodGet:
-		out = nova.Object{"server": n.Servers[i]}
+		out = nova.Object{"server": c.Servers[i]}
 	case i >= 0:
 		for action := range in {
-			n.Actions = append(n.Actions, action+" "+n.Servers[i].Name)
+			c.Actions = append(c.Actions, action+" "+c.Servers[i].Name)
 		}
-		if n.Slow {
+		if c.Slow {
 			return nil, context.DeadlineExceeded
 		}
 	case strings.HasPrefix(path, "servers/") && r.Method == http.MethodGet:
@@ -127,25 +127,25 @@ func (n *Cloud) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-func (n *Cloud) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
+func (c *Cloud) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	switch last := args[len(args)-1]; {
 	case program == "ovs-vsctl" && slices.Contains(args, "find"):
-		return []byte(n.Ports), nil
+		return []byte(c.Ports), nil
 	case program != "rbd":
-		return n.Machine.Run(ctx, input, program, args...)
+		return c.Machine.Run(ctx, input, program, args...)
 	case last == "ls":
 		names := []string{}
-		for name := range n.Disks {
+		for name := range c.Disks {
 			names = append(names, name)
 		}
 		return json.Marshal(names)
 	default:
-		return json.Marshal(nova.Object{"watchers": make([]nova.Object, n.Disks[last])})
+		return json.Marshal(nova.Object{"watchers": make([]nova.Object, c.Disks[last])})
 	}
 }
 
 // Attach makes h a host of the fake's cloud that has logged in.
-func (n *Cloud) Attach(t *testing.T, h *deployment.Part, name string) {
+func (c *Cloud) Attach(t *testing.T, h *deployment.Part, name string) {
 	secrets := map[string][]byte{}
 	for _, name := range openstack.Passwords() {
 		secrets[name] = []byte("x")
@@ -154,12 +154,12 @@ func (n *Cloud) Attach(t *testing.T, h *deployment.Part, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Root, h.Machine, h.Node, h.Keys = t.TempDir(), n, name, openstacktest.Keys{deployment.SecretsFile: text}
-	h.Now, h.Placement = func() time.Time { return n.Now }, func() *api.Placement { return n.Placement }
+	h.Root, h.Machine, h.Node, h.Keys = t.TempDir(), c, name, openstacktest.Keys{deployment.SecretsFile: text}
+	h.Now, h.Placement = func() time.Time { return c.Now }, func() *api.Placement { return c.Placement }
 	h.InspectQueues = func(queues []string) (list []deployment.Backlog, err error) {
 		for _, name := range queues {
 			list = append(list, deployment.Backlog{Queue: name})
-			if !slices.Contains(n.Disconnected, name) {
+			if !slices.Contains(c.Disconnected, name) {
 				list[len(list)-1].Consumers = 1
 			}
 		}
@@ -167,8 +167,8 @@ func (n *Cloud) Attach(t *testing.T, h *deployment.Part, name string) {
 	}
 	h.Image = []images.Component{{Name: "openstack-controller"}, {Name: "openstack-compute"},
 		{Name: deployment.CephPart}}
-	n.Session = sessiontest.Through(n)
-	_, err = h.Sessions.Get(session.KeystoneURL("10.0.0.2"), func() (*session.Session, error) { return n.Session, nil })
+	c.Session = sessiontest.Through(c)
+	_, err = h.Sessions.Get(session.KeystoneURL("10.0.0.2"), func() (*session.Session, error) { return c.Session, nil })
 	if err != nil {
 		t.Fatal(err)
 	}
