@@ -99,7 +99,7 @@ const (
 	certPolicy     = "policy"
 	certVolumes    = "volumes"
 	certMetrics    = "metrics"
-	certCSR        = "asked" // for an approved CertificateSigningRequest
+	certCSR        = "asked" // certificate for an approved CertificateSigningRequest
 )
 
 // hostCertificates returns the certificates that hosts may request, by name.

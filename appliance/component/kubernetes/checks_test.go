@@ -49,7 +49,7 @@ func TestPods(t *testing.T) {
 	for _, p := range list.Items {
 		pods[p.Metadata.Namespace+"/"+p.Metadata.Name] = p
 	}
-	for i := range 500 { // of one Deployment
+	for i := range 500 { // pods of one Deployment
 		p := pods["shop/web-7c5ddbdf54-2xkqj"]
 		p.Metadata.Name = fmt.Sprintf("web-7c5ddbdf54-%05d", i)
 		pods["shop/"+p.Metadata.Name] = p

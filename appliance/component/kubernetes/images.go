@@ -55,7 +55,7 @@ const slotImagesFile = "images.json"
 
 // slotImages records the container images of the last two releases that ran on this host, which are in its two slots.
 type slotImages struct {
-	RootHash string   `json:"rootHash"` // of the release that ran last
+	RootHash string   `json:"rootHash"` // root hash of the release that ran last
 	Current  []string `json:"current"`
 	Previous []string `json:"previous"`
 }

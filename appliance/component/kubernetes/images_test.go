@@ -15,7 +15,7 @@ func (m *fakeMachine) UnpinContainers(_ context.Context, names []string) error {
 
 func TestOnlyImagesOfBothSlotsStayPinned(t *testing.T) {
 	h, m := newHost(t)
-	m.images = []string{"app:0", "app:1"} // from a release that never unpinned
+	m.images = []string{"app:0", "app:1"} // images of a release that never unpinned
 	for _, boot := range []struct {
 		what, version string
 		want          []string

@@ -22,7 +22,7 @@ func TestIsolation(t *testing.T) {
 	for name, test := range map[string]struct {
 		stage             api.State
 		owner             string
-		epoch             int // in the node's annotation
+		epoch             int // epoch in the node's annotation
 		taints, want      string
 		deletes, complete bool
 	}{

@@ -30,8 +30,8 @@ const (
 // move is the progress of a move. If it is lost, the next step starts again from the remaining pods.
 type move struct {
 	mu      sync.Mutex // guards the fields below
-	at      time.Time  // of the last step
-	failing time.Time  // since when the API fails
+	at      time.Time  // time of the last step
+	failing time.Time  // time since which the API fails
 	groups  map[string]*replicas
 	volumes map[string]bool // the local volumes of the node, whose pods stay
 }
@@ -40,7 +40,7 @@ type move struct {
 type replicas struct {
 	namespace, name string
 	want            int       // number of pods that were ready or starting when the move began
-	stuck           time.Time // since when a replacement cannot start
+	stuck           time.Time // time since which a replacement cannot start
 	// The pods that were on the node when the move began, by name and UID. A later one ignores the cordon, so
 	// evicting it would only replace it on this node again.
 	original map[string]bool

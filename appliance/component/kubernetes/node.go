@@ -83,7 +83,7 @@ func (r *reconciler) setRole(ctx context.Context) error {
 // Names of nodes are reused, so each node records the host to which it belongs.
 const (
 	hostLabel        = "roost/host"   // host ID; the kubelet sets it when it registers
-	joinedAnnotation = "roost/joined" // when that host first ran Kubernetes, in UTC as in RFC 3339
+	joinedAnnotation = "roost/joined" // time when that host first ran Kubernetes, in UTC as in RFC 3339
 	joinedFile       = "joined"       // the same time, on the host
 	// IDs of the forgotten hosts of that name, separated by commas. Unlike the times, they depend on no clock.
 	formerAnnotation = "roost/former-hosts"

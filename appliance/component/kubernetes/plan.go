@@ -18,7 +18,7 @@ type plan struct {
 	roles
 	protection
 	exposure
-	spec          spec.Kubernetes  // with defaults
+	spec          spec.Kubernetes  // settings, with their defaults
 	stored        *spec.Kubernetes // without them
 	host, node    string           // ID and name of this host
 	address       string           // advertised address of this host

@@ -18,9 +18,9 @@ const (
 	crashCount  = 3
 	crashRecent = 2 * time.Minute
 
-	startTimeout     = 15 * time.Minute // for images and volumes before the first container starts
-	readyTimeout     = 15 * time.Minute // for a readiness probe
-	terminateTimeout = 10 * time.Minute // after the pod's grace period
+	startTimeout     = 15 * time.Minute // time for images and volumes before the first container starts
+	readyTimeout     = 15 * time.Minute // time for a readiness probe to succeed
+	terminateTimeout = 10 * time.Minute // time after the pod's grace period
 )
 
 // podFailure returns why a pod is failing and, if known, since when. The reason is empty for a pod that is healthy, has

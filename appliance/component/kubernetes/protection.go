@@ -109,7 +109,7 @@ func (a *Agent) findFilling(_ context.Context, _ *spec.Config, f *component.Faul
 		}
 		return 100 * float64(a.number(cgroup+"/"+resource+".current", "")-reclaimable) / float64(limit)
 	}
-	cache := a.number(podsCgroup+"/memory.stat", "inactive_file ") // as for evictions
+	cache := a.number(podsCgroup+"/memory.stat", "inactive_file ") // the kubelet's evictions use the same figure
 	used, resource := percent(podsCgroup, "memory", cache), "memory"
 	if pids := percent(podsCgroup, "pids", 0); pids > used {
 		used, resource = pids, "process IDs"

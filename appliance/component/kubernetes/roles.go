@@ -27,7 +27,7 @@ type roles struct {
 	// report. Until then a restart need not wait for the previous lease.
 	elect bool
 
-	cephGeneration int // of the key for volumes
+	cephGeneration int // generation of the key for volumes
 }
 
 // place derives the roles of a host. Only a controller can be a server.

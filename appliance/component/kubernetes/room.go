@@ -58,11 +58,11 @@ func (p podRequests) bytes() int64 {
 // room is the state of a node that decides whether it can be protected. Amounts of memory are in bytes.
 type room struct {
 	drained     bool  // its pods are elsewhere, or pending
-	allocatable int64 // as the running kubelet reports it
-	reserve     int64 // that the protection adds
+	allocatable int64 // memory for pods, as the running kubelet reports it
+	reserve     int64 // reserve that the protection adds
 	requested   int64
 	used        int64 // working set of all pods
-	processes   int64 // of the largest pod that would get the default limit
+	processes   int64 // processes of the largest pod that would get the default limit
 	takesPort   bool  // a load balancer has a port of the platform at this node's address
 
 	refusedPod string // NAMESPACE/NAME of a pod that this host's API server would not admit again
@@ -90,7 +90,7 @@ func (r room) blocker() api.ProtectionBlocker {
 // roomVerdict is the result of the latest checks of a node's room.
 type roomVerdict struct {
 	last   api.ProtectionBlocker
-	pod    string // that causes it, if it is [api.ProtectionHostPort]
+	pod    string // the pod that causes it, if it is [api.ProtectionHostPort]
 	passed int    // consecutive checks without a blocker
 }
 

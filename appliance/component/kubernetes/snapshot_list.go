@@ -15,7 +15,7 @@ import (
 type Snapshot struct {
 	Name     string // NAMESPACE/NAME of its VolumeSnapshot
 	Storage  Storage
-	Handle   string // of its volume, which may have been deleted
+	Handle   string // handle of its volume, which may have been deleted
 	CephName string
 }
 

@@ -22,7 +22,7 @@ import (
 // same result, so a stranded pod blocks a restart and a lock.
 
 const (
-	verdictAge = 30 * time.Second // after which the site is asked for an image again
+	verdictAge = 30 * time.Second // age at which the site is asked for an image again
 	// strandedGrace is how long a result remains valid while it cannot be renewed, as during a failover.
 	strandedGrace = 2 * time.Minute
 

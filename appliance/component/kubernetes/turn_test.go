@@ -59,7 +59,7 @@ func TestTurns(t *testing.T) {
 	const restart = 80 * time.Second
 	for name, test := range map[string]struct {
 		api  *leaseAPI
-		want time.Duration // until three servers have restarted
+		want time.Duration // time until three servers have restarted
 	}{
 		"free":             {&leaseAPI{}, 3 * restart},
 		"interrupted turn": {&leaseAPI{holder: "b"}, 3 * restart},

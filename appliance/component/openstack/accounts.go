@@ -8,11 +8,9 @@ import (
 	"roost/appliance/api"
 )
 
-const (
-	// OwnUser is roostd's user on a site without shared credentials. Until their retirement it is admin, as
-	// which a controller of release 0.4 signs in.
-	OwnUser = "roost"
-)
+// OwnUser is roostd's user on a site without shared credentials. Until their retirement it is admin, as
+// which a controller of release 0.4 signs in.
+const OwnUser = "roost"
 
 // derivedPassword returns the password of roostd's own user, or of a personal one. It derives from a key that only
 // keystone has, so that no password is stored.

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	AddressTag   = "roost:address="
-	maxAddresses = 8 // of a port
+	AddressTag   = "roost:address=" // prefix of a port's tag with an address of its guest
+	maxAddresses = 8                // limit of the addresses of a port
 )
 
 // GuestAddresses returns the addresses in the tags of a port, those of IPv4 first.

@@ -15,7 +15,7 @@ type CaptureOrder struct {
 
 // Capture is the result of a [CaptureOrder].
 type Capture struct {
-	Consistency string            `json:"consistency"`     // as in [api.DataBackup]
+	Consistency string            `json:"consistency"`     // a value of [api.DataBackup.Consistency]
 	Files       map[string][]byte `json:"files,omitempty"` // libvirt.xml, nvram.gz and tpm.gz, if the VM has them
 }
 

@@ -71,6 +71,7 @@ type Ledger struct {
 	AwaitsData bool // see recovery.go
 }
 
+// Host returns the host with an ID, or nil.
 func (l Ledger) Host(id string) *api.Host {
 	if i := slices.IndexFunc(l.Hosts, func(h *api.Host) bool { return h.ID == id }); i >= 0 {
 		return l.Hosts[i]

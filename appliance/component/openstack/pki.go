@@ -21,7 +21,10 @@ const (
 	CertRelay   = "relay" // see [tlsproxy.Relay]
 )
 
+// HypervisorCertificates returns the names of the certificates that a hypervisor needs to reach other hosts.
 func HypervisorCertificates() []string { return []string{CertLibvirt, CertQEMU, CertRelay} }
+
+// ControllerCertificates returns those that the control plane needs.
 func ControllerCertificates() []string { return []string{CertQEMU, CertRelay} }
 
 // caSecret returns the name of the secret with the certificate and key of a CA. It is issued to no host.

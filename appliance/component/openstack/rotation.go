@@ -7,10 +7,8 @@ import (
 	"roost/appliance/component"
 )
 
-const (
-	// SecretHistory is the primary credential keys of all generations, oldest first and without separators.
-	SecretHistory = "credential-keys-history"
-)
+// SecretHistory is the primary credential keys of all generations, oldest first and without separators.
+const SecretHistory = "credential-keys-history"
 
 // Combine returns the generation in use.
 func (Authority) Combine(generations []component.Secrets, state api.Secrets) (component.Secrets, error) {

@@ -21,6 +21,7 @@ const (
 // never used: a restored cluster must not delete the data that it does not know.
 type Orders map[string]Order
 
+// Order is the desired state of one volume.
 type Order struct {
 	Size int64 `json:"size,omitempty"` // minimum in bytes
 	// Create is set only until the PersistentVolume exists, so a lost volume never returns as an empty one.

@@ -22,7 +22,7 @@ type Firewall interface {
 
 const (
 	debounceDelay       = 100 * time.Millisecond // coalesces bursts of changes
-	addressPollInterval = 100 * time.Millisecond // while a starting pod has no address yet
+	addressPollInterval = 100 * time.Millisecond // interval while a starting pod has no address yet
 )
 
 // Enforcer reconciles this node's packet filter with the cluster's network policies, and maintains the routes to the

@@ -41,7 +41,7 @@ func giveLease(t *testing.T, dir, file, text string, age time.Duration) {
 func TestLeases(t *testing.T) {
 	dir := t.TempDir()
 	giveLease(t, dir, "b", leaseOf("web", "10.244.0.7"), time.Minute)
-	giveLease(t, dir, "a", leaseOf("web", "10.244.0.2"), time.Hour) // of before a restart
+	giveLease(t, dir, "a", leaseOf("web", "10.244.0.2"), time.Hour) // a lease from before a restart
 	giveLease(t, dir, "c", strings.ReplaceAll(leaseOf("db", "10.0.0.7"), `"roost"`, `"other"`), 0)
 	giveLease(t, dir, "d", "{", 0)
 	if got := fmt.Sprint(leases(dir)); got != "map[shop/web:10.244.0.7]" {

@@ -37,7 +37,7 @@ type Agent struct {
 	sanRenewal component.SANRenewal
 
 	mu        sync.Mutex          // guards the fields below
-	marks     marks               // of the databases, while this host has them
+	marks     marks               // marks of the databases, while this host has them
 	failed    api.CloudRestore    // last restore that has failed here
 	heads     map[string][]string // Alembic heads of the image, which do not change
 	evacuator evacuator

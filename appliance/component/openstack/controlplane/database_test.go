@@ -19,7 +19,7 @@ type mariadb struct {
 	tables map[string][]string // by schema; nil: there is no such schema
 	at     map[string][]string // revisions that a schema says it is at
 	young  map[string]bool     // rows of our own table; nil: there is none
-	latest int                 // of the image's migrations
+	latest int                 // number of the image's last migration
 	acts   []string
 	left   int // acts until the power goes; negative: it stays
 }
@@ -242,7 +242,7 @@ func TestUpgrade(t *testing.T) {
 			s.latest, s.left = 2, n
 			broke = s.ensure(t) != nil
 			s.left = -1
-			_ = s.ensure(t) // that this fails, the release's gates see
+			_ = s.ensure(t) // the release's gates notice that this fails
 			for name, tables := range s.tables {
 				if len(tables) < 2 || tables[0] != "r1a" {
 					t.Errorf("died before act %d: %s lost its tables: %v", n, name, tables)

@@ -21,7 +21,7 @@ import (
 
 const (
 	evacuationInterval = 2 * time.Second
-	firstRetry         = 5 * time.Second // for a VM that is still on the lost host; doubles with each attempt
+	firstRetry         = 5 * time.Second // delay for a VM that is still on the lost host; doubles each time
 	lastRetry          = time.Minute
 	parallelEvacuation = 4 // VMs of one host
 )
@@ -39,7 +39,7 @@ type evacuator struct {
 // attempt is the last request to evacuate a VM.
 type attempt struct {
 	at    time.Time
-	pause time.Duration // before the next
+	pause time.Duration // delay before the next request
 }
 
 // stranded is a VM that stays on a lost host.

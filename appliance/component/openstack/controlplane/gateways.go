@@ -33,7 +33,7 @@ const (
 
 // PlaceGateways sorts the hosts of each router's gateway while this host runs the control plane, until ctx ends.
 func (a *Agent) PlaceGateways(ctx context.Context, log *slog.Logger) error {
-	var since, placed time.Time // since when OVN has responded; when the gateways were last sorted
+	var since, placed time.Time // times of OVN's first response, and of the last sorting
 	var known map[string]string
 	for sleep.Aligned(ctx, deployment.GatewayInterval) {
 		options := a.chassisOptions(ctx)

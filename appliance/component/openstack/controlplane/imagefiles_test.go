@@ -16,7 +16,7 @@ func TestImageFiles(t *testing.T) {
 		t.Skip("needs root to change owners")
 	}
 	const id = "0b9c6f1e-52a7-4d38-9e41-7f2a8c5d3b60"
-	h := &deployment.Part{Root: t.TempDir(), Machine: &openstacktest.QemuMachine{}}
+	h := &deployment.Part{Root: t.TempDir(), Machine: &openstacktest.QEMUMachine{}}
 	images, stream := ImageFiles{h}, &bytes.Buffer{}
 	openstacktest.Shell(t, h.Root, "mkdir -p ."+deployment.ImagesDir+"; seq 999999 | tee saved >."+deployment.ImagesDir+
 		"/"+id)

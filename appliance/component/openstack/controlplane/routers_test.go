@@ -18,7 +18,7 @@ import (
 // neutron is as much of it as one router needs.
 type neutron struct {
 	router, gateway string   // what it was made of, and where it leads
-	subnets         []string // that it serves
+	subnets         []string // subnets that it serves
 	changes         int
 }
 

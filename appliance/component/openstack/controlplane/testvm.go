@@ -69,7 +69,7 @@ func (a *Agent) TestWorkload(ctx context.Context, c *spec.Config, host string, t
 // testVM is the test of one hypervisor.
 type testVM struct {
 	*nova.Client
-	name string // of the VM and its image, and the ID of its flavor
+	name string // name of the VM and its image, and the ID of its flavor
 	host string
 }
 

@@ -36,7 +36,7 @@ const portConsoleLocal = 6079
 
 const (
 	databaseDir  = "/var/lib/mysql/data"
-	databaseNew  = "/var/lib/mysql/new" // until it is fully initialized
+	databaseNew  = "/var/lib/mysql/new" // the data directory, until it is fully initialized
 	databaseConf = deployment.RunDir + "/mariadb.cnf"
 	frontUser    = "www-data"
 	cacheGroup   = "memcache"

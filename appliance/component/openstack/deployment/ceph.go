@@ -34,6 +34,7 @@ type CephAccess struct {
 // PoolUsers returns the services that have a Ceph pool and user with their name.
 func PoolUsers() []string { return []string{"cinder", "glance"} }
 
+// CephKeyring returns the path of a service's keyring on a controller.
 func CephKeyring(user string) string { return RunDir + "/" + user + ".keyring" }
 
 // HasCeph reports whether images and volumes are stored in Ceph.
@@ -139,6 +140,7 @@ func (p Plan) WithCephUser(script string) string {
 	return strings.NewReplacer("--id cinder", "--id "+user, `user = "cinder"`, `user = "`+user+`"`).Replace(script)
 }
 
+// CephAccessStep returns the step that adds the access to Ceph to the plan, and requests it for each generation.
 func (r *Reconciler) CephAccessStep() component.Step {
 	step := component.Step{Name: "Ceph access", Check: r.LoadCephAccess, Apply: r.FetchCephAccess}
 	return component.PerGeneration(step, r.Keys, r.CephGeneration)

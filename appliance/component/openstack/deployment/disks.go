@@ -67,6 +67,7 @@ func (r *Reconciler) IsOpen(ctx context.Context, image string) (bool, error) {
 	return len(status.Watchers) > 0, err
 }
 
+// RBD runs the program rbd on cinder's pool, and returns its output in JSON.
 func (r *Reconciler) RBD(ctx context.Context, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

@@ -9,4 +9,5 @@ const (
 	OptionCut     = "roost-cut="    // followed by a physical network whose uplink is down
 )
 
+// GatewayInterval is how often a hypervisor publishes these options, and the control plane reads them.
 const GatewayInterval = 2 * time.Second

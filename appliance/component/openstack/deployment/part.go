@@ -30,6 +30,7 @@ func (p *Part) recordResponse(name string) {
 	p.responded[name] = p.Now()
 }
 
+// RespondedRecently reports whether a probe of a project's API has just succeeded.
 func (p *Part) RespondedRecently(name string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,13 +57,13 @@ type Machine interface {
 	ShuttingDown(ctx context.Context) (bool, error)
 }
 
-// Part has the state that [controlplane.Agent] and [hypervisor.Agent] have in common.
+// Part is one of OpenStack's two parts on a host. The agents of the control plane and the hypervisor each embed one.
 type Part struct {
 	Root    string // root directory; / outside of tests
 	Machine Machine
 	Keys    component.Files // this part's own key directory
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
-	// like Join, for the site's Ceph
+	// JoinCeph is like Join, for the site's Ceph.
 	JoinCeph    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	Image       []images.Component      // running release
 	Node        string                  // name of this host
@@ -95,6 +96,7 @@ func (p *Part) advertisedAddress(c *spec.Config) (string, error) {
 	return address.String(), nil
 }
 
+// CurrentPlacement returns the site's placement, which is empty if the part has none.
 func (p *Part) CurrentPlacement() *api.Placement {
 	if p.Placement == nil {
 		return &api.Placement{}

@@ -13,17 +13,17 @@ import (
 
 // Plan has all inputs for rendering this host's files.
 type Plan struct {
-	Spec     spec.OpenStack // with defaults
+	Spec     spec.OpenStack // settings, with their defaults
 	NodeName string         // name of this host
 	Address  string         // advertised address of this host
 	DNS      []string       // name servers in its configuration
-	MTUs     MTUs           // of the links in its configuration
+	MTUs     MTUs           // MTUs of the links in its configuration
 	Secrets  map[string]string
 	Ceph     *CephAccess // nil: images are files, and there are no volumes
 
-	Accounts *api.Accounts // of operators; may be nil
+	Accounts *api.Accounts // accounts of operators; may be nil
 
-	Generation, CephGeneration int // of the secrets, and of the keys of Ceph
+	Generation, CephGeneration int // generations of the secrets, and of the keys of Ceph
 
 	Cloud  *api.Cloud // nil: all of OpenStack is on this host
 	Owner  string     // address of the control plane's host; empty if that is this one
@@ -47,14 +47,17 @@ func (p Plan) Endpoint() string {
 	return cmp.Or(p.Owner, p.Address)
 }
 
+// URL returns the URL of a path at a public port of the APIs.
 func (p Plan) URL(port int, path string) string { return session.URL(p.Endpoint(), port, path) }
 
+// Keystone returns the URL at which clients log in.
 func (p Plan) Keystone() string { return session.KeystoneURL(p.Endpoint()) }
 
 // Password returns the password of a user that Roost manages.
 func (p Plan) Password(user string) string { return openstack.PasswordOf(p.Secrets, user) }
 
-const VhostDir = "/run/openstack-vhost" // see recipes/parts/openstack-dpdk.yaml
+// VhostDir has the sockets of VMs with DPDK; see recipes/parts/openstack-dpdk.yaml.
+const VhostDir = "/run/openstack-vhost"
 
 // FullPlan returns a plan with all optional parts.
 func FullPlan() *Plan {
@@ -65,8 +68,9 @@ func FullPlan() *Plan {
 const ReadOnlyFlag = RunDir + "/read-only"
 
 const (
-	VolumeDir = "/var/lib/openstack"
-	ImagesDir = "/var/lib/glance/images"
+	VolumeDir = "/var/lib/openstack"     // mount point of the control plane's volume
+	ImagesDir = "/var/lib/glance/images" // glance's file store
 )
 
+// OnVolume returns the place of a state directory on the control plane's volume.
 func OnVolume(dir string) string { return VolumeDir + "/" + filepath.Base(dir) }

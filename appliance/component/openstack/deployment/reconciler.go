@@ -28,12 +28,15 @@ type Reconciler struct {
 	User, Project string           // its identity in keystone
 }
 
+// Deploy sets the layout whose units and files the steps install.
 func (r *Reconciler) Deploy(l Layout) {
 	r.layout, r.deployed = l, sync.OnceValue(l.Units)
 }
 
+// Path returns the path of a file below the host's root.
 func (r *Reconciler) Path(name string) string { return filepath.Join("/", r.Root, name) }
 
+// ReadKey returns a file of the key directory, or nil if it cannot be read.
 func (r *Reconciler) ReadKey(name string) []byte {
 	content, err := r.Keys.Read(name)
 	if err != nil {
@@ -42,6 +45,7 @@ func (r *Reconciler) ReadKey(name string) []byte {
 	return content
 }
 
+// SecretsFile is the file of the key directory with the issued secrets, in JSON.
 const SecretsFile = "secrets.json"
 
 // ReadSecrets adds the stored secrets to the plan. It fails if one of those named is missing.
@@ -145,7 +149,7 @@ func (r *Reconciler) ProbeAPI(x Project) func(context.Context) error {
 			return err
 		}
 		defer transport.CloseIdleConnections()
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL(x.Port, x.health), nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, r.URL(x.Port, x.Health), nil)
 		if err != nil {
 			return fmt.Errorf("cannot query %s: %w", x.Name, err)
 		}

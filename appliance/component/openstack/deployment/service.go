@@ -100,6 +100,7 @@ func OrderAfter(u Service, others ...string) Service {
 	return u
 }
 
+// HomeOf returns the home directory of a service's user.
 func HomeOf(user string) string {
 	if user == "horizon" {
 		return "/var/lib/openstack-dashboard"
@@ -107,6 +108,7 @@ func HomeOf(user string) string {
 	return "/var/lib/" + user
 }
 
+// StateOf returns the directories to which a service's user may write.
 func StateOf(user string) []string { return []string{HomeOf(user)} }
 
 // LowMemoryEnv reduces the memory of Python services: one malloc arena for all threads, and the system resolver

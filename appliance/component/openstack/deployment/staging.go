@@ -12,8 +12,10 @@ import (
 	"roost/appliance/linux/sparse"
 )
 
+// RootDisk is the name of a VM's root disk, and of an image, in the stream of a backup.
 const RootDisk = "disk"
 
+// SizeOf returns the size of a file in bytes.
 func SizeOf(path string) (int64, error) {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -22,9 +24,12 @@ func SizeOf(path string) (int64, error) {
 	return info.Size(), nil
 }
 
+// InstallScript moves staged files to their places; see [Part.RunOutside].
+//
 //go:embed install.sh
 var InstallScript string
 
+// StagingDir returns the directory in which a restore receives its files.
 func (p *Part) StagingDir() string { return filepath.Join("/", p.Root, "var/lib/roost/restore") }
 
 // Staged calls do with an empty staging directory.

@@ -5,6 +5,7 @@ func VMDependencies() []string {
 	return []string{UnitDatabase, UnitQueue, UnitNorth, UnitSouth, UnitNorthd}
 }
 
+// Units of the control plane before which the units of a hypervisor on the same host stop.
 const (
 	UnitDatabase = "openstack-database.service"
 	UnitQueue    = "openstack-queue.service"
@@ -13,4 +14,5 @@ const (
 	UnitNorthd   = "openstack-ovn-northd.service"
 )
 
+// OVNSocket returns the socket of OVN's database nb or sb.
 func OVNSocket(which string) string { return "run/openstack-ovn-" + which + "/db.sock" }

@@ -27,7 +27,7 @@ import (
 // the guest agent, or else from cloud-init's table in the serial log, and keeps them in the tags of the port.
 
 const (
-	addressPoll    = 5 * time.Second // for a guest that has started recently, and has no address yet
+	addressPoll    = 5 * time.Second // interval for a guest that has started recently, and has no address yet
 	addressRefresh = time.Minute
 )
 
@@ -46,7 +46,7 @@ type addressSource struct {
 // watchedGuest is what is known of the addresses of one running VM.
 type watchedGuest struct {
 	started, checked time.Time
-	macs             string              // of its NICs when ports was read
+	macs             string              // MAC addresses of its NICs when ports was read
 	ports            map[string]string   // IDs of its ports without addresses, by MAC address
 	published        map[string][]string // addresses by MAC address
 }

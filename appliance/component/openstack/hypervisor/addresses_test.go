@@ -38,7 +38,7 @@ func TestPublishAddresses(t *testing.T) {
 	h, g, log := &Agent{Part: deployment.Part{Root: t.TempDir()}}, &watchedGuest{}, ""
 	dir := filepath.Join(h.Root, instancesDir, "id")
 	for _, test := range []struct {
-		address string // of another boot
+		address string // address from another boot
 		want    []string
 	}{
 		{"", []string{"/v2.0/ports"}},

@@ -29,7 +29,7 @@ type Agent struct {
 	Placed        func() bool // reports whether the control plane is placed on this host
 	RunsWorkloads bool        // the host's personality runs workloads
 	Locked        func() bool // reports whether the host is locked; nil: never
-	Cordoned      func() bool // likewise, including the time around a planned restart
+	Cordoned      func() bool // reports whether it is locked, or in a planned restart
 	// Functions returns the PCI functions of an owner. It fails until the host has processed the devices.
 	Functions func(*spec.Config, spec.Owner) ([]deployment.Function, error)
 
@@ -50,11 +50,11 @@ type Agent struct {
 	silentSince time.Time  // start of an outage of the APIs, as the forecasts of a restart see it
 	cpuModels   *cpuModels
 
-	config atomic.Pointer[spec.Config] // of the last steps
+	config atomic.Pointer[spec.Config] // configuration of the last steps
 
 	load atomic.Pointer[api.HypervisorLoad] // see [Agent.measureLoad]
 
-	libvirtDeadline atomic.Pointer[time.Time] // of a delayed restart of libvirtd; nil: none
+	libvirtDeadline atomic.Pointer[time.Time] // deadline of a delayed restart of libvirtd; nil: none
 	libvirtStarted  atomic.Bool               // nova-compute may not have connected since
 
 	vms    supervisor

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	holdLimit   = 10 * time.Second // after which systemd releases a VM, whatever has happened to roostd
-	freezeLimit = 6 * time.Second  // of that, for the guest agent
+	holdLimit   = 10 * time.Second // time after which systemd releases a VM, whatever has happened to roostd
+	freezeLimit = 6 * time.Second  // the guest agent's part of that time
 )
 
 // Capture takes the snapshots of a VM of this host. Meanwhile its guest agent freezes its file systems. A VM with

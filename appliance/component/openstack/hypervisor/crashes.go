@@ -18,11 +18,11 @@ import (
 )
 
 const (
-	maxRestarts   = 3 // of a VM within restartWindow
+	maxRestarts   = 3 // restarts of a VM within restartWindow
 	restartWindow = time.Hour
 	restartPause  = 10 * time.Second // between two of them
-	rebootTimeout = time.Minute      // after which a reboot that has not begun is requested again
-	novaTimeout   = 5 * time.Second  // after which a VM starts without nova
+	rebootTimeout = time.Minute      // time after which a reboot that has not begun is requested again
+	novaTimeout   = 5 * time.Second  // time after which a VM starts without nova
 )
 
 // restartCrashed keeps the roster current, and restarts the VMs whose QEMU has ended without a shutdown.

@@ -244,7 +244,7 @@ func (l layout) cephFiles() []component.File {
 		{Path: deployment.HypervisorKeyring, Mode: 0o600, Text: section + "\tkey = " + l.Ceph.Keys["cinder"] + "\n"},
 		{Path: convertScriptPath, Mode: 0o644, Text: l.WithCephUser(convertScript)},
 	}
-	if l.cephClient { // for QEMU, because an attachment has the monitors of its time
+	if l.cephClient { // QEMU needs it, because an attachment has the monitors of its time
 		list = append(list, component.File{Path: "etc/ceph/ceph.conf", Mode: 0o644,
 			Text: section + "mon_host_override = " + l.Ceph.Address + "\n"})
 	}

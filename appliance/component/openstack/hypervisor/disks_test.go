@@ -113,7 +113,7 @@ func TestConvertScript(t *testing.T) {
 		{"b_disk.config.partial", "", "a_disk.config b_disk.config.partial", 1, false},
 		{"", "", "a_disk.config b_disk.config", 0, false},
 	} {
-		script := "import os; os.sync = lambda: None\n" + convertScript // which would flush all disks of the computer
+		script := "import os; os.sync = lambda: None\n" + convertScript // a sync would flush all disks of the computer
 		cmd := exec.CommandContext(t.Context(), "python3", "-c", script, h.Root+instancesDir, "conf", "keyring",
 			stage.option)
 		cmd.Env = append(os.Environ(), "PATH="+h.Root+":"+os.Getenv("PATH"), "POOL="+pool, "FAIL="+stage.fail)

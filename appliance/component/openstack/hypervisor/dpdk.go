@@ -27,7 +27,7 @@ const (
 
 // dpdk has the settings with which the switch runs. Its methods accept nil, except file and apply.
 type dpdk struct {
-	CPUs     spec.CPUs // that poll; empty: those of the platform
+	CPUs     spec.CPUs // CPUs that poll; empty: those of the platform
 	Platform spec.CPUs
 	Pages    []int // by NUMA node: the size in KiB of the pages that the switch takes; 0 if it has too few
 }

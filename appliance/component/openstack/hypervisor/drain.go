@@ -31,17 +31,17 @@ const (
 const libvirtLost = "AUTO: "
 
 const (
-	maxAttempts  = 3                // of a VM's live migration, after which it counts as failed
-	attemptPause = 20 * time.Second // from the start of one to that of the next
-	failurePause = 5 * time.Minute  // likewise once it has failed
+	maxAttempts  = 3                // attempts after which a VM's live migration counts as failed
+	attemptPause = 20 * time.Second // time from the start of one attempt to that of the next
+	failurePause = 5 * time.Minute  // that time once the migration has failed
 	pollPause    = 2 * time.Second  // between queries of a drain
-	outageLimit  = 30 * time.Minute // of the APIs, after which a restart shuts the VMs down
+	outageLimit  = 30 * time.Minute // outage of the APIs after which a restart shuts the VMs down
 )
 
 // drain is the progress of moving the VMs off this host.
 type drain struct {
 	attempts map[string]int       // live migrations that were requested, by VM ID
-	started  map[string]time.Time // of the last one
+	started  map[string]time.Time // start of the last attempt
 	polled   time.Time
 	left     []string // result of the last round
 	reached  bool     // the control plane has responded

@@ -23,7 +23,7 @@ func TestPublishGateway(t *testing.T) {
 	for _, step := range []struct {
 		carrier  string
 		cordoned bool
-		options  string // that the host writes
+		options  string // options that the host writes
 	}{
 		{"1", false, "enable-chassis-as-gw"},
 		{"1", false, ""},

@@ -25,7 +25,7 @@ import (
 )
 
 // libvirt runs a hook before each start of a VM, whoever requests it. The hook asks the daemon, which claims the VM
-// from the site (claims.go). libvirt has locked the domain meanwhile, so nothing here may call libvirt.
+// from the site ([openstack.Grant]). libvirt has locked the domain meanwhile, so nothing here may call libvirt.
 
 const (
 	hookScript = "etc/libvirt/hooks/qemu"
@@ -34,9 +34,9 @@ const (
 	// the time until libvirt lists the VM as running.
 	startingDir = deployment.RunDir + "/hook/starting"
 
-	startWait    = 90 * time.Second // for the site, and for another host to release the VM
+	startWait    = 90 * time.Second // time for the site to respond, and for another host to release the VM
 	claimTimeout = 10 * time.Second
-	startExpiry  = 10 * time.Minute // of a file in startingDir, which a crash of libvirtd can leave behind
+	startExpiry  = 10 * time.Minute // lifetime of a file in startingDir, which a crash of libvirtd can leave
 	// arrivalExpiry limits the time between the two calls for an incoming migration. If it fails in between, libvirt
 	// does not report that.
 	arrivalExpiry = 20 * time.Second

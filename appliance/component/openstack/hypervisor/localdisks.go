@@ -29,7 +29,7 @@ import (
 
 const (
 	jobBackup    = "backup"
-	backupPrefix = "/var/lib/libvirt/qemu/roost-backup-" // of the socket and the scratch files
+	backupPrefix = "/var/lib/libvirt/qemu/roost-backup-" // prefix of the socket and the scratch files
 )
 
 var (

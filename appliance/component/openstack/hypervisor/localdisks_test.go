@@ -26,7 +26,7 @@ func newLocalDisks(t *testing.T) (LocalDisks, string) {
 	if _, err := exec.LookPath("qemu-nbd"); err != nil || os.Geteuid() != 0 {
 		t.Skip("needs qemu-utils, and root to change owners")
 	}
-	h := &Agent{Part: deployment.Part{Root: t.TempDir(), Machine: &openstacktest.QemuMachine{}}}
+	h := &Agent{Part: deployment.Part{Root: t.TempDir(), Machine: &openstacktest.QEMUMachine{}}}
 	dir := filepath.Join(h.Root, instancesDir, localVM)
 	openstacktest.Shell(t, h.Root, `mkdir -p `+dir+" "+nvramDir+`; printf variables >`+nvramFile("instance-1")+`; cd `+dir+`
 		printf image >../base; truncate -s 1M ../base
@@ -41,7 +41,7 @@ func TestLocalDisksAreRestoredOnBlankHost(t *testing.T) {
 	if err := from.Read(t.Context(), localID, &sparse.Writer{To: &stream}); err != nil || stream.Len() > 7<<20 {
 		t.Fatalf("the stream has %d bytes: %v", stream.Len(), err)
 	}
-	to := LocalDisks{&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: &openstacktest.QemuMachine{}}}}
+	to := LocalDisks{&Agent{Part: deployment.Part{Root: t.TempDir(), Machine: &openstacktest.QEMUMachine{}}}}
 	err := to.Write(t.Context(), localID, 0, bytes.NewReader(stream.Bytes()[:stream.Len()-1]))
 	if _, missing := to.Size(t.Context(), localID); !errors.Is(err, sparse.ErrInterrupted) || !os.IsNotExist(missing) {
 		t.Fatalf("a truncated stream: got %v, and then %v", err, missing)

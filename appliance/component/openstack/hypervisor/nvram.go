@@ -31,9 +31,9 @@ const (
 	tpmDir         = "var/lib/libvirt/swtpm"
 	definitionsDir = "var/lib/libvirt/etc/qemu"
 
-	nextSuffix  = ".new"           // until it has replaced the previous copy
+	nextSuffix  = ".new"           // suffix of a copy until it has replaced the previous one
 	copyTimeout = 90 * time.Second // the end of a VM waits for a copy, and libvirt's hook waits twice as long
-	lastTimeout = 20 * time.Second // of the copy at the end of a VM
+	lastTimeout = 20 * time.Second // timeout of the copy at the end of a VM
 )
 
 // nvram is a file with non-volatile memory of a VM.
@@ -44,7 +44,7 @@ func nvramFile(domain string) string { return nvramDir + "/" + filepath.Base(dom
 // firmware is the part of a domain's XML that determines its non-volatile memory.
 type firmware struct {
 	ID   string    `xml:"uuid"`
-	Name string    `xml:"name"` // of the domain, such as instance-00000001
+	Name string    `xml:"name"` // name of the domain, such as instance-00000001
 	UEFI *struct{} `xml:"os>nvram"`
 	TPM  *struct{} `xml:"devices>tpm"`
 }

@@ -34,7 +34,7 @@ type fakeHypervisor struct {
 
 	mu       sync.Mutex
 	stopped  map[string]string // reason, by the name of a domain
-	commands []string          // that change something, as "start web"
+	commands []string          // commands that change something, such as "start web"
 	ignores  map[string]int    // presses of the power button that a guest misses
 }
 

@@ -133,7 +133,7 @@ func (r *reconciler) nics(ctx context.Context) (all []nic, err error) {
 
 // wiring collects the remaining commands, and the parts of one transaction of Open vSwitch.
 type wiring struct {
-	nics                []nic // of the host, before any command
+	nics                []nic // NICs of the host, before any command
 	commands            [][]string
 	removals, additions []string
 }

@@ -25,6 +25,7 @@ const microversion = "2.87"
 const statusUnknown = "UNKNOWN"
 
 // Server is a VM in nova's API.
+// Server returns the VM with an ID.
 type Server struct {
 	ID, Name, Status string
 	Host             string `json:"OS-EXT-SRV-ATTR:host"`
@@ -90,7 +91,7 @@ func (r Refusal) Error() string { return r.Message }
 
 // Servers returns the VMs of all projects on a host.
 func (c *Client) Servers(ctx context.Context, host string) ([]Server, error) {
-	var page struct{ Servers []Server } // of 1,000
+	var page struct{ Servers []Server } // a page has up to 1,000 VMs
 	err := c.Do(ctx, http.MethodGet, "servers/detail?all_tenants=1&host="+url.QueryEscape(host), nil, &page)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the VMs of %s: %w", host, err)
@@ -98,6 +99,7 @@ func (c *Client) Servers(ctx context.Context, host string) ([]Server, error) {
 	return page.Servers, nil
 }
 
+// Server returns the VM with an ID.
 func (c *Client) Server(ctx context.Context, id string) (Server, error) {
 	var response struct{ Server Server }
 	err := c.Do(ctx, http.MethodGet, "servers/"+id, nil, &response)
@@ -138,6 +140,7 @@ func Ago(d time.Duration) string { return time.Now().Add(-d).UTC().Format("2006-
 // Object is the body of a request.
 type Object map[string]any
 
+// UpdateService changes the record of a host's nova-compute.
 func (c *Client) UpdateService(ctx context.Context, s *ComputeService, change Object) error {
 	return c.Do(ctx, http.MethodPut, "os-services/"+s.ID, change, nil)
 }

@@ -24,6 +24,7 @@ func (c *Client) RemoveInactiveBindings(ctx context.Context, s Server) error {
 // Binding connects a port to a host.
 type Binding struct{ Port, Host string }
 
+// InactiveBindings returns the bindings of a VM's ports that are not in use.
 func (c *Client) InactiveBindings(ctx context.Context, s Server) (inactive []Binding, err error) {
 	network := c.Service("network")
 	var list struct{ Ports []struct{ ID string } }
@@ -46,6 +47,7 @@ func (c *Client) InactiveBindings(ctx context.Context, s Server) (inactive []Bin
 	return inactive, nil
 }
 
+// DeleteBindings deletes bindings. Neutron allows that only to services.
 func (c *Client) DeleteBindings(ctx context.Context, list []Binding) error {
 	network := c.Service("network")
 	for _, b := range list {

@@ -52,4 +52,5 @@ func Listed(names []string) string {
 	return strings.Join(names, ", ")
 }
 
+// NoRoom is the reason why a VM that fits into no [Room] stays on its host.
 const NoRoom = "no other hypervisor has room for it"

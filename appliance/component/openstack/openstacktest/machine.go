@@ -31,10 +31,10 @@ func (r *Responder) Run(ctx context.Context, _ []byte, program string, args ...s
 	return r.Machine.Run(ctx, nil, program, args...)
 }
 
-// QemuMachine runs QEMU's tools, and the scripts of transient units for the user root.
-type QemuMachine struct{ Machine }
+// QEMUMachine runs QEMU's tools, and the scripts of transient units for the user root.
+type QEMUMachine struct{ Machine }
 
-func (*QemuMachine) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
+func (*QEMUMachine) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	if program == "systemd-run" {
 		program, args = "sh", slices.Clone(args[slices.Index(args, "/bin/sh")+1:])
 		for i := 2; i < len(args); i += 3 {
@@ -44,6 +44,7 @@ func (*QemuMachine) Run(ctx context.Context, input []byte, program string, args 
 	return linux.Machine{}.Run(ctx, input, program, args...)
 }
 
+// Shell runs a script in a directory, and fails the test if the script fails.
 func Shell(t *testing.T, dir, script string) {
 	t.Helper()
 	command := exec.Command("sh", "-ec", script)
@@ -63,7 +64,7 @@ func WriteFile(t *testing.T, root, name, text string) {
 
 // Machine is a host whose units run when they are started.
 type Machine struct {
-	mu      sync.Mutex // for the methods that the product calls concurrently
+	mu      sync.Mutex // guards the methods that the product calls concurrently
 	Running map[string]time.Time
 	Ran     []string
 	Broken  string // this one does not run to its end

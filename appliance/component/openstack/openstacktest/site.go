@@ -11,6 +11,7 @@ import (
 	"roost/appliance/spec"
 )
 
+// StepNames returns the names of steps, without those in their lanes.
 func StepNames(steps []component.Step) (list []string) {
 	for _, s := range steps {
 		list = append(list, s.Name)
@@ -18,10 +19,13 @@ func StepNames(steps []component.Step) (list []string) {
 	return list
 }
 
+// NewFaults returns an empty collection of the conditions of controller-0.
 func NewFaults() *component.Faults { return &component.Faults{Host: "host/1", Node: "controller-0"} }
 
+// Placed reports that the control plane is placed on this host.
 func Placed() bool { return true }
 
+// Flatten replaces each parallel step with the steps of its lanes.
 func Flatten(steps []component.Step) (list []component.Step) {
 	for _, step := range steps {
 		if step.Parallel == nil {
@@ -34,6 +38,7 @@ func Flatten(steps []component.Step) (list []component.Step) {
 	return list
 }
 
+// ParseCloud decodes the settings of OpenStack from JSON.
 func ParseCloud(t *testing.T, text string) (o spec.OpenStack) {
 	t.Helper()
 	if err := json.Unmarshal([]byte(text), &o); err != nil {
@@ -42,6 +47,7 @@ func ParseCloud(t *testing.T, text string) (o spec.OpenStack) {
 	return o
 }
 
+// WantLines fails the test unless a text contains all lines.
 func WantLines(t *testing.T, text string, lines ...string) {
 	t.Helper()
 	for _, line := range lines {
@@ -56,10 +62,13 @@ func WantLines(t *testing.T, text string, lines ...string) {
 const CloudWithDevices = `{"sriov": true, "physical": {"plant": ""}, "dedicatedCPUs": "4-7", "flavors":
 		{"big": {"cpus": 2, "memory": 2048, "devices": {"gpu": 1}, "hugePages": "2Mi", "dedicated": true}}}`
 
+// Placement returns the placement of a site with one controller.
 func Placement() *api.Placement { return api.FirstPlacement("c0", "controller-0", Site().Controllers) }
 
+// Site returns a site with one controller.
 func Site() *api.Site { return &api.Site{Name: "edge", Controllers: []string{"https://10.0.0.2:7443"}} }
 
+// Controller returns that controller, with a configuration that enables OpenStack.
 func Controller() component.Requester {
 	return component.Requester{Host: &api.Host{ID: "c0", Name: "controller-0", Personality: "controller"},
 		Placement: Placement(),

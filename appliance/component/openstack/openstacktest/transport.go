@@ -35,7 +35,7 @@ func (a *CannedAPIs) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
-// ServeCloud serves requests to any of OpenStack's services, and returns who makes them.
+// ServeCloud serves requests to any of OpenStack's services, and returns a session with them.
 func ServeCloud(t *testing.T, handler http.HandlerFunc) *session.Session {
 	t.Helper()
 	server := httptest.NewTLSServer(handler)

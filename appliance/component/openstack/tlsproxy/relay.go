@@ -44,7 +44,7 @@ const (
 	PortQueue     = "5671"
 	PortSouth     = "6642"
 
-	relayTimeout = 10 * time.Second // of a connection's start
+	relayTimeout = 10 * time.Second // timeout of a connection's start
 )
 
 func relayConf(unit string) string { return deployment.RunDir + "/" + unit + ".json" }

@@ -44,6 +44,7 @@ type Cloud struct {
 	Now       time.Time
 }
 
+// New returns a cloud with Ceph, and with the hypervisors of [NodesWith].
 func New(free ...int) *Cloud {
 	n := &Cloud{Service: nova.ComputeService{ID: "s", Status: "enabled"}, Disks: map[string]int{},
 		Now: time.Unix(1e9, 0)}
@@ -61,6 +62,7 @@ func NodesWith(free ...int) (nodes []nova.Node) {
 	return nodes
 }
 
+// VM returns an active VM from an image on the host a, with so many MiB of memory.
 func VM(name string, memory int) nova.Server {
 	s := nova.Server{ID: name, Name: name, Host: "a", State: "active", Image: nova.Object{}}
 	s.Flavor.RAM = memory

@@ -39,11 +39,11 @@ type Agent struct {
 	Machine Machine
 	Keys    component.Files // the directory var/lib/roost/kubernetes
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
-	// like Join, for the site's Ceph
+	// Ceph is like Join, for the site's Ceph.
 	Ceph          func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	Enforcer      *networkpolicy.Enforcer
-	Metrics       *metrics.Server // on a controller
-	Store         Store           // on a controller; nil elsewhere
+	Metrics       *metrics.Server // only a controller serves metrics
+	Store         Store           // only a controller has a store
 	ID, Node      string          // ID and name of this host
 	Placement     func() *api.Placement
 	EpochOf       func(*api.Placement) int64               // the site's epoch in which a placement arrived
@@ -52,7 +52,7 @@ type Agent struct {
 	RunsWorkloads bool                                     // it runs VMs, if the site has OpenStack
 	Storage       func(c *spec.Config, memory int64) int64 // bytes of memory that Ceph needs on this host; nil: none
 	Image         []images.Component                       // components of the running release
-	RootHash      string                                   // of the running release
+	RootHash      string                                   // root hash of the running release
 	Now           func() time.Time
 	Log           *slog.Logger
 	// FailoverTimeout is how long a step of a running host waits for an unavailable API before it reports that.
@@ -71,10 +71,10 @@ type Agent struct {
 
 	mu      sync.Mutex // guards the fields below
 	blocked blockedEvictions
-	status  api.KubernetesStatus // as the steps last observed it
+	status  api.KubernetesStatus // status that the steps last observed
 
-	protectionRoom roomVerdict // of checkRoom
-	cephRoom       roomVerdict // of checkCephRoom
+	protectionRoom roomVerdict // result of checkRoom
+	cephRoom       roomVerdict // result of checkCephRoom
 
 	stranded blockedEvictions // by the last CheckStop
 	verdicts map[pullRequest]pullVerdict
