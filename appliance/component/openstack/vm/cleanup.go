@@ -24,13 +24,13 @@ const (
 )
 
 // mark returns the tag of this operation's servers and images, which is also the description of its ports.
-func (c *cloud) mark() string { return markPrefix + c.operation }
+func (c *client) mark() string { return markPrefix + c.operation }
 
 func isMark(tag string) bool { return strings.HasPrefix(tag, markPrefix) }
 
 // cleanUp removes what an operation has left, whichever of its steps have run. It returns the ID of the VM that it has
 // completed, if there is one. OpenStack ignores some unknown filters, so each mark is compared again here.
-func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete string, err error) {
+func (c *client) cleanUp(ctx context.Context, op *api.VMOperation) (complete string, err error) {
 	switch op.Action {
 	case ActionCreate:
 		if complete, err = c.sweepServers(ctx, op); err == nil {
@@ -61,7 +61,7 @@ func (c *cloud) cleanUp(ctx context.Context, op *api.VMOperation) (complete stri
 	return complete, cmp.Or(c.sweepPorts(ctx), c.sweepFloatingIPs(ctx), c.sweepVolumes(ctx))
 }
 
-func (c *cloud) sweepServers(ctx context.Context, op *api.VMOperation) (complete string, err error) {
+func (c *client) sweepServers(ctx context.Context, op *api.VMOperation) (complete string, err error) {
 	servers, err := c.servers(ctx, "tags="+url.QueryEscape(c.mark()))
 	for _, s := range servers {
 		switch {
@@ -75,7 +75,7 @@ func (c *cloud) sweepServers(ctx context.Context, op *api.VMOperation) (complete
 	return complete, err
 }
 
-func (c *cloud) sweepImages(ctx context.Context) error {
+func (c *client) sweepImages(ctx context.Context) error {
 	images, err := c.images(ctx, "os_hidden=true&tag="+url.QueryEscape(c.mark()))
 	for _, i := range images {
 		if slices.Contains(i.Tags, c.mark()) {
@@ -87,7 +87,7 @@ func (c *cloud) sweepImages(ctx context.Context) error {
 }
 
 // sweepGroups removes the security groups that a restore has not completed.
-func (c *cloud) sweepGroups(ctx context.Context) error {
+func (c *client) sweepGroups(ctx context.Context) error {
 	type group struct {
 		ID, Description string
 		Project         string `json:"project_id"`
@@ -106,13 +106,13 @@ func (c *cloud) sweepGroups(ctx context.Context) error {
 
 // isDeleted reports whether nova has no server with an ID. Its ports and volumes may still name it: nova only logs a
 // failure to release them, and does not try if it deletes a VM that has no host yet.
-func (c *cloud) isDeleted(ctx context.Context, id string) (bool, error) {
+func (c *client) isDeleted(ctx context.Context, id string) (bool, error) {
 	_, err := c.server(ctx, id)
 	return hasStatus(err, http.StatusNotFound), ignore(http.StatusNotFound, err)
 }
 
 // sweepPorts removes the marked ports that no VM has.
-func (c *cloud) sweepPorts(ctx context.Context) error {
+func (c *client) sweepPorts(ctx context.Context) error {
 	ports, err := c.ownPorts(ctx, "description="+url.QueryEscape(c.mark()))
 	if err != nil {
 		return err
@@ -137,7 +137,7 @@ func (c *cloud) sweepPorts(ctx context.Context) error {
 
 // sweepFloatingIPs removes the marked floating IPs that have no port. Nova deletes a port with its VM if it has not yet
 // recorded that the port existed before.
-func (c *cloud) sweepFloatingIPs(ctx context.Context) error {
+func (c *client) sweepFloatingIPs(ctx context.Context) error {
 	addresses, err := c.floatingIPs(ctx, "description="+url.QueryEscape(c.mark()))
 	for _, f := range addresses {
 		if f.Description == c.mark() && f.Port == "" {
@@ -148,7 +148,7 @@ func (c *cloud) sweepFloatingIPs(ctx context.Context) error {
 }
 
 // removePort deletes a port with the floating IPs that Roost has allocated for it.
-func (c *cloud) removePort(ctx context.Context, id string) error {
+func (c *client) removePort(ctx context.Context, id string) error {
 	addresses, err := c.floatingIPs(ctx, "port_id="+id)
 	for _, f := range addresses {
 		if f.Port == id && strings.HasPrefix(f.Description, markPrefix) {
@@ -163,7 +163,7 @@ func (c *cloud) removePort(ctx context.Context, id string) error {
 
 // sweepVolumes removes the marked volumes that no VM has. It first waits for those that cinder is working on, because a
 // forced deletion during a copy could leave the data in Ceph.
-func (c *cloud) sweepVolumes(ctx context.Context) error {
+func (c *client) sweepVolumes(ctx context.Context) error {
 	if !c.volumes {
 		return nil
 	}
@@ -199,7 +199,7 @@ func (c *cloud) sweepVolumes(ctx context.Context) error {
 
 // releaseVolume removes the attachments of a volume to deleted VMs, also those that nova has only reserved. It reports
 // whether there were any.
-func (c *cloud) releaseVolume(ctx context.Context, id string) (released bool, err error) {
+func (c *client) releaseVolume(ctx context.Context, id string) (released bool, err error) {
 	var page struct {
 		Attachments []struct {
 			ID, Instance string

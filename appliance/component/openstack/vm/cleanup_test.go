@@ -65,7 +65,7 @@ func TestWaitAfterOutage(t *testing.T) {
 		want             error
 	}{{true, true, errLost}, {true, false, nil}, {false, true, nil}} {
 		polls := 0
-		err := (&cloud{undoable: c.undoable}).await(t.Context(), func() (bool, error) {
+		err := (&client{undoable: c.undoable}).await(t.Context(), func() (bool, error) {
 			if polls++; polls == 2 && c.outage {
 				return false, outage{context.DeadlineExceeded}
 			}

@@ -111,7 +111,7 @@ func (n *creation) checkName(ctx context.Context) error {
 
 // leastDisk returns the size in GiB of the smallest root disk for an image or ISO. The image of a snapshot in Ceph is
 // empty, and only cinder has its size.
-func (c *cloud) leastDisk(ctx context.Context, source *image) (int, error) {
+func (c *client) leastDisk(ctx context.Context, source *image) (int, error) {
 	if source.Format == "iso" {
 		return source.MinDisk, nil
 	}
@@ -268,7 +268,7 @@ func (n *creation) boot(ctx context.Context, tags []string) error {
 func keyPairPath(name string) string { return "os-keypairs/" + url.PathEscape(name) }
 
 // ensureKeyPair imports a public key, and returns the name of its key pair.
-func (c *cloud) ensureKeyPair(ctx context.Context, key string) (name string, err error) {
+func (c *client) ensureKeyPair(ctx context.Context, key string) (name string, err error) {
 	sum := sha256.Sum256([]byte(key))
 	name = fmt.Sprintf("roost-%x", sum[:16])
 	err = c.post(ctx, nova, "os-keypairs", object{"keypair": object{"name": name, "public_key": key}}, nil)

@@ -25,17 +25,17 @@ type volume struct {
 	Attachments []struct{}
 }
 
-func (c *cloud) volume(ctx context.Context, id string) (*volume, error) {
+func (c *client) volume(ctx context.Context, id string) (*volume, error) {
 	var response struct{ Volume volume }
 	return &response.Volume, c.get(ctx, cinder, "volumes/"+id, &response)
 }
 
-func (c *cloud) volumeAction(ctx context.Context, id, action string, options object) error {
+func (c *client) volumeAction(ctx context.Context, id, action string, options object) error {
 	return c.post(ctx, cinder, "volumes/"+id+"/action", object{action: options}, nil)
 }
 
 // awaitVolume waits until neither cinder nor nova is working on a volume.
-func (c *cloud) awaitVolume(ctx context.Context, id string) (v *volume, err error) {
+func (c *client) awaitVolume(ctx context.Context, id string) (v *volume, err error) {
 	err = c.await(ctx, func() (bool, error) {
 		v, err = c.volume(ctx, id)
 		return v.Status == "available" || v.Status == "in-use" || strings.HasPrefix(v.Status, "error"), err
@@ -44,7 +44,7 @@ func (c *cloud) awaitVolume(ctx context.Context, id string) (v *volume, err erro
 }
 
 // volumeFailure returns the reason why cinder's last action on a volume has failed.
-func (c *cloud) volumeFailure(ctx context.Context, v *volume) error {
+func (c *client) volumeFailure(ctx context.Context, v *volume) error {
 	var page struct {
 		Messages []struct {
 			Text string `json:"user_message"`
@@ -57,7 +57,7 @@ func (c *cloud) volumeFailure(ctx context.Context, v *volume) error {
 }
 
 // createVolume creates a marked volume of a size in GiB. source may be nil.
-func (c *cloud) createVolume(ctx context.Context, name string, size int, source *image) (id string, err error) {
+func (c *client) createVolume(ctx context.Context, name string, size int, source *image) (id string, err error) {
 	request, metadata := object{"name": name, "size": size}, map[string]string{}
 	if source != nil {
 		if request["imageRef"] = source.ID; source.Format == "iso" {
@@ -68,7 +68,7 @@ func (c *cloud) createVolume(ctx context.Context, name string, size int, source 
 }
 
 // requestVolume creates a marked volume with further metadata.
-func (c *cloud) requestVolume(ctx context.Context, request object, metadata map[string]string) (id string, err error) {
+func (c *client) requestVolume(ctx context.Context, request object, metadata map[string]string) (id string, err error) {
 	marked := map[string]string{}
 	maps.Copy(marked, metadata)
 	marked[markKey] = c.operation
@@ -85,7 +85,7 @@ func (c *cloud) requestVolume(ctx context.Context, request object, metadata map[
 }
 
 // disks returns the disks of a VM, sorted by name.
-func (c *cloud) disks(ctx context.Context, s *server) (list []api.VMDisk, err error) {
+func (c *client) disks(ctx context.Context, s *server) (list []api.VMDisk, err error) {
 	if !s.bootsFromVolume() {
 		list = append(list, api.VMDisk{Name: path.Base(cmp.Or(s.RootDevice, "root")), Root: true,
 			Size: int64(s.Flavor.Disk) << 30})
@@ -117,7 +117,7 @@ func (c *cloud) disks(ctx context.Context, s *server) (list []api.VMDisk, err er
 }
 
 // findDisk returns the disk with a name or volume ID, or the root disk if ref is empty.
-func (c *cloud) findDisk(ctx context.Context, s *server, ref string) (*api.VMDisk, error) {
+func (c *client) findDisk(ctx context.Context, s *server, ref string) (*api.VMDisk, error) {
 	disks, err := c.disks(ctx, s)
 	for _, d := range disks {
 		if ref == "" && d.Root || ref != "" && (d.Name == ref || d.Volume == ref) {
@@ -130,7 +130,7 @@ func (c *cloud) findDisk(ctx context.Context, s *server, ref string) (*api.VMDis
 }
 
 // markDisks marks the volumes that are deleted with a VM.
-func (c *cloud) markDisks(ctx context.Context, s *server) error {
+func (c *client) markDisks(ctx context.Context, s *server) error {
 	disks, err := c.disks(ctx, s)
 	for _, d := range disks {
 		err = cmp.Or(err, c.markDisk(ctx, &d))
@@ -139,7 +139,7 @@ func (c *cloud) markDisks(ctx context.Context, s *server) error {
 }
 
 // markDisk has the cleanup delete a disk once it is detached, unless its owner wants to keep it.
-func (c *cloud) markDisk(ctx context.Context, d *api.VMDisk) error {
+func (c *client) markDisk(ctx context.Context, d *api.VMDisk) error {
 	if d.Volume == "" || d.Keep {
 		return nil
 	}
@@ -148,7 +148,7 @@ func (c *cloud) markDisk(ctx context.Context, d *api.VMDisk) error {
 }
 
 // checkHotPlug returns an error if a running VM has a device on SATA, where QEMU can neither add nor remove one.
-func (c *cloud) checkHotPlug(ctx context.Context, s *server, busProperty string) error {
+func (c *client) checkHotPlug(ctx context.Context, s *server, busProperty string) error {
 	if s.State != "active" || !s.bootsFromVolume() {
 		return nil
 	}
@@ -194,7 +194,7 @@ func (m *Manager) AddDisk(
 }
 
 // awaitAttachment waits until nova has attached or detached a volume, which then has the status want.
-func (c *cloud) awaitAttachment(ctx context.Context, s *server, id, want string) error {
+func (c *client) awaitAttachment(ctx context.Context, s *server, id, want string) error {
 	v, err := c.awaitVolume(ctx, id)
 	if err == nil && v.Status != want {
 		err = c.failure(ctx, s, "the disk is still "+v.Status)
@@ -229,7 +229,7 @@ func (m *Manager) RemoveDisk(ctx context.Context, by store.Actor, ref, name stri
 	})
 }
 
-func (c *cloud) checkRemovable(ctx context.Context, s *server, disk *api.VMDisk) error {
+func (c *client) checkRemovable(ctx context.Context, s *server, disk *api.VMDisk) error {
 	snapshots, err := c.volumeSnapshots(ctx, disk.Volume)
 	switch {
 	case err != nil:

@@ -21,7 +21,7 @@ type flavor struct {
 func (f flavor) isPlain() bool { return f.Ephemeral == 0 && f.Swap == 0 && len(f.ExtraSpecs) == 0 }
 
 // ensureFlavor returns the ID of the private flavor with these settings, whatever their name.
-func (c *cloud) ensureFlavor(ctx context.Context, f flavor) (id string, err error) {
+func (c *client) ensureFlavor(ctx context.Context, f flavor) (id string, err error) {
 	id = fmt.Sprintf("roost.%dc.%dm.%dg", f.CPUs, f.Memory, f.Disk)
 	if !f.isPlain() {
 		id += fmt.Sprintf(".%.8x", sha256.Sum256(fmt.Appendf(nil, "%d %d %q", f.Ephemeral, f.Swap, f.ExtraSpecs)))
@@ -43,7 +43,7 @@ func (c *cloud) ensureFlavor(ctx context.Context, f flavor) (id string, err erro
 }
 
 // matchFlavor returns the ID of the flavor with the name and the settings of a saved one, or else of a private one.
-func (c *cloud) matchFlavor(ctx context.Context, f flavor) (id string, err error) {
+func (c *client) matchFlavor(ctx context.Context, f flavor) (id string, err error) {
 	var page struct {
 		Flavors []struct {
 			size

@@ -43,12 +43,12 @@ func (i *image) gibibytes() int {
 }
 
 // images returns the default project's images that match a query, the oldest first.
-func (c *cloud) images(ctx context.Context, query string) ([]*image, error) {
+func (c *client) images(ctx context.Context, query string) ([]*image, error) {
 	list, err := c.imagesOfAllProjects(ctx, query)
 	return openstack.OwnedBy(c.site.Project(), list, func(i *image) string { return i.Owner }), err
 }
 
-func (c *cloud) imagesOfAllProjects(ctx context.Context, query string) (list []*image, err error) {
+func (c *client) imagesOfAllProjects(ctx context.Context, query string) (list []*image, err error) {
 	var page struct{ Images []json.RawMessage }
 	if err := c.get(ctx, glance, "images?limit=1000&sort=created_at:asc&"+query, &page); err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (c *cloud) imagesOfAllProjects(ctx context.Context, query string) (list []*
 }
 
 // findImage returns the image with a name or UUID. The private images of other projects are not found.
-func (c *cloud) findImage(ctx context.Context, ref string, iso bool) (*image, error) {
+func (c *client) findImage(ctx context.Context, ref string, iso bool) (*image, error) {
 	query := "name=" + url.QueryEscape(ref)
 	if uuid.MatchString(ref) {
 		query = "id=" + ref
@@ -96,7 +96,7 @@ func (c *cloud) findImage(ctx context.Context, ref string, iso bool) (*image, er
 
 // imageWith returns the ID of an image for a local disk with the given hardware, which nova takes only from images. If
 // the source has other properties, that is a temporary copy. Without a source, it is empty.
-func (c *cloud) imageWith(ctx context.Context, hardware map[string]string, source *image) (id string, err error) {
+func (c *client) imageWith(ctx context.Context, hardware map[string]string, source *image) (id string, err error) {
 	request := object{"disk_format": "raw", "container_format": "bare"}
 	var content io.Reader = bytes.NewReader(make([]byte, 1<<20))
 	if source != nil {
@@ -131,7 +131,7 @@ func (c *cloud) imageWith(ctx context.Context, hardware map[string]string, sourc
 }
 
 // createImage creates a marked and hidden image without content.
-func (c *cloud) createImage(ctx context.Context, request object, hardware map[string]string) (id string, err error) {
+func (c *client) createImage(ctx context.Context, request object, hardware map[string]string) (id string, err error) {
 	for key, value := range hardware {
 		request[key] = value
 	}
@@ -141,7 +141,7 @@ func (c *cloud) createImage(ctx context.Context, request object, hardware map[st
 	return created.ID, err
 }
 
-func (c *cloud) uploadImage(ctx context.Context, id string, content io.Reader) error {
+func (c *client) uploadImage(ctx context.Context, id string, content io.Reader) error {
 	_, err := c.request(ctx, glance, http.MethodPut, "images/"+id+"/file", &gophercloud.RequestOpts{
 		RawBody: content, MoreHeaders: map[string]string{"Content-Type": "application/octet-stream"},
 	})
@@ -160,7 +160,7 @@ const rescueDisk = "cdrom"
 
 // rescue boots a VM with a local disk from an ISO. Without volumes, nova has no other way to add a CD-ROM. On USB,
 // libvirt before 11.5 would present it as a disk, for which only hybrid ISOs are made.
-func (c *cloud) rescue(ctx context.Context, s *server, iso *image) error {
+func (c *client) rescue(ctx context.Context, s *server, iso *image) error {
 	var patch []object
 	for key, value := range map[string]string{"hw_rescue_device": "cdrom", "hw_rescue_bus": "sata"} {
 		if iso.properties[key] == nil {

@@ -98,7 +98,7 @@ func (m *Manager) findImport(ctx context.Context, by store.Actor, in *api.VMImpo
 	return nil, err
 }
 
-func (m *Manager) newImportation(c *cloud, by store.Actor, in *api.VMImportRequest) *importation {
+func (m *Manager) newImportation(c *client, by store.Actor, in *api.VMImportRequest) *importation {
 	c.undoable = true
 	request := &api.VMRequest{Name: in.Name, OS: in.OS, Firmware: in.Firmware, TPM: in.TPM, StartOrder: in.StartOrder}
 	n := &importation{
@@ -197,7 +197,7 @@ func (n *importation) checkNICs(ctx context.Context) error {
 }
 
 // checkMAC returns an error if any port has a MAC address, which may be empty. Neutron compares only within a network.
-func (c *cloud) checkMAC(ctx context.Context, mac string) error {
+func (c *client) checkMAC(ctx context.Context, mac string) error {
 	if mac == "" {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (c *cloud) checkMAC(ctx context.Context, mac string) error {
 }
 
 // checkAddress returns an error unless a new port can have an IP address, which may be empty.
-func (c *cloud) checkAddress(ctx context.Context, n *network, text string) error {
+func (c *client) checkAddress(ctx context.Context, n *network, text string) error {
 	address, err := netip.ParseAddr(text)
 	switch {
 	case err != nil:
@@ -236,7 +236,7 @@ func (c *cloud) checkAddress(ctx context.Context, n *network, text string) error
 }
 
 // userOf names the VM of a port, or else the port.
-func (c *cloud) userOf(ctx context.Context, p *port) string {
+func (c *client) userOf(ctx context.Context, p *port) string {
 	if p.Device != "" {
 		if s, err := c.server(ctx, p.Device); err == nil && s.Project == c.site.Project() {
 			return "the VM " + s.name()

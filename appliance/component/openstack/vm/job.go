@@ -16,7 +16,7 @@ const (
 
 // job is the work of an operation.
 type job struct {
-	*cloud
+	*client
 	detail string // for the audit log
 	steps  []step
 
@@ -30,9 +30,9 @@ type step struct {
 	run        func(context.Context) error
 }
 
-func newJob(c *cloud) *job {
+func newJob(c *client) *job {
 	c.operation = operation.NewID()
-	return &job{cloud: c}
+	return &job{client: c}
 }
 
 // timeoutOf returns the time that the steps of an action may take.

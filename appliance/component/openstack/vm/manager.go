@@ -55,8 +55,8 @@ func New(config Config) *Manager {
 const checkTimeout = time.Minute
 
 // connect returns a client of the site's OpenStack.
-func (m *Manager) connect(ctx context.Context) (*cloud, error) {
-	c := &cloud{pause: m.config.Pause, copying: &m.copying, grouping: &m.grouping}
+func (m *Manager) connect(ctx context.Context) (*client, error) {
+	c := &client{pause: m.config.Pause, copying: &m.copying, grouping: &m.grouping}
 	var address string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		p := store.Placement(tx)
@@ -124,7 +124,7 @@ func (m *Manager) Show(ctx context.Context, ref string) (out *api.VM, err error)
 	if err != nil {
 		return nil, err
 	}
-	err = m.with(ctx, "show VM", ref, func(ctx context.Context, c *cloud, s *server) error {
+	err = m.with(ctx, "show VM", ref, func(ctx context.Context, c *client, s *server) error {
 		nics, err := c.nics(ctx, "device_id="+s.ID)
 		out = new(s.view(nics[s.ID], running))
 		if err == nil {
@@ -150,7 +150,7 @@ func (m *Manager) Show(ctx context.Context, ref string) (out *api.VM, err error)
 // Log returns the end of a VM's serial log.
 func (m *Manager) Log(ctx context.Context, ref string) (*api.VMLog, error) {
 	var response struct{ Output string }
-	err := m.with(ctx, "read the log of VM", ref, func(ctx context.Context, c *cloud, s *server) error {
+	err := m.with(ctx, "read the log of VM", ref, func(ctx context.Context, c *client, s *server) error {
 		return c.post(ctx, nova, s.path("action"), object{"os-getConsoleOutput": object{}}, &response)
 	})
 	return &api.VMLog{Text: response.Output}, err
@@ -161,7 +161,7 @@ func (m *Manager) ID(ctx context.Context, ref string) (id string, err error) {
 	if uuid.MatchString(ref) {
 		return ref, nil
 	}
-	err = m.with(ctx, "find VM", ref, func(_ context.Context, _ *cloud, s *server) error {
+	err = m.with(ctx, "find VM", ref, func(_ context.Context, _ *client, s *server) error {
 		id = s.ID
 		return nil
 	})
@@ -170,7 +170,7 @@ func (m *Manager) ID(ctx context.Context, ref string) (id string, err error) {
 
 // with calls f with a VM.
 func (m *Manager) with(
-	ctx context.Context, action, ref string, f func(context.Context, *cloud, *server) error,
+	ctx context.Context, action, ref string, f func(context.Context, *client, *server) error,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -189,7 +189,7 @@ func (m *Manager) with(
 func (m *Manager) change(
 	ctx context.Context, by store.Actor, action, ref string, prepare func(context.Context, *job, *server) error,
 ) (op *api.VMOperation, err error) {
-	err = m.with(ctx, action, ref, func(ctx context.Context, c *cloud, s *server) error {
+	err = m.with(ctx, action, ref, func(ctx context.Context, c *client, s *server) error {
 		op = &api.VMOperation{Action: action, Name: s.name(), VM: s.ID}
 		if err := m.config.Store.View(ctx, func(tx *store.Tx) error { return checkIdle(tx, op) }); err != nil {
 			return err // before the errors that the other operation would cause

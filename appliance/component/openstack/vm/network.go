@@ -34,7 +34,7 @@ type network struct {
 
 // networks returns the networks in which the default project can have ports. One that another project shares has its ID
 // as its name, because that project could name it like any other.
-func (c *cloud) networks(ctx context.Context) ([]*network, error) {
+func (c *client) networks(ctx context.Context) ([]*network, error) {
 	var page struct{ Networks []*network }
 	err := c.get(ctx, neutron, "networks", &page)
 	list := c.ownNetworks(page.Networks)
@@ -49,11 +49,11 @@ func (c *cloud) networks(ctx context.Context) ([]*network, error) {
 	return list, err
 }
 
-func (c *cloud) ownNetworks(list []*network) []*network {
+func (c *client) ownNetworks(list []*network) []*network {
 	return openstack.OwnedBy(c.site.Project(), list, func(n *network) string { return n.Project })
 }
 
-func (c *cloud) findNetwork(ctx context.Context, in *api.VMNICRequest) (*network, error) {
+func (c *client) findNetwork(ctx context.Context, in *api.VMNICRequest) (*network, error) {
 	all, err := c.networks(ctx)
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func networkNames(list []*network) string {
 }
 
 // createPort creates a marked port, at which the VM can be reached by SSH. It has the given addresses, if any.
-func (c *cloud) createPort(ctx context.Context, name string, n *network, addresses object) (id string, err error) {
+func (c *client) createPort(ctx context.Context, name string, n *network, addresses object) (id string, err error) {
 	request := object{"name": name, "network_id": n.ID, "description": c.mark()}
 	maps.Copy(request, addresses)
 	if len(n.Subnets) == 0 { // port security would drop the packets from an address that neutron has not assigned
@@ -134,7 +134,7 @@ func (c *cloud) createPort(ctx context.Context, name string, n *network, address
 }
 
 // externalNetworkOf returns the ID of the network to which a router connects a port's IPv4 subnet, if there is one.
-func (c *cloud) externalNetworkOf(ctx context.Context, n *network, p *port) (string, error) {
+func (c *client) externalNetworkOf(ctx context.Context, n *network, p *port) (string, error) {
 	interfaces, err := c.ownPorts(ctx, "device_owner=network:router_interface&network_id="+n.ID)
 	for _, i := range interfaces {
 		if !slices.ContainsFunc(p.Addresses, func(a portAddress) bool {
@@ -159,7 +159,7 @@ func (c *cloud) externalNetworkOf(ctx context.Context, n *network, p *port) (str
 }
 
 // securityGroups returns the IDs of the project's default group, and of the one that admits SSH and ping.
-func (c *cloud) securityGroups(ctx context.Context) (ids []string, err error) {
+func (c *client) securityGroups(ctx context.Context) (ids []string, err error) {
 	c.grouping.Lock()
 	defer c.grouping.Unlock()
 	type group struct{ ID, Name string }
@@ -188,7 +188,7 @@ func (c *cloud) securityGroups(ctx context.Context) (ids []string, err error) {
 }
 
 // admitSSH adds the rules to a group that admits nothing, so that an operator can replace them with narrower ones.
-func (c *cloud) admitSSH(ctx context.Context, group string) error {
+func (c *client) admitSSH(ctx context.Context, group string) error {
 	var page struct {
 		Rules []struct{} `json:"security_group_rules"`
 	}

@@ -41,7 +41,7 @@ type floatingIP struct {
 }
 
 // ports returns the ports of all projects that match a query, the oldest first. It is for conflicts of addresses.
-func (c *cloud) ports(ctx context.Context, query string) ([]*port, error) {
+func (c *client) ports(ctx context.Context, query string) ([]*port, error) {
 	var page struct{ Ports []*port }
 	err := c.get(ctx, neutron, "ports?"+query, &page)
 	slices.SortStableFunc(page.Ports, func(a, b *port) int { return a.Created.Compare(b.Created) })
@@ -49,20 +49,20 @@ func (c *cloud) ports(ctx context.Context, query string) ([]*port, error) {
 }
 
 // ownPorts is like ports, for the default project.
-func (c *cloud) ownPorts(ctx context.Context, query string) ([]*port, error) {
+func (c *client) ownPorts(ctx context.Context, query string) ([]*port, error) {
 	list, err := c.ports(ctx, query)
 	return openstack.OwnedBy(c.site.Project(), list, func(p *port) string { return p.Project }), err
 }
 
 // floatingIPs returns the default project's floating IPs that match a query.
-func (c *cloud) floatingIPs(ctx context.Context, query string) ([]floatingIP, error) {
+func (c *client) floatingIPs(ctx context.Context, query string) ([]floatingIP, error) {
 	var page struct{ FloatingIPs []floatingIP }
 	err := c.get(ctx, neutron, "floatingips?"+query, &page)
 	return openstack.OwnedBy(c.site.Project(), page.FloatingIPs, func(f floatingIP) string { return f.Project }), err
 }
 
 // nics returns the ports that match a query, by the ID of their VM.
-func (c *cloud) nics(ctx context.Context, query string) (map[string][]api.VMNIC, error) {
+func (c *client) nics(ctx context.Context, query string) (map[string][]api.VMNIC, error) {
 	ports, err := c.ownPorts(ctx, query)
 	if err != nil || len(ports) == 0 {
 		return nil, err
@@ -93,7 +93,7 @@ func (c *cloud) nics(ctx context.Context, query string) (map[string][]api.VMNIC,
 }
 
 // markPorts marks the ports of a VM that Roost has created.
-func (c *cloud) markPorts(ctx context.Context, s *server) error {
+func (c *client) markPorts(ctx context.Context, s *server) error {
 	ports, err := c.ownPorts(ctx, "device_id="+s.ID)
 	for _, p := range ports {
 		err = cmp.Or(err, c.markPort(ctx, p))
@@ -102,7 +102,7 @@ func (c *cloud) markPorts(ctx context.Context, s *server) error {
 }
 
 // markPort has the cleanup delete a port once it is detached, if Roost has created it.
-func (c *cloud) markPort(ctx context.Context, p *port) error {
+func (c *client) markPort(ctx context.Context, p *port) error {
 	if !strings.HasPrefix(p.Description, markPrefix) {
 		return nil
 	}
@@ -153,7 +153,7 @@ func (m *Manager) RemoveNIC(ctx context.Context, by store.Actor, ref, nic string
 // detachTimeout exceeds the time for which nova asks a guest to release a device: 8 attempts of 20 s.
 const detachTimeout = 4 * time.Minute
 
-func (c *cloud) detachPort(ctx context.Context, s *server, p *port) error {
+func (c *client) detachPort(ctx context.Context, s *server, p *port) error {
 	if err := c.markPort(ctx, p); err != nil {
 		return err
 	}

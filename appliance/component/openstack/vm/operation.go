@@ -203,7 +203,8 @@ func (m *Manager) begin(ctx context.Context, by store.Actor, op *api.VMOperation
 // requestFor returns the request that stores op, unless another operation excludes it.
 func requestFor(op *api.VMOperation, j *job) operation.Request {
 	return operation.Request{
-		ID: j.operation, Action: op.Action, Subject: subject(op.Name), Detail: strings.TrimSpace(op.VM + " " + j.detail),
+		ID: j.operation, Action: op.Action, Subject: subject(op.Name),
+		Detail: strings.TrimSpace(op.VM + " " + j.detail),
 		Prepare: func(tx *store.Tx, id string) error {
 			if err := checkIdle(tx, op); err != nil {
 				return err

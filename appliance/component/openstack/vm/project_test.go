@@ -25,7 +25,7 @@ func TestNamesakesOfAnotherProject(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &cloud{site: session}
+	c := &client{site: session}
 
 	snapshots, err := c.snapshots(t.Context(), &server{ID: "vm"})
 	if err != nil || len(snapshots) != 1 || snapshots[0].ID != "p" {

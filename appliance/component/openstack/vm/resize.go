@@ -85,7 +85,7 @@ func (j *job) addResize(ctx context.Context, s *server, next size) error {
 }
 
 // move runs a resize or a cold migration.
-func (c *cloud) move(ctx context.Context, s *server, request object) error {
+func (c *client) move(ctx context.Context, s *server, request object) error {
 	if err := c.act(ctx, s, request, "resized"); err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (c *cloud) move(ctx context.Context, s *server, request object) error {
 }
 
 // confirm completes a resize or a cold migration, if nova waits for that.
-func (c *cloud) confirm(ctx context.Context, id string) error {
+func (c *client) confirm(ctx context.Context, id string) error {
 	s, err := c.awaitIdle(ctx, id)
 	if err != nil || s.State != "resized" {
 		return err
@@ -135,7 +135,7 @@ func (m *Manager) Migrate(
 	})
 }
 
-func (c *cloud) migrate(ctx context.Context, s *server, target any) (err error) {
+func (c *client) migrate(ctx context.Context, s *server, target any) (err error) {
 	if s.State == "stopped" {
 		err = c.move(ctx, s, object{"migrate": object{"host": target}})
 	} else {

@@ -193,7 +193,7 @@ func (r *restoration) planReplacement(ctx context.Context, op *api.VMOperation) 
 		}
 		return nil
 	}
-	s, err := r.cloud.server(ctx, r.in.Replaced.ID)
+	s, err := r.client.server(ctx, r.in.Replaced.ID)
 	if op.VM = r.in.Replaced.ID; err != nil {
 		return err
 	}

@@ -72,7 +72,7 @@ func (r *restoration) finishImage(ctx context.Context, id string) error {
 	}) {
 		patch = append(patch, object{"op": "replace", "path": "/" + key, "value": value})
 	}
-	_, err := r.cloud.request(ctx, glance, http.MethodPatch, "images/"+id, &gophercloud.RequestOpts{
+	_, err := r.client.request(ctx, glance, http.MethodPatch, "images/"+id, &gophercloud.RequestOpts{
 		JSONBody:    patch,
 		MoreHeaders: map[string]string{"Content-Type": "application/openstack-images-v2.1-json-patch"},
 	})

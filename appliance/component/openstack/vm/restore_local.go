@@ -66,7 +66,7 @@ func (r *restoration) addLocalDisks(disks []restoredDisk) (names []string) {
 
 // fillLocalDisks powers the new VM off, and has its host replace the disks.
 func (r *restoration) fillLocalDisks(ctx context.Context, names []string) error {
-	s, err := r.cloud.server(ctx, r.created.ID)
+	s, err := r.client.server(ctx, r.created.ID)
 	if err != nil {
 		return err
 	}

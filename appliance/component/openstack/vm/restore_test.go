@@ -180,8 +180,8 @@ func TestCanceledRestore(t *testing.T) {
 	}
 }
 
-// TestCancelEachStep cancels restores after each change in OpenStack and during each copy. A restore must leave nothing,
-// or refuse the cancellation and complete.
+// TestCancelEachStep cancels restores after each change in OpenStack and during each copy. A restore must leave
+// nothing, or refuse the cancellation and complete.
 func TestCancelEachStep(t *testing.T) {
 	image := &api.DataBackup{Kind: KindImage, Disks: []api.DataBackupDisk{{Name: "disk", Size: 5}}}
 	for name, test := range map[string]struct {
@@ -208,7 +208,8 @@ func TestCancelEachStep(t *testing.T) {
 				test.change(in)
 				step, refusal, err := s.cancelRestore(in, n)
 				if refusal != nil {
-					if !api.CodeNotCancelable.In(refusal) || step != "finishing" || err != nil || s.inventory() == empty {
+					if !api.CodeNotCancelable.In(refusal) || step != "finishing" || err != nil ||
+						s.inventory() == empty {
 						t.Errorf("in step %q, %v: %v leaves %s", step, refusal, err, s.inventory())
 					}
 					break

@@ -13,7 +13,7 @@ import (
 
 // Screen returns a connection to the VNC server of a VM, through nova's proxy. It lasts until it is closed or ctx ends.
 func (m *Manager) Screen(ctx context.Context, by store.Actor, ref string) (screen net.Conn, err error) {
-	err = m.with(ctx, ActionConsole, ref, func(within context.Context, c *cloud, s *server) error {
+	err = m.with(ctx, ActionConsole, ref, func(within context.Context, c *client, s *server) error {
 		if s.State == "stopped" {
 			return conflict("run roost vm start "+s.name(), "it is stopped")
 		}
@@ -35,7 +35,7 @@ func (m *Manager) Screen(ctx context.Context, by store.Actor, ref string) (scree
 	return screen, err
 }
 
-func (c *cloud) dialScreen(ctx context.Context, s *server) (*websocket.Conn, error) {
+func (c *client) dialScreen(ctx context.Context, s *server) (*websocket.Conn, error) {
 	var response struct {
 		Console struct{ URL string } `json:"remote_console"`
 	}

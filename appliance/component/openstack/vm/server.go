@@ -97,7 +97,7 @@ func (s *server) view(nics []api.VMNIC, running []*api.VMOperation) api.VM {
 }
 
 // servers returns the VMs of the default project that match a query.
-func (c *cloud) servers(ctx context.Context, query string) (list []*server, err error) {
+func (c *client) servers(ctx context.Context, query string) (list []*server, err error) {
 	const pageSize = 1000 // nova's limit; without it in the query, nova lists partial records while a cell is down
 	for marker := ""; ; marker = "&marker=" + list[len(list)-1].ID {
 		var page struct{ Servers []*server }
@@ -111,12 +111,12 @@ func (c *cloud) servers(ctx context.Context, query string) (list []*server, err 
 }
 
 // named returns the VMs with a name. Nova's filter is a regular expression that ignores case.
-func (c *cloud) named(ctx context.Context, name string) ([]*server, error) {
+func (c *client) named(ctx context.Context, name string) ([]*server, error) {
 	list, err := c.servers(ctx, "name="+url.QueryEscape("^"+regexp.QuoteMeta(name)+"$"))
 	return slices.DeleteFunc(list, func(s *server) bool { return s.Name != name }), err
 }
 
-func (c *cloud) server(ctx context.Context, id string) (*server, error) {
+func (c *client) server(ctx context.Context, id string) (*server, error) {
 	var response struct{ Server server }
 	err := c.get(ctx, nova, "servers/"+id, &response)
 	return &response.Server, cmp.Or(err, response.Server.checkComplete())
@@ -131,7 +131,7 @@ func (s *server) checkComplete() error {
 }
 
 // find returns the VM with a name or UUID.
-func (c *cloud) find(ctx context.Context, ref string) (*server, error) {
+func (c *client) find(ctx context.Context, ref string) (*server, error) {
 	if uuid.MatchString(ref) {
 		if s, err := c.server(ctx, ref); ignore(http.StatusNotFound, err) != nil || s.Project == c.site.Project() {
 			return s, err
@@ -150,7 +150,7 @@ func (c *cloud) find(ctx context.Context, ref string) (*server, error) {
 }
 
 // awaitIdle waits until nova has no task for a VM.
-func (c *cloud) awaitIdle(ctx context.Context, id string) (s *server, err error) {
+func (c *client) awaitIdle(ctx context.Context, id string) (s *server, err error) {
 	err = c.await(ctx, func() (bool, error) {
 		s, err = c.server(ctx, id)
 		return s.Task == "" && s.State != "building", err
@@ -160,14 +160,14 @@ func (c *cloud) awaitIdle(ctx context.Context, id string) (s *server, err error)
 
 // act requests an action, waits for its end, and checks that the VM then has a vm_state. Nova sets the task before it
 // responds.
-func (c *cloud) act(ctx context.Context, s *server, request object, want string) error {
+func (c *client) act(ctx context.Context, s *server, request object, want string) error {
 	if err := c.post(ctx, nova, s.path("action"), request, nil); err != nil {
 		return err
 	}
 	return c.awaitState(ctx, s.ID, want)
 }
 
-func (c *cloud) awaitState(ctx context.Context, id, want string) error {
+func (c *client) awaitState(ctx context.Context, id, want string) error {
 	s, err := c.awaitIdle(ctx, id)
 	if err != nil || s.State == want {
 		return err
@@ -176,7 +176,7 @@ func (c *cloud) awaitState(ctx context.Context, id, want string) error {
 }
 
 // failure returns the reason why nova's last action on a VM has failed, or else an error with the observed result.
-func (c *cloud) failure(ctx context.Context, s *server, result string) error {
+func (c *client) failure(ctx context.Context, s *server, result string) error {
 	if s.Fault.Message != "" {
 		return errors.New("nova: " + sentence(s.Fault.Message))
 	}
@@ -197,7 +197,7 @@ func (c *cloud) failure(ctx context.Context, s *server, result string) error {
 	return fmt.Errorf("%s; see openstack server event list %s", result, s.ID)
 }
 
-func (c *cloud) deleteServer(ctx context.Context, s *server) error {
+func (c *client) deleteServer(ctx context.Context, s *server) error {
 	if err := c.remove(ctx, nova, s.path()); err != nil {
 		return err
 	}

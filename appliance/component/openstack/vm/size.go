@@ -39,7 +39,7 @@ func anyHost(string) bool { return true }
 
 // checkRoom returns an error unless one of the eligible hypervisors has room for a VM. Nova's scheduler decides later,
 // but gives no reason.
-func (c *cloud) checkRoom(ctx context.Context, s size, eligible func(host string) bool) error {
+func (c *client) checkRoom(ctx context.Context, s size, eligible func(host string) bool) error {
 	var page struct{ Hypervisors []hypervisor }
 	if err := c.get(ctx, nova, "os-hypervisors/detail", &page); err != nil {
 		return err
@@ -76,7 +76,7 @@ func (c *cloud) checkRoom(ctx context.Context, s size, eligible func(host string
 }
 
 // checkPool returns an error unless Ceph has room for a full disk of a size in GiB.
-func (c *cloud) checkPool(ctx context.Context, disk int) error {
+func (c *client) checkPool(ctx context.Context, disk int) error {
 	var page struct {
 		Pools []struct {
 			Capabilities struct {

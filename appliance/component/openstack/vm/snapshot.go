@@ -19,7 +19,7 @@ import (
 // snapshot in cinder of each volume. That of another VM has the content of its root disk.
 
 // snapshots returns the snapshots of a VM, the oldest first.
-func (c *cloud) snapshots(ctx context.Context, s *server) ([]*image, error) {
+func (c *client) snapshots(ctx context.Context, s *server) ([]*image, error) {
 	list, err := c.images(ctx, "roost_snapshot_of="+s.ID)
 	return slices.DeleteFunc(list, func(i *image) bool { // images that derive from one inherit its properties
 		name, _ := i.properties["name"].(string)
@@ -27,7 +27,7 @@ func (c *cloud) snapshots(ctx context.Context, s *server) ([]*image, error) {
 	}), err
 }
 
-func (c *cloud) findSnapshot(ctx context.Context, s *server, name string) (*image, error) {
+func (c *client) findSnapshot(ctx context.Context, s *server, name string) (*image, error) {
 	list, err := c.snapshots(ctx, s)
 	if i := slices.IndexFunc(list, func(i *image) bool { return i.Snapshot == name }); i >= 0 {
 		return list[i], nil
@@ -46,7 +46,7 @@ type volumeSnapshot struct {
 }
 
 // volumeSnapshots returns the snapshots of a volume, the newest first.
-func (c *cloud) volumeSnapshots(ctx context.Context, volume string) ([]volumeSnapshot, error) {
+func (c *client) volumeSnapshots(ctx context.Context, volume string) ([]volumeSnapshot, error) {
 	var page struct{ Snapshots []volumeSnapshot }
 	err := c.get(ctx, cinder, "snapshots?sort=created_at:desc&volume_id="+volume, &page)
 	return page.Snapshots, err
@@ -72,7 +72,7 @@ func (i *image) parts() (ids []string) {
 }
 
 // awaitPart waits until cinder is not working on a snapshot.
-func (c *cloud) awaitPart(ctx context.Context, id string) (*volumeSnapshot, error) {
+func (c *client) awaitPart(ctx context.Context, id string) (*volumeSnapshot, error) {
 	var response struct{ Snapshot volumeSnapshot }
 	return &response.Snapshot, c.await(ctx, func() (bool, error) {
 		err := c.get(ctx, cinder, "snapshots/"+id, &response)
@@ -98,7 +98,7 @@ func (m *Manager) Snapshot(
 	})
 }
 
-func (c *cloud) takeSnapshot(ctx context.Context, s *server, name string) error {
+func (c *client) takeSnapshot(ctx context.Context, s *server, name string) error {
 	if err := c.act(ctx, s, object{"createImage": object{
 		"name": s.name() + "@" + name, "metadata": object{"roost_snapshot": name, "roost_snapshot_of": s.ID},
 	}}, s.State); err != nil {
@@ -135,7 +135,7 @@ func (j *job) addSnapshotRemoval(i *image) {
 }
 
 // removeSnapshot deletes the image last, so that an interrupted removal can be repeated.
-func (c *cloud) removeSnapshot(ctx context.Context, i *image) error {
+func (c *client) removeSnapshot(ctx context.Context, i *image) error {
 	for _, id := range i.parts() {
 		if err := c.remove(ctx, cinder, "snapshots/"+id); err != nil {
 			return err
@@ -210,12 +210,12 @@ func (j *job) addRevert(ctx context.Context, disks []api.VMDisk, id string) erro
 	return nil
 }
 
-func (c *cloud) setVolumeStatus(ctx context.Context, id, status string) error {
+func (c *client) setVolumeStatus(ctx context.Context, id, status string) error {
 	return c.volumeAction(ctx, id, "os-reset_status", object{"status": status})
 }
 
 // endRevert waits for the volumes of a VM that a revert has locked, restores their status, and unlocks it.
-func (c *cloud) endRevert(ctx context.Context, id string) error {
+func (c *client) endRevert(ctx context.Context, id string) error {
 	s, err := c.server(ctx, id)
 	if err != nil || s.LockReason != revertLock {
 		return err
@@ -238,7 +238,7 @@ func (c *cloud) endRevert(ctx context.Context, id string) error {
 
 // rebuild replaces the local disk of a stopped VM. Nova starts the VM for that, and briefly records it as active and
 // idle before it powers it off.
-func (c *cloud) rebuild(ctx context.Context, s *server, i *image) error {
+func (c *client) rebuild(ctx context.Context, s *server, i *image) error {
 	if err := c.post(ctx, nova, s.path("action"), object{"rebuild": object{"imageRef": i.ID}}, nil); err != nil {
 		return err
 	}

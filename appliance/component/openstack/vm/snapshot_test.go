@@ -20,7 +20,7 @@ func TestRebuild(t *testing.T) {
 			fmt.Fprintf(w, `{"server": {"OS-EXT-STS:vm_state": %q, "OS-EXT-STS:task_state": %q}}`, now[0], now[1])
 		}))
 		t.Cleanup(nova.Close)
-		c := &cloud{site: sessiontest.At(nova.URL, "")}
+		c := &client{site: sessiontest.At(nova.URL, "")}
 		if err := c.rebuild(t.Context(), &server{ID: "web"}, &image{}); (err == nil) != (last == "stopped") {
 			t.Errorf("the VM ends %s, and the result is %v", last, err)
 		}

@@ -100,7 +100,7 @@ func parseListed(text []byte, isImage bool) (items []listed, err error) {
 }
 
 // listAll returns all pages of a collection. The path has a query.
-func (c *cloud) listAll(ctx context.Context, s service, path, key string) (all []listed, err error) {
+func (c *client) listAll(ctx context.Context, s service, path, key string) (all []listed, err error) {
 	for marker := ""; ; marker = "&marker=" + all[len(all)-1].ID {
 		var page map[string]json.RawMessage
 		if err := c.get(ctx, s, path+"&limit=1000"+marker, &page); err != nil {
@@ -225,7 +225,7 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 	return true, err
 }
 
-func (c *cloud) describeVolume(ctx context.Context, s *Source, d *definition, name, id string) error {
+func (c *client) describeVolume(ctx context.Context, s *Source, d *definition, name, id string) error {
 	var response struct{ Volume json.RawMessage }
 	err := c.get(ctx, cinder, "volumes/"+id, &response)
 	var v volume
@@ -237,7 +237,7 @@ func (c *cloud) describeVolume(ctx context.Context, s *Source, d *definition, na
 	return err
 }
 
-func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) error {
+func (c *client) describeServer(ctx context.Context, s *Source, d *definition) error {
 	var found struct {
 		server
 		User    string `json:"user_id"`
@@ -288,7 +288,7 @@ func (c *cloud) describeServer(ctx context.Context, s *Source, d *definition) er
 	return cmp.Or(err, c.describePorts(ctx, s, d))
 }
 
-func (c *cloud) describePorts(ctx context.Context, s *Source, d *definition) error {
+func (c *client) describePorts(ctx context.Context, s *Source, d *definition) error {
 	var vm server
 	if err := json.Unmarshal(d.Server, &vm); err != nil {
 		return err
@@ -309,7 +309,7 @@ func (c *cloud) describePorts(ctx context.Context, s *Source, d *definition) err
 }
 
 // describeName adds the name of a resource of neutron.
-func (c *cloud) describeName(ctx context.Context, d *definition, collection, id string) error {
+func (c *client) describeName(ctx context.Context, d *definition, collection, id string) error {
 	if d.Names[id] != "" {
 		return nil
 	}
@@ -322,7 +322,7 @@ func (c *cloud) describeName(ctx context.Context, d *definition, collection, id 
 }
 
 // describeGroup adds a security group, and the names of those in its rules.
-func (c *cloud) describeGroup(ctx context.Context, d *definition, id string) error {
+func (c *client) describeGroup(ctx context.Context, d *definition, id string) error {
 	if d.Groups[id] != nil {
 		return nil
 	}

@@ -65,7 +65,7 @@ func (t *transfer) closeVolume() (err error) {
 }
 
 // untilCanceled returns a context that a cancellation of the operation ends, for work that needs no cleanup.
-func (c *cloud) untilCanceled(parent context.Context) (ctx context.Context, stop func()) {
+func (c *client) untilCanceled(parent context.Context) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancelCause(parent)
 	var group sync.WaitGroup
 	group.Go(func() {

@@ -38,8 +38,8 @@ const (
 	maxMessage     = 500             // bytes of an error from OpenStack
 )
 
-// cloud is the access of one request or operation to OpenStack.
-type cloud struct {
+// client sends the requests of one operation, or of one request to the site, through the shared session.
+type client struct {
 	site    *session.Session // session of roostd's own user
 	volumes bool             // cinder has Ceph
 	shared  bool             // the cloud has several hosts, and their disks are in Ceph
@@ -79,36 +79,36 @@ func ignore(status int, err error) error {
 	return err
 }
 
-func (c *cloud) get(ctx context.Context, s service, path string, out any) error {
+func (c *client) get(ctx context.Context, s service, path string, out any) error {
 	return c.send(ctx, s, http.MethodGet, path, nil, out)
 }
 
-func (c *cloud) post(ctx context.Context, s service, path string, in object, out any) error {
+func (c *client) post(ctx context.Context, s service, path string, in object, out any) error {
 	return c.send(ctx, s, http.MethodPost, path, in, out)
 }
 
 // remove deletes a resource unless it is gone already.
-func (c *cloud) remove(ctx context.Context, s service, path string) error {
+func (c *client) remove(ctx context.Context, s service, path string) error {
 	return ignore(http.StatusNotFound, c.send(ctx, s, http.MethodDelete, path, nil, nil))
 }
 
 // send sends a request. in and out may be nil.
-func (c *cloud) send(ctx context.Context, s service, method, path string, in, out any) error {
+func (c *client) send(ctx context.Context, s service, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, err := c.request(ctx, s, method, path, &gophercloud.RequestOpts{JSONBody: in, JSONResponse: out})
 	return err
 }
 
-func (c *cloud) request(
+func (c *client) request(
 	ctx context.Context, s service, method, path string, options *gophercloud.RequestOpts,
 ) (body io.ReadCloser, err error) {
-	client := c.site.Service(s.kind)
+	target := c.site.Service(s.kind)
 	options.OkCodes = []int{http.StatusOK, http.StatusCreated, http.StatusAccepted, http.StatusNoContent}
 	if s.version != "" {
 		options.MoreHeaders = map[string]string{"OpenStack-API-Version": s.version}
 	}
-	response, err := client.ProviderClient.Request(ctx, method, client.Endpoint+path, options)
+	response, err := target.ProviderClient.Request(ctx, method, target.Endpoint+path, options)
 	var refused gophercloud.ErrUnexpectedResponseCode
 	switch {
 	case err == nil:
@@ -142,7 +142,7 @@ func sentence(message string) string {
 var errLost = errors.New("OpenStack has not completed it since an outage of its APIs; try again")
 
 // await polls until done returns true or an error.
-func (c *cloud) await(ctx context.Context, done func() (bool, error)) error {
+func (c *client) await(ctx context.Context, done func() (bool, error)) error {
 	interrupted, polls := false, 0 // since the last outage
 	for reached := time.Now(); ; {
 		ok, err := done()
