@@ -115,9 +115,11 @@ func (h *Hub) authorize(c *call, r *route) error {
 // identify sets the person of a call, from its session or else from its key.
 func (h *Hub) identify(c *call) error {
 	key := c.peer.key
-	if s := sessionOf(c.ctx); s != nil {
-		if c.browser, key = true, s.person.Key; key == "" { // signed in with OIDC
-			c.person = &s.person
+	if signedIn := sessionOf(c.ctx); signedIn != nil {
+		c.browser = true
+		key = signedIn.Key
+		if key == "" { // signed in with OIDC
+			c.person = signedIn
 			return nil
 		}
 	}

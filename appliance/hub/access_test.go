@@ -42,7 +42,7 @@ func TestAccessMatrix(t *testing.T) {
 		case "new", "site":
 			c.peer.site = column
 		case "sR", "sO", "sA":
-			c.ctx = context.WithValue(c.ctx, sessionKey{}, &session{person: h.people[column[1:]]})
+			c.ctx = context.WithValue(c.ctx, sessionKey{}, new(h.people[column[1:]]))
 		default:
 			c.peer.key = column
 		}

@@ -51,7 +51,7 @@ func (h *Hub) setFleet(f *charter.Fleet) {
 	for _, p := range f.Everyone() {
 		h.people[p.Key] = p
 	}
-	h.sessions.retain(h.people)
+	h.sessions.Retain(h.people)
 	for _, s := range h.sites {
 		s.wake()
 	}

@@ -37,6 +37,7 @@ import (
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/database"
 	"roost/appliance/hub/directory"
+	"roost/appliance/hub/session"
 	"roost/appliance/manager/fault/notify"
 	"roost/appliance/trust"
 	"roost/images"
@@ -49,7 +50,7 @@ type Config struct {
 	Database string // URL of a PostgreSQL database; empty: SQLite
 	// Certificate returns the certificate for browsers; nil: a self-signed one with the hub's key.
 	Certificate func() (*tls.Certificate, error)
-	OIDC        *OIDC                  // nil: users sign in only with their keys
+	OIDC        *session.OIDC          // nil: users sign in only with their keys
 	MaxBackup   int64                  // bytes of one backup of a site; 256 MiB if zero
 	Reserve     int64                  // bytes in Dir that backups, pushes and deltas leave free; 1 GiB if zero
 	Allow       func(netip.Addr) error // checks the addresses of receivers; the default refuses link-local ones
@@ -79,7 +80,7 @@ type Hub struct {
 	db         *database.DB
 	depot      *releaseDepot
 	sender     *notify.Sender
-	sessions   sessions
+	sessions   session.Store
 	links      *link.Listener
 	handshakes chan struct{}
 	candidates chan struct{}

@@ -10,7 +10,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/console/consoletest"
-	"roost/appliance/hub"
+	"roost/appliance/hub/session"
 	"roost/test/scenario"
 )
 
@@ -42,10 +42,10 @@ func TestRealIssuer(t *testing.T) {
 	scenario.Require(t, "hub-server/oidc")
 	f := newFixture(t, "")
 	g := startGlewlwyd(t, "https://"+f.address+"/oidc/callback")
-	f.config.OIDC = &hub.OIDC{
+	f.config.OIDC = &session.OIDC{
 		Issuer: g.issuer(), ClientID: "roost-hub", ClientSecret: g.secret,
 		Scopes: []string{"groups"}, Client: g.Client(),
-		Roles: []hub.OIDCRole{
+		Roles: []session.OIDCRole{
 			{Value: "noc", Role: "reader", AllGroups: true},
 			{Value: "shop-operations", Role: "operator", Groups: []string{"shops"}},
 		},

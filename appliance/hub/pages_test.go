@@ -21,9 +21,9 @@ import (
 	"golang.org/x/oauth2"
 
 	"roost/appliance/api"
-	"roost/appliance/hub"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
+	"roost/appliance/hub/session"
 )
 
 // browser keeps cookies, and follows redirects.
@@ -175,13 +175,13 @@ func TestOIDC(t *testing.T) {
 	t.Parallel()
 	f, provider := newFixture(t, ""), &issuer{}
 	server := provider.start(t)
-	f.config.OIDC = &hub.OIDC{
+	f.config.OIDC = &session.OIDC{
 		Issuer: server.URL, ClientID: "hub", Client: server.Client(),
-		Roles: []hub.OIDCRole{{Value: "ops", Role: "operator", Groups: []string{"shops"}}},
+		Roles: []session.OIDCRole{{Value: "ops", Role: "operator", Groups: []string{"shops"}}},
 	}
 	check(t, f.config.OIDC.Validate())
 	unlimited := *f.config.OIDC
-	if unlimited.Roles = []hub.OIDCRole{{Value: "ops", Role: "operator"}}; unlimited.Validate() == nil {
+	if unlimited.Roles = []session.OIDCRole{{Value: "ops", Role: "operator"}}; unlimited.Validate() == nil {
 		t.Error("a role without groups is accepted")
 	}
 	f.start()

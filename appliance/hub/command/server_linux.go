@@ -18,6 +18,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/hub"
+	"roost/appliance/hub/session"
 	"roost/appliance/spec/document"
 	"roost/images/durable"
 )
@@ -103,11 +104,11 @@ func parsePrefix(text string) (netip.Prefix, error) {
 	return prefix, nil
 }
 
-func readOIDC(path string) (*hub.OIDC, error) {
+func readOIDC(path string) (*session.OIDC, error) {
 	if path == "" {
 		return nil, nil
 	}
-	config := &hub.OIDC{}
+	config := &session.OIDC{}
 	text, err := os.ReadFile(path)
 	if err == nil {
 		err = document.Read(text, config)

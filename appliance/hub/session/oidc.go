@@ -1,4 +1,4 @@
-package hub
+package session
 
 import (
 	"cmp"
@@ -7,6 +7,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -20,6 +21,12 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/link"
+)
+
+// Limits of the texts from an issuer, in bytes.
+const (
+	maxName = 100
+	maxText = 500
 )
 
 // OIDC configures sign-in to the hub's pages with OpenID Connect. Such a user can open no site and sign nothing, or a
@@ -50,7 +57,7 @@ func (o *OIDC) Validate() error {
 		return errors.New("want an issuer with https://, a clientID and at least one of roles")
 	}
 	for _, r := range o.Roles {
-		if r.Value == "" || r.Role != reader && r.Role != operator {
+		if r.Value == "" || r.Role != "reader" && r.Role != "operator" {
 			return errors.New("each of roles needs a value, and the role reader or operator; an admin needs a key")
 		}
 		if r.AllGroups == (len(r.Groups) > 0) {
@@ -102,37 +109,42 @@ func oidcName(claims map[string]any) string {
 
 const flowCookie = "__Host-roost-hub-flow" // has the state, the nonce and the PKCE verifier of one sign-in
 
-// oidcFlow is the authorization code flow with PKCE.
-type oidcFlow struct {
-	hub  *Hub
-	fail func(http.ResponseWriter, *http.Request, error)
+// Flow is the authorization code flow with PKCE. All its exported fields are required.
+type Flow struct {
+	OIDC   *OIDC
+	HubURL func() string // returns the URL to which the issuer redirects
+	// SignIn starts the session of a user whom the issuer has authenticated, and responds.
+	SignIn func(http.ResponseWriter, *http.Request, api.Person) error
+	// AuditRefusal records that a user has no role.
+	AuditRefusal func(r *http.Request, name, detail string) error
+	Fail         func(http.ResponseWriter, *http.Request, error) // shows an error
+	Log          *slog.Logger
 
 	mu       sync.Mutex     // guards provider
 	provider *oidc.Provider // nil until the first sign-in, so that the hub starts without its issuer
 }
 
-func (f *oidcFlow) register(mux *http.ServeMux) {
+// Register adds the paths below /oidc to mux.
+func (f *Flow) Register(mux *http.ServeMux) {
 	for path, step := range map[string]func(context.Context, http.ResponseWriter, *http.Request) error{
 		"GET /oidc/login": f.start, "GET /oidc/callback": f.finish,
 	} {
 		mux.HandleFunc(path, func(w http.ResponseWriter, r *http.Request) {
-			client := cmp.Or(f.hub.config.OIDC.Client, &http.Client{Timeout: link.Timeout})
+			client := cmp.Or(f.OIDC.Client, &http.Client{Timeout: link.Timeout})
 			if err := step(oidc.ClientContext(r.Context(), client), w, r); err != nil {
 				if _, shown := errors.AsType[*api.Problem](err); !shown {
-					f.hub.config.Log.Warn("cannot sign in with OIDC", "error", err)
+					f.Log.Warn("cannot sign in with OIDC", "error", err)
 					err = api.Denied.Errorf("cannot sign in with the identity provider; the hub's log has the cause")
 				}
-				f.fail(w, r, err)
+				f.Fail(w, r, err)
 			}
 		})
 	}
 }
 
-func (f *oidcFlow) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config, error) {
-	o := f.hub.config.OIDC
-	f.hub.mu.Lock()
-	base := f.hub.fleet.Charter.URLs[0]
-	f.hub.mu.Unlock()
+func (f *Flow) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config, error) {
+	o := f.OIDC
+	base := f.HubURL()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.provider == nil {
@@ -148,7 +160,7 @@ func (f *oidcFlow) discover(ctx context.Context) (*oidc.Provider, *oauth2.Config
 	}, nil
 }
 
-func (f *oidcFlow) start(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+func (f *Flow) start(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	_, config, err := f.discover(ctx)
 	if err != nil {
 		return err
@@ -166,7 +178,7 @@ func (f *oidcFlow) start(ctx context.Context, w http.ResponseWriter, r *http.Req
 	return nil
 }
 
-func (f *oidcFlow) finish(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
+func (f *Flow) finish(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	var flow []string
 	if cookie, err := r.Cookie(flowCookie); err == nil {
 		flow = strings.Split(cookie.Value, ".")
@@ -199,27 +211,23 @@ func (f *oidcFlow) finish(ctx context.Context, w http.ResponseWriter, r *http.Re
 	if subject, _ := claims["sub"].(string); subject == "" || len(subject) > 255 {
 		return errors.New("the ID token has no subject, or one of more than 255 bytes")
 	}
-	person := f.hub.config.OIDC.person(claims)
+	person := f.OIDC.person(claims)
 	if person == nil {
 		return f.refuse(r, claims)
 	}
-	return f.hub.signIn(w, r, *person)
+	return f.SignIn(w, r, *person)
 }
 
 // refuse audits the sign-in of a user without a role, with the claim that an admin needs to correct the roles.
-func (f *oidcFlow) refuse(r *http.Request, claims map[string]any) error {
-	h, person := f.hub, &api.Person{Name: oidcName(claims)}
-	claim := cmp.Or(h.config.OIDC.Claim, "groups")
+func (f *Flow) refuse(r *http.Request, claims map[string]any) error {
+	name := oidcName(claims)
+	claim := cmp.Or(f.OIDC.Claim, "groups")
 	detail := "the ID token has no claim " + claim
 	if value, ok := claims[claim]; ok {
 		detail = fmt.Sprintf("no role matches the claim %s: %q", claim, value)
 	}
-	h.mu.Lock()
-	c := &call{request: r, peer: peerOf(r), person: person, action: "sign in"}
-	record := h.auditResult(c, "person/"+person.Name, string(api.Denied), detail)
-	h.mu.Unlock()
-	return cmp.Or[error](h.db.Write(r.Context(), record), &api.Problem{
+	return cmp.Or[error](f.AuditRefusal(r, name, detail), &api.Problem{
 		Kind: api.Denied, Detail: "cannot sign in: your account has no role at this hub",
-		Hint: "ask the hub's administrator, who finds the cause in the audit log under " + person.Name,
+		Hint: "ask the hub's administrator, who finds the cause in the audit log under " + name,
 	})
 }
