@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/hub/alarm"
 	"roost/appliance/hub/database"
 	"roost/appliance/rest"
 	"roost/images/durable"
@@ -112,7 +113,7 @@ func (h *Hub) trimArchives() ([]api.FleetBackup, error) {
 }
 
 // archiveAlarms returns the alarm of a hub whose newest backup is old, or that has failed to make its first.
-func (h *Hub) archiveAlarms(now time.Time) []alarm {
+func (h *Hub) archiveAlarms(now time.Time) []alarm.Alarm {
 	newest, failure := h.archives.newest().Time, h.archives.failure
 	raised, text := newest.Add(backupAge), "the newest is from "+newest.Format(time.DateOnly)
 	if newest.IsZero() {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/api"
+	"roost/appliance/hub/alarm"
 )
 
 // removedRetention is how long the backups of a removed site are kept.
@@ -28,7 +29,7 @@ func (h *Hub) checkSpace(size int64) error {
 }
 
 // diskAlarms returns the alarm about the hub's disk, which begins while twice the reserve is still free.
-func (h *Hub) diskAlarms(now time.Time) []alarm {
+func (h *Hub) diskAlarms(now time.Time) []alarm.Alarm {
 	if !api.Conflict.In(h.checkSpace(h.config.Reserve)) {
 		h.diskLow = time.Time{}
 		return nil

@@ -6,6 +6,7 @@
 //
 // The records are in memory behind one mutex. A change is written to the database before it takes effect, except for
 // reports, which sites send again after a restart. Each second, [Hub.Run] advances the campaigns and the hub's alarms.
+// Packages alarm and session have their own state and locks.
 //
 // Promises: a site is identified only by its certificate, and its report is bounded and can describe no other site.
 // Every query is limited to the caller's groups. Every change by a person is audited, including refused ones. The hub
@@ -35,10 +36,10 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/link"
+	"roost/appliance/hub/alarm"
 	"roost/appliance/hub/database"
 	"roost/appliance/hub/directory"
 	"roost/appliance/hub/session"
-	"roost/appliance/manager/fault/notify"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/sleep"
@@ -79,7 +80,8 @@ type Hub struct {
 	own        *selfSigned
 	db         *database.DB
 	depot      *releaseDepot
-	sender     *notify.Sender
+	alarms     *alarm.List
+	notifier   *alarm.Notifier
 	sessions   session.Store
 	links      *link.Listener
 	handshakes chan struct{}
@@ -95,15 +97,12 @@ type Hub struct {
 	machines  map[string]*machine   // by key
 	removed   map[string]siteRecord
 	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
-	alarms    []alarm        // the hub's own
 	diskLow   time.Time      // since when; zero if it is not
 	archives  archives
 	standby   standbyState
-	marks     map[string]mark
 	releases  map[images.Digest]*release
 	campaigns []*run // oldest first
-	receivers map[string]*receiver
-	audited   int64 // time of the last audit record, in nanoseconds
+	audited   int64  // time of the last audit record, in nanoseconds
 }
 
 // Open opens the hub in a directory, and reads its records.
@@ -130,10 +129,9 @@ func open(ctx context.Context, config Config, lock func(*Hub, database.Location)
 	}
 	h := &Hub{
 		config: config, key: id.Key, links: link.NewListener("link"), handshakes: make(chan struct{}, maxHandshakes),
-		sender: notify.NewSender(config.Allow), candidates: make(chan struct{}, maxCandidates),
-		sites: map[string]*site{}, removed: map[string]siteRecord{}, unsaved: map[*site]bool{},
-		marks: map[string]mark{}, releases: map[images.Digest]*release{}, receivers: map[string]*receiver{},
-		machines: map[string]*machine{},
+		candidates: make(chan struct{}, maxCandidates),
+		sites:      map[string]*site{}, removed: map[string]siteRecord{}, unsaved: map[*site]bool{},
+		releases: map[images.Digest]*release{}, machines: map[string]*machine{},
 	}
 	h.own = &selfSigned{key: id.Key, name: charter.Content[api.Charter](id.Charter).Name, now: config.Now}
 	at := database.Location{Dir: config.Dir, URL: config.Database}
@@ -145,6 +143,8 @@ func open(ctx context.Context, config Config, lock func(*Hub, database.Location)
 		return nil, err
 	}
 	h.started = config.Now()
+	h.alarms = alarm.NewList(h.db, config.Now)
+	h.notifier = h.newNotifier()
 	if err = h.load(ctx, id.Charter); err == nil {
 		_, err = h.own.get()
 	}
@@ -186,8 +186,8 @@ func (h *Hub) load(ctx context.Context, initial *api.SignedDocument) error {
 	var stored fleetRecord
 	loaders := map[database.Table]func(database.Row) error{
 		database.Documents: func(row database.Row) error { return json.Unmarshal(row.Body, &stored) },
-		database.Sites:     h.loadSite, database.Reports: h.loadReport, database.Marks: into(h.marks),
-		database.Releases: into(h.releases), database.Receivers: into(h.receivers),
+		database.Sites:     h.loadSite, database.Reports: h.loadReport, database.Marks: h.alarms.Load,
+		database.Releases: into(h.releases), database.Receivers: h.notifier.Load,
 		database.Campaigns: h.loadCampaign, database.CampaignSites: h.loadCampaignSite, database.Orders: h.loadOrder,
 	}
 	tables := database.Tables()
@@ -250,7 +250,7 @@ func (h *Hub) Run(ctx context.Context, listener net.Listener) error {
 	group.Go(func() error { h.keepMarkers(running); return nil })
 	group.Go(func() error { h.reconcile(running); return nil })
 	group.Go(func() error { h.makeDeltas(running); return nil })
-	group.Go(func() error { h.notify(running); return nil })
+	group.Go(func() error { h.notifier.Run(running); return nil })
 	group.Go(func() error { h.keepArchives(running); return nil })
 	err := group.Wait()
 	h.mu.Lock()
@@ -328,7 +328,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 	h.dropStaleLinks(now)
 	h.endRevokedCalls()
 	err := h.advanceCampaigns(ctx, now)
-	h.alarms = slices.Concat(h.ownAlarms(now), h.diskAlarms(now), h.archiveAlarms(now), h.standbyAlarms(now))
+	h.alarms.SetOwn(slices.Concat(h.ownAlarms(now), h.diskAlarms(now), h.archiveAlarms(now), h.standbyAlarms(now)))
 	return err
 }
 
@@ -336,7 +336,8 @@ func (h *Hub) Ensure(ctx context.Context) error {
 func (h *Hub) tidy(ctx context.Context) error {
 	h.mu.Lock()
 	now := h.config.Now()
-	err := errors.Join(h.trimMarks(ctx, now), h.trimCampaigns(ctx), h.trimBackups(now))
+	active := h.activeAlarms(&api.Person{}, nil)
+	err := errors.Join(h.alarms.Trim(ctx, active), h.trimCampaigns(ctx), h.trimBackups(now))
 	h.mu.Unlock()
 	return errors.Join(err, h.db.TrimAudit(ctx, auditID(now.Add(-auditRetention).UnixNano())), h.depot.sweep())
 }

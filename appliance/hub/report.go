@@ -1,9 +1,7 @@
 package hub
 
 import (
-	"crypto/sha256"
 	"crypto/x509"
-	"encoding/hex"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -12,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/alarm"
 	"roost/appliance/trust"
 	"roost/images"
 )
@@ -46,7 +45,7 @@ func sanitize(site string, r *api.FleetReport) error {
 			a.Raised = time.Unix(0, 0)
 		}
 		r.Alarms[i] = api.FleetAlarm{
-			ID: alarmID(site, "reported", a.ID), Kind: api.Sanitize(a.Kind, maxName), Severity: a.Severity,
+			ID: alarm.ID(site, "reported", a.ID), Kind: api.Sanitize(a.Kind, maxName), Severity: a.Severity,
 			Name: api.Sanitize(a.Name, maxName), Title: api.Sanitize(a.Title, maxName),
 			Text: api.Sanitize(a.Text, maxText), Remedy: api.Sanitize(a.Remedy, maxText), Raised: a.Raised.UTC(),
 		}
@@ -88,14 +87,6 @@ func validRelease(r *api.ReleaseRef) *api.ReleaseRef {
 		r.Digest = "" // a host may have no record of it
 	}
 	return r
-}
-
-const alarmIDLength = 20
-
-// alarmID derives an ID that no other site can produce.
-func alarmID(scope, kind, id string) string {
-	sum := sha256.Sum256([]byte(scope + "\x00" + kind + "\x00" + id))
-	return hex.EncodeToString(sum[:alarmIDLength/2])
 }
 
 // takeReport replaces the report of a call's site.

@@ -15,6 +15,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/hub/alarm"
 	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
 	"roost/images"
@@ -46,6 +47,7 @@ type site struct {
 	siteRecord
 	reportRecord
 	id, name, group string
+	subject         *alarm.Site // the same, for its alarms; replaced, never changed
 	summary
 	admitted, ordered api.DocumentVersion
 	plan              *api.SitePlan // nil unless it is still to be installed through the hub
@@ -104,6 +106,8 @@ func (h *Hub) setSite(id string, r siteRecord) *site {
 	a := charter.Content[api.Admission](r.Admission)
 	s.siteRecord, s.name, s.group, s.admitted, s.ordered = r, a.Name, a.Group, a.Version, r.Order.Version()
 	s.plan = a.Plan
+	s.subject = &alarm.Site{ID: id, Name: a.Name, Group: a.Group}
+	s.setReport(s.Report) // its alarms refer to the subject
 	delete(h.removed, id)
 	return s
 }

@@ -16,6 +16,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/link"
+	"roost/appliance/hub/alarm"
 	"roost/appliance/hub/campaign"
 	"roost/appliance/hub/database"
 	"roost/appliance/trust"
@@ -179,7 +180,7 @@ func (s standbyState) String() string {
 	return ""
 }
 
-func (h *Hub) standbyAlarms(now time.Time) []alarm {
+func (h *Hub) standbyAlarms(now time.Time) []alarm.Alarm {
 	raised := cmp.Or(h.standby.seen, h.started).Add(silentAfter)
 	if !h.standby.expected || h.standby.ready || now.Before(raised) {
 		return nil

@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"unique"
 
 	"roost/appliance/api"
+	"roost/appliance/hub/alarm"
 	"roost/appliance/rest"
 )
 
@@ -30,39 +30,15 @@ func (h *Hub) status(c *call, _ *nothing) (*api.FleetStatus, error) {
 		return nil, err
 	}
 	out := &api.FleetStatus{
-		Name: h.fleet.Charter.Name, Caller: *c.person, Sites: map[string]int{}, Active: map[api.Severity]int{},
-		Kinds: []api.AlarmCount{}, Releases: []api.ReleaseCount{}, Backup: h.archives.newest().Time,
+		Name: h.fleet.Charter.Name, Caller: *c.person, Sites: map[string]int{},
+		Releases: []api.ReleaseCount{}, Backup: h.archives.newest().Time,
 		Standby: h.standby.String(),
 	}
-	sites, kinds, now := h.matching(c.person, selector), map[string]*api.AlarmCount{}, h.config.Now()
+	sites := h.matching(c.person, selector)
 	for _, s := range sites {
 		out.Sites[s.state()]++
 	}
-	classes := map[unique.Handle[alarmClass]]int{}
-	for _, a := range h.activeAlarms(c.person, selector) {
-		if !h.isShelved(a, now) {
-			classes[a.class]++
-		}
-	}
-	titled := map[string]int{} // a kind has the title of its largest class
-	for handle, n := range classes {
-		a := handle.Value()
-		k := cmp.Or(kinds[a.kind], &api.AlarmCount{Kind: a.kind})
-		if cmp.Or(n-titled[a.kind], strings.Compare(k.Title, a.title)) > 0 {
-			k.Title, titled[a.kind] = a.title, n
-		}
-		if k.Count += n; a.severity.Rank() > k.Severity.Rank() {
-			k.Severity = a.severity
-		}
-		kinds[a.kind] = k
-		out.Active[a.severity] += n
-	}
-	for _, k := range kinds {
-		out.Kinds = append(out.Kinds, *k)
-	}
-	slices.SortFunc(out.Kinds, func(a, b api.AlarmCount) int {
-		return cmp.Or(b.Severity.Rank()-a.Severity.Rank(), b.Count-a.Count, strings.Compare(a.Kind, b.Kind))
-	})
+	out.Kinds, out.Active = alarm.Count(h.alarms.Unshelved(h.activeAlarms(c.person, selector)))
 	for ref, n := range countReleases(sites) {
 		out.Releases = append(out.Releases, api.ReleaseCount{ReleaseRef: ref, Sites: n})
 	}
