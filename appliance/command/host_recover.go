@@ -14,6 +14,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/installation"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
@@ -244,7 +245,7 @@ func (r *hostRecovery) call(
 		return nil, nil, fmt.Errorf("cannot choose a machine: %d claim to be host %s; select one with --machine",
 			len(found), r.name)
 	}
-	machine, err := callMachine(ctx, hub, site, setup.Fingerprint(found[0].Key))
+	machine, err := installation.CallMachine(ctx, hub, site, setup.Fingerprint(found[0].Key))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -112,7 +112,7 @@ func TestBackupFromKit(t *testing.T) {
 		lost, err := openLostSite(&cobra.Command{}, s.kit, "")
 		s.check(err)
 		r := &replacement{reader: target, lost: lost, rootKey: lost.key, grants: &ledger.Grants{}}
-		r.root = lost.root
+		r.Root = lost.root
 		content, err := r.readBackup(t.Context())
 		if err == nil {
 			err = r.openBackup(content)

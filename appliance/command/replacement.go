@@ -15,6 +15,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/command/display"
+	"roost/appliance/command/installation"
 	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
 	"roost/appliance/setup"
@@ -28,10 +29,10 @@ import (
 // The admission that retires the old host is only in the spare's grant at first. The hub gets it when the spare
 // connects, so an attempt that fails before that leaves the old host usable.
 type replacement struct {
-	installation
+	installation.Installation
 	command    *cobra.Command
 	reader     BackupReader
-	flags      machineFlags
+	flags      installation.Options
 	backupFile string
 	cephDisks  []string
 	hostIsOff  bool
@@ -54,11 +55,11 @@ type replacement struct {
 // install returns when the spare runs the site. It may do so already, after an interruption.
 func (r *replacement) install(ctx context.Context, dial func(context.Context) (*setup.Client, error)) error {
 	pending := r.grants.Replacement.Pending
-	runs := func(ctx context.Context) bool { return pending && inService(ctx, r.connect, "") == nil }
+	runs := func(ctx context.Context) bool { return pending && installation.InService(ctx, r.Connect, "") == nil }
 	if runs(ctx) {
 		return nil
 	}
-	if err := r.checkDown(ctx); err != nil && !(pending && r.flags.wait.On) { // the spare may be starting
+	if err := r.checkDown(ctx); err != nil && !(pending && r.flags.Wait.On) { // the spare may be starting
 		return err
 	}
 	content, err := r.readBackup(ctx)
@@ -69,26 +70,26 @@ func (r *replacement) install(ctx context.Context, dial func(context.Context) (*
 		return err
 	}
 	if r.site == nil { // only a hub can supply the release
-		r.log.print("The site ran " + display.Release(r.origin.Release) + ". The spare needs a medium of that release.")
+		r.Log.Print("The site ran " + display.Release(r.origin.Release) + ". The spare needs a medium of that release.")
 	}
-	err = r.flags.await(r.command, func(ctx context.Context) (err error) {
-		if r.machine = nil; !runs(ctx) {
-			r.machine, err = dial(ctx)
+	err = r.flags.Await(r.command, func(ctx context.Context) (err error) {
+		if r.Machine = nil; !runs(ctx) {
+			r.Machine, err = dial(ctx)
 		}
 		return err
 	})
-	if err != nil || r.machine == nil {
+	if err != nil || r.Machine == nil {
 		return err
 	}
-	defer r.machine.Close()
-	r.resumes = pending
-	r.assign, r.approve, r.record = r.assignSpare, r.approveSpare, r.recordSpare
-	return r.run(ctx)
+	defer r.Machine.Close()
+	r.Resumes = pending
+	r.Assign, r.Approve, r.Record = r.assignSpare, r.approveSpare, r.recordSpare
+	return r.Run(ctx)
 }
 
 // openBackup verifies a backup. Whoever has the disk of a retired controller can sign one, and a hub could offer that.
 func (r *replacement) openBackup(content []byte) (err error) {
-	if r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.root.Root()); err != nil {
+	if r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.Root.Root()); err != nil {
 		return err
 	}
 	switch {
@@ -114,17 +115,17 @@ func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 			"the site to a later one with roost pxe serve --restore",
 			o.Release.Ref(), o.Release.Name, o.Release.Version)
 	}
-	config, nics, err := m.MapNICs(o.Config, &o.Hardware, r.flags.nic)
+	config, nics, err := m.MapNICs(o.Config, &o.Hardware, r.flags.NIC)
 	if err != nil {
 		return nil, "", err
 	}
-	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.flags.wipe}
-	choice := setup.DiskChoice{System: r.flags.disk, Ceph: r.cephDisks, Wipe: r.flags.wipe, Former: o.Disk}
+	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.flags.Wipe}
+	choice := setup.DiskChoice{System: r.flags.Disk, Ceph: r.cephDisks, Wipe: r.flags.Wipe, Former: o.Disk}
 	if first.Disk, config.Ceph, err = m.MapDisks(config, &o.Hardware, choice); err != nil {
 		return nil, "", err
 	}
 	a, err := m.Assign(&trust.SiteFile{
-		Name: r.backup.Site, Root: r.root.RootPEM(), Controller: r.backup.Controllers[0], First: first, Config: *config,
+		Name: r.backup.Site, Root: r.Root.RootPEM(), Controller: r.backup.Controllers[0], First: first, Config: *config,
 	})
 	if err != nil {
 		return nil, "", err
@@ -172,8 +173,8 @@ func describeCephDisks(a *api.Assignment) (text string) {
 func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	c, w := r.command, r.command.ErrOrStderr()
 	r.approved = describeCephDisks(a)
-	fmt.Fprint(w, r.describeBackup(), "\n", describeMachine(m, r.machine.Key), "\n")
-	fmt.Fprint(w, describeAssignment(m, a), r.approved)
+	fmt.Fprint(w, r.describeBackup(), "\n", installation.DescribeMachine(m, r.Machine.Key), "\n")
+	fmt.Fprint(w, installation.DescribeAssignment(m, a), r.approved)
 	for _, p := range r.nics {
 		fmt.Fprintln(w, cli.Printable("NIC "+p.To.Name+" replaces "+p.From.Name+"."))
 	}
@@ -189,7 +190,7 @@ func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 		}
 	}
 	switch {
-	case r.flags.yes && r.flags.fingerprint == "":
+	case r.flags.Yes && r.flags.Fingerprint == "":
 		return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")
 	case !r.hostIsOff && cli.Terminal(c) == nil:
 		return errors.New("cannot ask whether the old host is off: a site without its uplink also looks dead; nothing " +
@@ -199,12 +200,12 @@ func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	if err != nil {
 		return err
 	}
-	return cli.Confirm(c, r.flags.yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
+	return cli.Confirm(c, r.flags.Yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
 }
 
 func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
 	if describeCephDisks(a) != r.approved {
-		return nil, fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", errRestarted)
+		return nil, fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", installation.ErrRestarted)
 	}
 	node, err := certificate.RequestedKey(m.Enrollment.Request)
 	if err = errors.Join(err, r.checkDown(ctx)); err != nil { // the confirmation may have taken long
@@ -233,6 +234,6 @@ func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	}
 	var out bytes.Buffer
 	r.backup.Spare = true
-	err = r.backup.AddRecipient(&out, r.backupKey, r.root, node)
+	err = r.backup.AddRecipient(&out, r.backupKey, r.Root, node)
 	return out.Bytes(), err
 }

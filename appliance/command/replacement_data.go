@@ -14,6 +14,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command/backupjob"
 	"roost/appliance/command/follow"
+	"roost/appliance/command/installation"
 	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
 	"roost/appliance/spec"
@@ -22,7 +23,7 @@ import (
 // finish restores the data of a spare that runs the site. If anything does not come back, the list of that is the last
 // output, and the replacement is complete although it returns an error.
 func (r *replacement) finish(ctx context.Context) error {
-	site, err := r.connect(ctx)
+	site, err := r.Connect(ctx)
 	if err == nil {
 		defer site.Close()
 		err = r.restoreData(ctx, site)
@@ -58,7 +59,7 @@ func (r *replacement) restoreData(ctx context.Context, site *client.Client) erro
 	var since time.Time
 	reported := false
 	options := follow.Options{MinPause: time.Second, MaxPause: 3 * time.Second}
-	err := follow.Until(ctx, r.log.w, options, func(ctx context.Context) (follow.Progress, error) {
+	err := follow.Until(ctx, r.Log.Writer, options, func(ctx context.Context) (follow.Progress, error) {
 		now, err := observeSpare(ctx, site)
 		if err != nil {
 			return follow.Progress{}, err
@@ -86,7 +87,7 @@ func (r *replacement) restoreData(ctx context.Context, site *client.Client) erro
 		case step == stepRestore:
 			progress.Failure = r.restoreAll(ctx, site, s)
 			reported = true
-		case time.Since(since) > restartTimeout:
+		case time.Since(since) > installation.RestartTimeout:
 			progress.Failure = errors.New("timed out " + step)
 		}
 		return progress, nil

@@ -49,7 +49,7 @@ func TestSwappedBackups(t *testing.T) {
 		"damaged":              bytes.Replace(write(root, 1, 0), []byte("shop.example"), []byte("evil.example"), 1),
 	} {
 		r := &replacement{rootKey: key, grants: &ledger.Grants{}}
-		r.root, r.site = root, &ledger.Site{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
+		r.Root, r.site = root, &ledger.Site{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
 		err := r.openBackup(content)
 		got := fmt.Sprint(err)
 		if err == nil {

@@ -20,6 +20,7 @@ import (
 	"roost/appliance/backup/kit"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/installation"
 	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
 	"roost/appliance/hub/hubclient"
@@ -44,9 +45,9 @@ func SiteReplace(reader BackupReader) *cobra.Command {
 		Example: "  roost site replace mysite.kit --root-key root.key --wait\n" +
 			"  roost site replace berlin-1 --machine \"bag gem civ lau fin cer dic har\" --recovery-key recovery.key\n" +
 			"  roost site replace mysite 192.0.2.57 --backup mysite.backup",
-		Args: r.flags.args(1),
+		Args: machineArgs(&r.flags, 1),
 	}
-	r.flags.define(c)
+	defineMachineFlags(c, &r.flags)
 	f := c.Flags()
 	f.Lookup("nic").Usage = "NICs of the spare, as OLD=NEW,... with names or MAC addresses (default: by their links)"
 	f.StringVar(&r.backupFile, "backup", "", "`file` with a backup of the site (default: from the target or the hub)")
@@ -56,12 +57,12 @@ func SiteReplace(reader BackupReader) *cobra.Command {
 	undo := f.Bool("undo", false, "return a site of the fleet to its old host, and retire the spare")
 	c.MarkFlagsMutuallyExclusive("undo", "backup")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		r.command, r.log = c, &progressLog{w: c.ErrOrStderr()}
+		r.command, r.Log = c, &installation.Log{Writer: c.ErrOrStderr()}
 		name, remote := strings.CutPrefix(args[0], "hub:")
 		switch {
 		case !remote && !*undo && (r.backupFile != "" || kit.IsFile(args[0])):
 			return r.directly(args[0], strings.Join(args[1:], ""))
-		case len(args) > 1 || !*undo && r.flags.fingerprint == "":
+		case len(args) > 1 || !*undo && r.flags.Fingerprint == "":
 			return cli.Usage(c, errors.New("want KIT [ADDRESS], NAME with --machine, or DIR [ADDRESS] with --backup"))
 		case *undo:
 			return withHub(r.undo)(c, []string{name})
@@ -100,13 +101,13 @@ func (r *replacement) throughHub(c *cobra.Command, hub *hubclient.Client, args [
 		return fmt.Errorf("cannot replace site %s through the hub: its membership does not allow access; use its "+
 			"directory and --backup in its network", s.Name)
 	}
-	if r.root, r.rootKey, err = s.OpenRoot(c, r.flags.rootKey, r.flags.recoveryKey); err != nil {
+	if r.Root, r.rootKey, err = s.OpenRoot(c, r.flags.RootKey, r.flags.RecoveryKey); err != nil {
 		return err
 	}
 	r.name, r.checkDown = s.Name, r.checkSilent
-	r.connect = func(ctx context.Context) (*client.Client, error) { return r.retiring().Connect(ctx) }
+	r.Connect = func(ctx context.Context) (*client.Client, error) { return r.retiring().Connect(ctx) }
 	err = r.install(ctx, func(ctx context.Context) (*setup.Client, error) {
-		return callMachine(ctx, hub, s.Name, r.flags.fingerprint)
+		return installation.CallMachine(ctx, hub, s.Name, r.flags.Fingerprint)
 	})
 	if err == nil {
 		_, err = s.Reload(ctx)
@@ -184,7 +185,7 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 		return fmt.Errorf("cannot undo the replacement of site %s: the spare is connected; turn it off, and wait until "+
 			"roost fleet sites lists the site as silent", s.Name)
 	}
-	err := cli.Confirm(c, r.flags.yes,
+	err := cli.Confirm(c, r.flags.Yes,
 		"Changes since the replacement will be lost. Is the spare off, and will it be erased?")
 	if err != nil {
 		return err
@@ -202,7 +203,7 @@ func (r *replacement) undo(c *cobra.Command, hub *hubclient.Client, args []strin
 
 func (r *replacement) directly(path, address string) (err error) {
 	c := r.command
-	if r.lost, err = openLostSite(c, path, r.flags.rootKey); err != nil {
+	if r.lost, err = openLostSite(c, path, r.flags.RootKey); err != nil {
 		return err
 	}
 	if _, err := r.lost.contextPath(); err != nil {
@@ -212,7 +213,7 @@ func (r *replacement) directly(path, address string) (err error) {
 		return err
 	}
 	file := r.lost.file
-	r.name, r.root, r.rootKey = file.Name, r.lost.root, r.lost.key
+	r.name, r.Root, r.rootKey = file.Name, r.lost.root, r.lost.key
 	r.checkDown = func(ctx context.Context) error {
 		name, _ := r.lost.users.linkedName(ctx, file) // the hub may be unreachable
 		if name != "" || responds(ctx, r.lost.context()) {
@@ -220,12 +221,12 @@ func (r *replacement) directly(path, address string) (err error) {
 		}
 		return nil
 	}
-	r.connect = func(context.Context) (*client.Client, error) { return r.locate(r.lost.context()).Client() }
+	r.Connect = func(context.Context) (*client.Client, error) { return r.locate(r.lost.context()).Client() }
 	u, _ := url.Parse(file.Controller) // validated
 	once := r.flags
-	once.wait = cli.Wait{}
+	once.Wait = cli.Wait{}
 	err = r.install(c.Context(), func(context.Context) (*setup.Client, error) {
-		return once.dial(c, cmp.Or(address, u.Host), r.rootKey)
+		return once.Dial(c, cmp.Or(address, u.Host), r.rootKey)
 	})
 	if err == nil {
 		err = r.lost.admit(c.Context(), c.ErrOrStderr(), r.locate)
