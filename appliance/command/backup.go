@@ -11,12 +11,13 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/backupjob"
+	"roost/appliance/command/recovery"
 	"roost/appliance/spec"
 	"roost/images/bytesize"
 )
 
 // Backup returns the roost backup command.
-func Backup(reader BackupReader) *cobra.Command {
+func Backup(reader recovery.BackupReader) *cobra.Command {
 	return cli.Noun("backup", "Back up and restore VMs, volumes, files and buckets",
 		backupSetupCommand(), backupKitCommand(),
 		backupStatusCommand(), backupListCommand(), backupRunCommand(), backupVerifyCommand(),

@@ -1,29 +1,16 @@
 package command
 
 import (
-	"context"
-	"crypto/ecdsa"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/api"
 	"roost/appliance/cli"
-	"roost/appliance/spec"
+	"roost/appliance/command/recovery"
 )
 
-// BackupReader reads backups of data without the site. Package backup/export implements it, so that the other users
-// of this package do not link kopia.
-type BackupReader interface {
-	Password(ctx context.Context, target *spec.BackupTarget, root *ecdsa.PrivateKey) (string, error)
-	Signature(ctx context.Context, target *spec.BackupTarget) ([]byte, error)
-	List(ctx context.Context, target *spec.BackupTarget, password string) (*api.DataBackups, error)
-	Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error
-}
-
-func backupExportCommand(reader BackupReader) *cobra.Command {
+func backupExportCommand(reader recovery.BackupReader) *cobra.Command {
 	c := &cobra.Command{
 		Use: "export TARGET [BACKUP DIR]", Short: "Write the disks of a backup to files, without the site",
 		Long: "Read a backup directly from its target, and write its disks as sparse raw files to a new directory, " +
@@ -36,12 +23,12 @@ func backupExportCommand(reader BackupReader) *cobra.Command {
 	}
 	keyFile := c.Flags().String("root-key", "", "file with the site's root key")
 	show := c.Flags().Bool("show-password", false, "print the repository's password, for the program kopia")
-	defineAcceptUnsigned(c)
+	recovery.DefineAcceptUnsigned(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 2 || *keyFile == "" {
 			return cli.Usage(c, errors.New("cannot export: want --root-key, and a directory after a backup"))
 		}
-		from, err := unlockRepository(c, reader, args[0], *keyFile)
+		from, err := recovery.UnlockRepository(c, reader, args[0], *keyFile)
 		if err != nil {
 			return err
 		}

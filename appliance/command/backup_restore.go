@@ -11,9 +11,10 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/backupjob"
+	"roost/appliance/command/recovery"
 )
 
-func backupRestoreCommand(reader BackupReader) *cobra.Command {
+func backupRestoreCommand(reader recovery.BackupReader) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restore [BACKUP [NAME]]", Short: "Restore an item, or all data that the site has lost",
 		Long: "Create a new item with a name from a backup. BACKUP is the ID of a backup, or an item for its newest " +
@@ -37,7 +38,7 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 	from := c.Flags().String("from", "", "`FILE` with the recovery kit or the target of another site")
 	keyFile := c.Flags().String("root-key", "", "file with the root key of that site")
 	dryRun := c.Flags().Bool("dry-run", false, "only check the request")
-	defineAcceptUnsigned(c)
+	recovery.DefineAcceptUnsigned(c)
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return onBackups(c, func(site *client.Client, args []string) (err error) {
 		in.Backup, in.Name = append(args, "")[0], append(args, "", "")[1]
@@ -47,7 +48,7 @@ func backupRestoreCommand(reader BackupReader) *cobra.Command {
 		case (*from == "") != (*keyFile == ""):
 			return cli.Usage(c, errors.New("cannot restore: --from and --root-key need each other"))
 		case *from != "":
-			in.From, err = unlockRepository(c, reader, *from, *keyFile)
+			in.From, err = recovery.UnlockRepository(c, reader, *from, *keyFile)
 		}
 		if err == nil && *dryRun {
 			if err = printRestoreCheck(c, site, in); err == nil {
@@ -112,7 +113,7 @@ func lastRecovery(restores []api.BackupJob) (last *api.BackupJob) {
 
 // confirmReplacement asks with the time of the backup, and makes the request name exactly that one.
 func confirmReplacement(
-	c *cobra.Command, site *client.Client, reader BackupReader, in *api.DataRestoreRequest, yes bool,
+	c *cobra.Command, site *client.Client, reader recovery.BackupReader, in *api.DataRestoreRequest, yes bool,
 ) (err error) {
 	var all *api.DataBackups
 	if in.From != nil {

@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"roost/appliance/client"
+	"roost/appliance/command/recovery"
 	"roost/appliance/component/access"
 	"roost/images/filesystem"
 	"roost/images/output"
@@ -24,7 +25,7 @@ import (
 // backupOutput matches the backups of one site. That of another site may be its only one.
 func backupOutput(own *client.Context) output.Kind {
 	return output.Kind{Name: "an intact backup of site " + own.Site, Is: func(content *io.SectionReader) bool {
-		_, err := openBackup(content, own.Root)
+		_, err := recovery.OpenBackup(content, own.Root)
 		return err == nil
 	}}
 }

@@ -15,6 +15,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/command/depotarg"
+	"roost/appliance/command/recovery"
 	"roost/appliance/control/seed"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
@@ -22,12 +23,12 @@ import (
 )
 
 // PXE returns the roost pxe command.
-func PXE(reader BackupReader) *cobra.Command {
+func PXE(reader recovery.BackupReader) *cobra.Command {
 	var server seed.BootServer
 	var interfaces []string
 	var defaults seed.Serving
 	var selector, seedFile, rootKey, state, ipxe string
-	restore := &networkRestore{reader: reader}
+	restore := &recovery.NetworkRestore{Reader: reader}
 	serve := &cobra.Command{
 		Use:   "serve",
 		Short: "Serve a release to machines that boot from the network; with --seed, install a site's first controller",
@@ -49,15 +50,15 @@ func PXE(reader BackupReader) *cobra.Command {
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			var site *trust.SiteFile
-			if seedFile, err = restore.checkFlags(c, seedFile); err != nil {
+			if seedFile, err = checkRestoreFlags(c, restore, seedFile); err != nil {
 				return err
 			}
 			if seedFile != "" {
-				if restore.site, server.Seed, err = readSeed(c, seedFile, rootKey, state); err != nil {
+				if restore.Site, server.Seed, err = recovery.ReadSeed(c, seedFile, rootKey, state); err != nil {
 					return err
 				}
-				defer restore.close()
-				if err := restore.prepare(c, server.Seed); err != nil {
+				defer restore.Close()
+				if err := restore.Prepare(c, server.Seed); err != nil {
 					return err
 				}
 				site, state = server.Seed.Site, server.Seed.Dir
@@ -72,7 +73,7 @@ func PXE(reader BackupReader) *cobra.Command {
 					return fmt.Errorf("cannot read iPXE: %w", err)
 				}
 			}
-			if selector, err = restore.selectRelease(c, server.Depot, selector); err != nil {
+			if selector, err = restore.SelectRelease(c, server.Depot, selector); err != nil {
 				return err
 			}
 			return depotarg.WithRelease(c, server.Depot, selector, func(r *depot.Release) error {
@@ -100,7 +101,7 @@ func PXE(reader BackupReader) *cobra.Command {
 	f.StringVar(&seedFile, "seed", "", "site file (site.yaml) of the site whose first controller to install")
 	f.StringVar(&rootKey, "root-key", "",
 		"file with the site's root key (default: root.key next to site.yaml or the recovery kit)")
-	restore.define(serve)
+	defineNetworkRestore(serve, restore)
 	f.StringVar(&state, "state", "",
 		"directory for leases and the seed's state (default: seed next to site.yaml, or pxe next to the depot)")
 	f.StringVar(&server.PXE.Leases, "leases", "",
@@ -109,12 +110,12 @@ func PXE(reader BackupReader) *cobra.Command {
 }
 
 // serveRelease serves until it is interrupted, or until the first controller of the seeded site has taken over.
-func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, restore *networkRestore) error {
+func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, restore *recovery.NetworkRestore) error {
 	if server.Seed != nil {
-		if err := checkInstallable(r); err != nil {
+		if err := recovery.CheckInstallable(r); err != nil {
 			return err
 		}
-		if err := restore.checkRelease(c.ErrOrStderr(), r); err != nil {
+		if err := restore.CheckRelease(c.ErrOrStderr(), r); err != nil {
 			return err
 		}
 	}
@@ -133,7 +134,7 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, r
 		}
 		fmt.Fprintf(c.OutOrStdout(), "The first controller of site %s runs at %s and %s.\n%s"+
 			"Next: roost release push %s --release %s:%s --current\n", site.Name, site.Controller, serves,
-			restore.describeResult(server.Seed), server.Depot, r.Document.Name, r.Document.Version)
+			restore.DescribeResult(server.Seed), server.Depot, r.Document.Name, r.Document.Version)
 	}
 	return err
 }
@@ -157,16 +158,4 @@ func runFromLayout(ctx context.Context, server seed.BootServer, r *depot.Release
 		return fmt.Errorf("cannot unpack the release in $TMPDIR: %w", err)
 	}
 	return server.Run(ctx)
-}
-
-// readSeed reads the site file or the recovery kit of the site whose first controller is to be installed.
-func readSeed(c *cobra.Command, path, rootKey, state string) (*lostSite, *seed.Config, error) {
-	s, err := openLostSite(c, path, rootKey)
-	if err != nil {
-		return nil, nil, err
-	}
-	for _, problem := range s.file.Problems() { // a stored file may have some, and a restore may need it
-		fmt.Fprintf(c.ErrOrStderr(), "Warning: %s: %s\n", path, problem)
-	}
-	return s, &seed.Config{Site: s.file, RootKey: s.key, Dir: cmp.Or(state, filepath.Join(s.dir, "seed"))}, nil
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"roost/appliance/command/recovery"
 )
 
 func TestMissingSeedIsNamedAsGiven(t *testing.T) {
@@ -17,7 +19,7 @@ func TestMissingSeedIsNamedAsGiven(t *testing.T) {
 	for path, want := range map[string]string{
 		"site2/site.yaml": "site2/site.yaml", "site2": "site2", "empty": filepath.Join("empty", "site.yaml"),
 	} {
-		_, _, err := readSeed(&cobra.Command{}, path, "", "")
+		_, _, err := recovery.ReadSeed(&cobra.Command{}, path, "", "")
 		if err == nil || !strings.Contains(err.Error(), "open "+want+": ") {
 			t.Errorf("--seed %s: got %v, want an error that names %s", path, err, want)
 		}

@@ -3,19 +3,17 @@ package command
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
-	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/recovery"
 	"roost/images/bytesize"
 )
 
@@ -86,29 +84,11 @@ func fetchBackup(
 		if err := site.Backup(ctx, file); err != nil {
 			return err
 		}
-		b, size, err = checkBackup(file, own.Root)
+		b, size, err = recovery.CheckBackup(file, own.Root)
 		return err
 	})
 	if err != nil {
 		return nil, 0, fmt.Errorf("cannot save backup: %w", err)
 	}
 	return &b.Manifest, size, nil
-}
-
-func checkBackup(file *os.File, root string) (*backup.Backup, int64, error) {
-	info, err := file.Stat()
-	if err != nil {
-		return nil, 0, err
-	}
-	b, err := openBackup(io.NewSectionReader(file, 0, info.Size()), root)
-	return b, info.Size(), err
-}
-
-// openBackup verifies a backup against a root certificate in PEM.
-func openBackup(content *io.SectionReader, root string) (*backup.Backup, error) {
-	roots, err := certificate.ParseChain([]byte(root))
-	if err != nil || len(roots) != 1 {
-		return nil, errors.New("cannot verify backup: the context has no valid root certificate")
-	}
-	return backup.Open(content, content.Size(), roots[0])
 }

@@ -19,6 +19,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command/configfile"
 	"roost/appliance/command/ledger"
+	"roost/appliance/command/recovery"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
 	"roost/appliance/spec"
@@ -69,7 +70,7 @@ func siteMediumCommand() *cobra.Command {
 }
 
 func writeSpareMedium(c *cobra.Command, args []string, rootKey string) error {
-	s, err := openLostSite(c, args[0], rootKey)
+	s, err := recovery.OpenSite(c, args[0], rootKey)
 	if err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func writeSpareMedium(c *cobra.Command, args []string, rootKey string) error {
 	if rootKey != "" {
 		next += " --root-key " + rootKey
 	}
-	return writeMedium(c, setup.SettingsOf(s.file), args[1], args[2], nil, next)
+	return writeMedium(c, setup.SettingsOf(s.File), args[1], args[2], nil, next)
 }
 
 func addControllers(s *setup.Settings, urls []string) {

@@ -2,7 +2,6 @@ package command
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,7 +15,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/follow"
-	"roost/appliance/command/rootkey"
+	"roost/appliance/command/recovery"
 )
 
 // restoreFlags are the flags of roost site restore and roost openstack restore.
@@ -61,11 +60,11 @@ func (f *restoreFlags) withBackup(
 		}
 		defer file.Close()
 		b := &backupUpload{site: site, path: args[0], file: file}
-		if b.Backup, b.size, err = checkBackup(file, own.Root); err != nil {
+		if b.Backup, b.size, err = recovery.CheckBackup(file, own.Root); err != nil {
 			return err
 		}
 		if f.rootKey != "" {
-			if b.key, err = unlockBackup(c, b.Backup, f.rootKey); err != nil {
+			if b.key, err = recovery.UnlockBackup(c, b.Backup, f.rootKey); err != nil {
 				return err
 			}
 		}
@@ -169,18 +168,6 @@ func printRestoreChanges(w io.Writer, changes []api.RestoreChange) {
 	for _, text := range warnings {
 		fmt.Fprintln(w, "Warning:", cli.Printable(text))
 	}
-}
-
-func unlockBackup(c *cobra.Command, b *backup.Backup, path string) (string, error) {
-	key, _, err := rootkey.Read(c, path)
-	if err != nil {
-		return "", err
-	}
-	unlocked, err := b.Unlock(key)
-	if errors.Is(err, backup.ErrLocked) {
-		return "", fmt.Errorf("cannot open this backup: %s is not the root key of its site", path)
-	}
-	return unlocked, err
 }
 
 // restoreTimeout is how long a controller may take to restart with a restored store.

@@ -1,9 +1,7 @@
 package command
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"strings"
 	"testing"
 
@@ -29,15 +27,4 @@ func TestDryRunFailsForRefusedBackup(t *testing.T) {
 			t.Errorf("%v: error %v, output %q", answer, err, &stderr)
 		}
 	}
-}
-
-func TestBackupWithAnotherRootKey(t *testing.T) {
-	site, other := newSafe(t), newSafe(t)
-	file := site.backupBy(site.retired)
-	b, err := openBackup(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), site.root.RootPEM())
-	site.check(err)
-	_, err = unlockBackup(&cobra.Command{}, b, site.key)
-	site.check(err)
-	_, err = unlockBackup(&cobra.Command{}, b, other.key)
-	site.wantError(err, other.key+" is not the root key of its site")
 }

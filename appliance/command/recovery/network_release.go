@@ -1,6 +1,6 @@
 //go:build linux
 
-package command
+package recovery
 
 import (
 	"errors"
@@ -18,9 +18,9 @@ import (
 	"roost/images/depot"
 )
 
-// selectRelease returns the selector of the release for a restore, unless the user has chosen one. That is the release
+// SelectRelease returns the selector of the release for a restore, unless the user has chosen one. That is the release
 // that the site ran, if the depot has it and it can still be installed. An empty selector means the newest release.
-func (r *networkRestore) selectRelease(c *cobra.Command, from, selector string) (string, error) {
+func (r *NetworkRestore) SelectRelease(c *cobra.Command, from, selector string) (string, error) {
 	if selector != "" || r.origin == nil {
 		return selector, nil
 	}
@@ -70,8 +70,8 @@ func selectSuccessor(c *cobra.Command, from string) (selector string, err error)
 	return selector, nil
 }
 
-// checkInstallable refuses a release with which this program cannot start a first controller.
-func checkInstallable(r *depot.Release) error {
+// CheckInstallable refuses a release with which this program cannot start a first controller.
+func CheckInstallable(r *depot.Release) error {
 	if r.Document.Declaration.BuiltBy() >= images.PreviousLevel {
 		return nil
 	}
@@ -80,8 +80,8 @@ func checkInstallable(r *depot.Release) error {
 		"releases", r.Document.Name, r.Document.Version)
 }
 
-// checkRelease states how a release relates to the site's, and refuses one that cannot restore the backup.
-func (r *networkRestore) checkRelease(w io.Writer, release *depot.Release) error {
+// CheckRelease states how a release relates to the site's, and refuses one that cannot restore the backup.
+func (r *NetworkRestore) CheckRelease(w io.Writer, release *depot.Release) error {
 	if r.origin == nil {
 		return nil
 	}

@@ -1,4 +1,7 @@
-package command
+// Package replacement installs a spare in place of the only host of a site, and restores the site's data on it.
+//
+// Promises: nothing is installed while the old host is known to run; a repeated command continues an interrupted one.
+package replacement
 
 import (
 	"bytes"
@@ -6,6 +9,9 @@ import (
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,28 +24,30 @@ import (
 	"roost/appliance/command/installation"
 	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
+	"roost/appliance/command/recovery"
+	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
 	"roost/appliance/trust"
 	"roost/images"
 	"roost/images/bytesize"
 )
 
-// replacement installs a spare in place of a site's only host.
+// Replacement installs a spare in place of a site's only host.
 //
 // The admission that retires the old host is only in the spare's grant at first. The hub gets it when the spare
 // connects, so an attempt that fails before that leaves the old host usable.
-type replacement struct {
+type Replacement struct {
 	installation.Installation
 	command    *cobra.Command
-	reader     BackupReader
-	flags      installation.Options
-	backupFile string
-	cephDisks  []string
-	hostIsOff  bool
+	Reader     recovery.BackupReader
+	Options    installation.Options
+	BackupFile string
+	CephDisks  []string
+	HostIsOff  bool
 
 	name      string
-	site      *ledger.Site // nil without a hub
-	lost      *lostSite    // nil with a hub
+	site      *ledger.Site   // nil without a hub
+	lost      *recovery.Site // nil with a hub
 	rootKey   *ecdsa.PrivateKey
 	grants    *ledger.Grants
 	checkDown func(context.Context) error // fails while a controller of the site runs
@@ -52,14 +60,19 @@ type replacement struct {
 	approved  string // the disks that may be erased
 }
 
+func (r *Replacement) begin(c *cobra.Command) {
+	r.command = c
+	r.Log = &installation.Log{Writer: c.ErrOrStderr()}
+}
+
 // install returns when the spare runs the site. It may do so already, after an interruption.
-func (r *replacement) install(ctx context.Context, dial func(context.Context) (*setup.Client, error)) error {
+func (r *Replacement) install(ctx context.Context, dial func(context.Context) (*setup.Client, error)) error {
 	pending := r.grants.Replacement.Pending
 	runs := func(ctx context.Context) bool { return pending && installation.InService(ctx, r.Connect, "") == nil }
 	if runs(ctx) {
 		return nil
 	}
-	if err := r.checkDown(ctx); err != nil && !(pending && r.flags.Wait.On) { // the spare may be starting
+	if err := r.checkDown(ctx); err != nil && !(pending && r.Options.Wait.On) { // the spare may be starting
 		return err
 	}
 	content, err := r.readBackup(ctx)
@@ -72,7 +85,7 @@ func (r *replacement) install(ctx context.Context, dial func(context.Context) (*
 	if r.site == nil { // only a hub can supply the release
 		r.Log.Print("The site ran " + display.Release(r.origin.Release) + ". The spare needs a medium of that release.")
 	}
-	err = r.flags.Await(r.command, func(ctx context.Context) (err error) {
+	err = r.Options.Await(r.command, func(ctx context.Context) (err error) {
 		if r.Machine = nil; !runs(ctx) {
 			r.Machine, err = dial(ctx)
 		}
@@ -88,17 +101,17 @@ func (r *replacement) install(ctx context.Context, dial func(context.Context) (*
 }
 
 // openBackup verifies a backup. Whoever has the disk of a retired controller can sign one, and a hub could offer that.
-func (r *replacement) openBackup(content []byte) (err error) {
+func (r *Replacement) openBackup(content []byte) (err error) {
 	if r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.Root.Root()); err != nil {
 		return err
 	}
 	switch {
-	case r.backupFile != "" || images.DigestOf(content) == r.grants.Replacement.Backup: // the user has accepted it
-	case r.site != nil && signedByAny(r.backup.Signers, r.site.Retired):
+	case r.BackupFile != "" || images.DigestOf(content) == r.grants.Replacement.Backup: // the user has accepted it
+	case r.site != nil && recovery.SignedByAny(r.backup.Signers, r.site.Retired):
 		return fmt.Errorf("cannot trust the hub's backup of %s: a retired controller has made it; if you have no other, "+
 			"download it with roost fleet backups, and use hub:%s with --backup", display.DateAndAge(r.backup.Time), r.name)
-	case r.lost != nil && signedByAny(r.backup.Signers, r.lost.retired()):
-		return errRetiredSigner(r.backup)
+	case r.lost != nil && recovery.SignedByAny(r.backup.Signers, r.lost.Retired()):
+		return recovery.ErrRetiredSigner(r.backup)
 	}
 	r.grants.Replacement.Backup = images.DigestOf(content)
 	if r.backupKey, err = r.backup.Unlock(r.rootKey); err == nil {
@@ -107,7 +120,7 @@ func (r *replacement) openBackup(content []byte) (err error) {
 	return err
 }
 
-func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Version, error) {
+func (r *Replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Version, error) {
 	o := r.origin
 	if r.site == nil && o.Release.Digest != m.Release.Digest {
 		return nil, "", fmt.Errorf("cannot use the medium: the site ran another release, %s; create the medium from "+
@@ -115,12 +128,12 @@ func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 			"the site to a later one with roost pxe serve --restore",
 			o.Release.Ref(), o.Release.Name, o.Release.Version)
 	}
-	config, nics, err := m.MapNICs(o.Config, &o.Hardware, r.flags.NIC)
+	config, nics, err := m.MapNICs(o.Config, &o.Hardware, r.Options.NIC)
 	if err != nil {
 		return nil, "", err
 	}
-	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.flags.Wipe}
-	choice := setup.DiskChoice{System: r.flags.Disk, Ceph: r.cephDisks, Wipe: r.flags.Wipe, Former: o.Disk}
+	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.Options.Wipe}
+	choice := setup.DiskChoice{System: r.Options.Disk, Ceph: r.CephDisks, Wipe: r.Options.Wipe, Former: o.Disk}
 	if first.Disk, config.Ceph, err = m.MapDisks(config, &o.Hardware, choice); err != nil {
 		return nil, "", err
 	}
@@ -136,13 +149,13 @@ func (r *replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 }
 
 // describeBackup states what a replacement brings back.
-func (r *replacement) describeBackup() string {
+func (r *Replacement) describeBackup() string {
 	data := "the newest at the site's target, which this computer has not read"
 	switch d := r.origin.Data; {
 	case d == nil:
 		data = "NONE. The site has no backups of data, so the contents of its volumes and VMs are lost."
 	case r.saved != nil:
-		data = describeDataBackups(r.saved)
+		data = recovery.DescribeDataBackups(r.saved)
 	case !d.Complete.IsZero():
 		data = display.DateAndAge(d.Complete) + ", or a later one at the target"
 	}
@@ -170,7 +183,7 @@ func describeCephDisks(a *api.Assignment) (text string) {
 	return text
 }
 
-func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
+func (r *Replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	c, w := r.command, r.command.ErrOrStderr()
 	r.approved = describeCephDisks(a)
 	fmt.Fprint(w, r.describeBackup(), "\n", installation.DescribeMachine(m, r.Machine.Key), "\n")
@@ -190,20 +203,20 @@ func (r *replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 		}
 	}
 	switch {
-	case r.flags.Yes && r.flags.Fingerprint == "":
+	case r.Options.Yes && r.Options.Fingerprint == "":
 		return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")
-	case !r.hostIsOff && cli.Terminal(c) == nil:
+	case !r.HostIsOff && cli.Terminal(c) == nil:
 		return errors.New("cannot ask whether the old host is off: a site without its uplink also looks dead; nothing " +
 			"was changed; have it unplugged, and add --old-host-is-off")
 	}
-	err := cli.Confirm(c, r.hostIsOff, "A site without its uplink also looks dead. Has someone turned the old host off?")
+	err := cli.Confirm(c, r.HostIsOff, "A site without its uplink also looks dead. Has someone turned the old host off?")
 	if err != nil {
 		return err
 	}
-	return cli.Confirm(c, r.flags.Yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
+	return cli.Confirm(c, r.Options.Yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
 }
 
-func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
+func (r *Replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
 	if describeCephDisks(a) != r.approved {
 		return nil, fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", installation.ErrRestarted)
 	}
@@ -236,4 +249,38 @@ func (r *replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	r.backup.Spare = true
 	err = r.backup.AddRecipient(&out, r.backupKey, r.Root, node)
 	return out.Bytes(), err
+}
+
+// readBackup returns the file of --backup, or else the newest backup at the hub or at the target.
+func (r *Replacement) readBackup(ctx context.Context) (content []byte, err error) {
+	path := r.BackupFile
+	switch {
+	case r.lost == nil || r.lost.Repository() == nil && path != "":
+	case path != "":
+		r.saved, _ = r.lost.ListBackups(ctx, r.Reader) // only for their date; the spare may reach the target
+	default:
+		dir, err := os.MkdirTemp("", "roost-restore-")
+		if err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(dir)
+		if path, r.saved, err = r.lost.FetchBackup(ctx, r.Reader, dir); err != nil {
+			return nil, err
+		}
+	}
+	var from io.ReadCloser
+	if path != "" {
+		from, err = os.Open(path)
+	} else {
+		from, err = r.site.Hub.Stream(ctx, http.MethodGet, hubclient.SitePath(r.name)+"/backups/latest", nil)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the backup of site %s: %w", r.name, err)
+	}
+	defer from.Close()
+	if content, err = io.ReadAll(io.LimitReader(from, setup.MaxBackup)); len(content) == setup.MaxBackup {
+		return nil, fmt.Errorf("cannot use a backup of more than %s; restore it with roost pxe serve --restore",
+			bytesize.Decimal(setup.MaxBackup))
+	}
+	return content, err
 }

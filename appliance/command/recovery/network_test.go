@@ -1,6 +1,6 @@
 //go:build linux
 
-package command
+package recovery
 
 import (
 	"bytes"
@@ -22,6 +22,7 @@ import (
 	"roost/appliance/backup/kit"
 	"roost/appliance/client"
 	"roost/appliance/command/depotarg"
+	"roost/appliance/command/recovery/recoverytest"
 	"roost/appliance/command/rootkey"
 	"roost/appliance/control/seed"
 	"roost/appliance/spec"
@@ -46,62 +47,55 @@ func laterOrigin() backup.Origin {
 }
 
 // rewriteKit replaces the kit by one that the retired controller has signed, and that lists no retired CA.
-func (s *safe) rewriteKit(change func(*kit.Kit)) {
-	lost, err := openLostSite(&cobra.Command{}, s.kit, "")
-	s.check(err)
+func rewriteKit(s *recoverytest.Safe, change func(*kit.Kit)) {
+	lost, err := OpenSite(&cobra.Command{}, s.Kit, "")
+	s.Check(err)
 	lost.kit.Retired = nil
 	change(lost.kit)
-	sealed, err := lost.kit.Seal(s.retired)
-	s.check(err)
-	s.check(os.WriteFile(s.kit, sealed, 0o600))
+	sealed, err := lost.kit.Seal(s.Retired)
+	s.Check(err)
+	s.Check(os.WriteFile(s.Kit, sealed, 0o600))
 }
 
 // saveContext gives the user a context that lists the retired controller.
-func (s *safe) saveContext() {
+func saveContext(s *recoverytest.Safe) {
 	path, err := client.ContextPath("shop")
-	s.check(err)
+	s.Check(err)
 	own := &client.Context{
-		Site: "shop", URL: "https://10.77.0.9:7443", Root: s.root.RootPEM(),
-		Retired: []images.Digest{s.retired.Fingerprint()},
+		Site: "shop", URL: "https://10.77.0.9:7443", Root: s.Root.RootPEM(),
+		Retired: []images.Digest{s.Retired.Fingerprint()},
 	}
-	s.check(own.Save(path))
+	s.Check(own.Save(path))
 }
 
 // prepareSeed prepares roost pxe serve --restore KIT, with a backup that a CA has made at the target.
-func (s *safe) prepareSeed(by *trust.Authority, o backup.Origin) (*networkRestore, *seed.Config, error) {
+func prepareSeed(s *recoverytest.Safe, by *trust.Authority, o backup.Origin) (*NetworkRestore, *seed.Config, error) {
 	var content bytes.Buffer
 	m := &backup.Manifest{
 		Site: "shop", Host: "controller-4", Time: time.Now(), Controllers: []string{"https://10.77.0.4:7443", laterURL},
 	}
 	m.Origin, _ = json.Marshal(o)
-	s.check(backup.Write(&content, m, by, nil, func(io.Writer, *backup.Manifest) error { return nil }))
+	s.Check(backup.Write(&content, m, by, nil, func(io.Writer, *backup.Manifest) error { return nil }))
 	c := &cobra.Command{}
-	c.SetContext(s.t.Context())
-	c.SetErr(s.t.Output())
-	site, config, err := readSeed(c, s.kit, "", "")
-	s.check(err)
-	r := &networkRestore{
-		reader: savedSite{items: []api.DataBackup{{Kind: spec.DataSite}}, content: content.Bytes()},
-		file:   s.kit, site: site, mac: "52:54:00:12:34:57", hostIsOff: true,
+	c.SetContext(s.T.Context())
+	c.SetErr(s.T.Output())
+	site, config, err := ReadSeed(c, s.Kit, "", "")
+	s.Check(err)
+	r := &NetworkRestore{
+		Reader: recoverytest.SavedSite{Items: []api.DataBackup{{Kind: spec.DataSite}}, Content: content.Bytes()},
+		File:   s.Kit, Site: site, MAC: "52:54:00:12:34:57", HostIsOff: true,
 	}
-	s.t.Cleanup(r.close)
-	return r, config, r.prepare(c, config)
-}
-
-func (s *safe) wantError(err error, want string) {
-	s.t.Helper()
-	if err == nil || !strings.Contains(err.Error(), want) {
-		s.t.Errorf("got %v, want %q", err, want)
-	}
+	s.T.Cleanup(r.Close)
+	return r, config, r.Prepare(c, config)
 }
 
 // TestKitOutlivesItsController also shows that nothing of such a kit is installed, because a thief could sign one.
 func TestKitOutlivesItsController(t *testing.T) {
-	s := newSafe(t)
-	s.rewriteKit(func(k *kit.Kit) { k.Site.Config.AuthorizedKeys = []string{"ssh-ed25519 AAAA former"} })
-	s.saveContext()
-	_, config, err := s.prepareSeed(s.root, laterOrigin())
-	s.check(err)
+	s := recoverytest.NewSafe(t)
+	rewriteKit(s, func(k *kit.Kit) { k.Site.Config.AuthorizedKeys = []string{"ssh-ed25519 AAAA former"} })
+	saveContext(s)
+	_, config, err := prepareSeed(s, s.Root, laterOrigin())
+	s.Check(err)
 	site := config.Site
 	if site.Controller != laterURL || site.First.Name != "controller-4" || config.Spare ||
 		site.Config.Interfaces[0].MAC != "52:54:00:12:34:57" {
@@ -110,15 +104,15 @@ func TestKitOutlivesItsController(t *testing.T) {
 	if len(site.Config.AuthorizedKeys)+len(site.Operators) > 0 {
 		t.Errorf("the kit grants access to %v and %v", site.Config.AuthorizedKeys, site.Operators)
 	}
-	_, _, err = s.prepareSeed(s.root, backup.Origin{Hosts: 3}) // as release 0.4
-	s.wantError(err, "the kit's controller has left the site")
+	_, _, err = prepareSeed(s, s.Root, backup.Origin{Hosts: 3}) // as release 0.4
+	s.WantError(err, "the kit's controller has left the site")
 }
 
 func TestRestoreNamesItsState(t *testing.T) {
-	s := newSafe(t)
-	r, config, err := s.prepareSeed(s.root, laterOrigin())
-	s.check(err)
-	if got := r.describeResult(config); !strings.Contains(got, filepath.Join(filepath.Dir(s.kit), "seed")) {
+	s := recoverytest.NewSafe(t)
+	r, config, err := prepareSeed(s, s.Root, laterOrigin())
+	s.Check(err)
+	if got := r.DescribeResult(config); !strings.Contains(got, filepath.Join(filepath.Dir(s.Kit), "seed")) {
 		t.Errorf("got %q", got)
 	}
 }
@@ -131,51 +125,51 @@ func TestKitCannotHideRetirement(t *testing.T) {
 		"another text": func(k *kit.Kit) { k.Site.Root += "\n" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSafe(t)
-			s.rewriteKit(change)
-			s.saveContext()
-			_, _, err := s.prepareSeed(s.retired, laterOrigin())
-			s.wantError(err, "a retired controller has made it")
+			s := recoverytest.NewSafe(t)
+			rewriteKit(s, change)
+			saveContext(s)
+			_, _, err := prepareSeed(s, s.Retired, laterOrigin())
+			s.WantError(err, "a retired controller has made it")
 
-			key, _, err := rootkey.Read(&cobra.Command{}, s.key)
-			s.check(err)
+			key, _, err := rootkey.Read(&cobra.Command{}, s.Key)
+			s.Check(err)
 			c := &cobra.Command{}
 			c.SetIn(strings.NewReader(""))
-			defineAcceptUnsigned(c)
-			_, err = readDataSource(c, s.kit, key)
-			s.wantError(err, "a controller that has left the site has signed it")
-			s.check(c.Flags().Set(acceptUnsigned, "true"))
-			_, err = readDataSource(c, s.kit, key)
-			s.check(err)
+			DefineAcceptUnsigned(c)
+			_, err = readDataSource(c, s.Kit, key)
+			s.WantError(err, "a controller that has left the site has signed it")
+			s.Check(c.Flags().Set(acceptUnsigned, "true"))
+			_, err = readDataSource(c, s.Kit, key)
+			s.Check(err)
 		})
 	}
 }
 
 func TestRestoreUnderSudo(t *testing.T) {
-	s := newSafe(t)
-	s.rewriteKit(func(*kit.Kit) {})
+	s := recoverytest.NewSafe(t)
+	rewriteKit(s, func(*kit.Kit) {})
 	home := t.TempDir()
 	t.Setenv("XDG_CONFIG_HOME", filepath.Join(home, ".config"))
-	s.saveContext()
+	saveContext(s)
 	t.Setenv("XDG_CONFIG_HOME", "")
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("SUDO_USER", "ann")
 	t.Setenv("SUDO_HOME", home)
-	_, _, err := s.prepareSeed(s.retired, laterOrigin())
-	s.wantError(err, "a retired controller has made it")
-	_, config, err := s.prepareSeed(s.root, laterOrigin())
-	s.check(err)
+	_, _, err := prepareSeed(s, s.Retired, laterOrigin())
+	s.WantError(err, "a retired controller has made it")
+	_, config, err := prepareSeed(s, s.Root, laterOrigin())
+	s.Check(err)
 	if !slices.Contains(config.Controllers, "https://10.77.0.9:7443") {
 		t.Errorf("it probes only %v", config.Controllers)
 	}
 	t.Setenv("SUDO_USER", "no such user")
 	t.Setenv("SUDO_HOME", "")
-	_, _, err = s.prepareSeed(s.root, laterOrigin())
-	s.wantError(err, "sudo env XDG_CONFIG_HOME=DIR")
+	_, _, err = prepareSeed(s, s.Root, laterOrigin())
+	s.WantError(err, "sudo env XDG_CONFIG_HOME=DIR")
 }
 
 func TestReleaseOfRestore(t *testing.T) {
-	s := newSafe(t)
+	s := recoverytest.NewSafe(t)
 	key := releasetest.Key(t)
 	dir := filepath.Join(t.TempDir(), "depot")
 	kubernetes := func(version string) *images.Declaration {
@@ -213,18 +207,18 @@ func TestReleaseOfRestore(t *testing.T) {
 		if test.ran == "0" {
 			o.Release.Declaration = nil
 		}
-		r, _, err := s.prepareSeed(s.root, o)
-		s.check(err)
+		r, _, err := prepareSeed(s, s.Root, o)
+		s.Check(err)
 		if test.ran == "" {
 			r.origin = &backup.Origin{}
 		}
 		c := &cobra.Command{}
 		c.SetContext(t.Context())
-		selector, err := r.selectRelease(c, dir, test.selector)
-		s.check(err)
+		selector, err := r.SelectRelease(c, dir, test.selector)
+		s.Check(err)
 		var out strings.Builder
 		err = depotarg.WithRelease(c, dir, selector, func(release *depot.Release) error {
-			return cmp.Or(checkInstallable(release), r.checkRelease(&out, release))
+			return cmp.Or(CheckInstallable(release), r.CheckRelease(&out, release))
 		})
 		if got := fmt.Sprint(out.String(), err); !strings.Contains(got, test.want) {
 			t.Errorf("%+v: got %s", test, got)

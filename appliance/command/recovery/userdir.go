@@ -1,4 +1,4 @@
-package command
+package recovery
 
 import (
 	"context"
@@ -20,21 +20,21 @@ import (
 	"roost/images"
 )
 
-// userDirs lists directories that each have the contexts, the key and the hub login of a user. Its methods only read
+// UserDirs lists directories that each have the contexts, the key and the hub login of a user. Its methods only read
 // them, because a file that root writes there would lock that user out.
-type userDirs []string
+type UserDirs []string
 
 // ownDirs returns the directory of the user who runs this process, if there is one.
-func ownDirs() userDirs {
+func ownDirs() UserDirs {
 	key, err := client.KeyPath()
 	if err != nil {
 		return nil
 	}
-	return userDirs{filepath.Dir(key)}
+	return UserDirs{filepath.Dir(key)}
 }
 
 // sudoDirs returns the directory of the user who has run sudo, unless XDG_CONFIG_HOME selects another.
-func sudoDirs() (userDirs, error) {
+func sudoDirs() (UserDirs, error) {
 	name := os.Getenv("SUDO_USER")
 	if name == "" || filepath.IsAbs(os.Getenv("XDG_CONFIG_HOME")) {
 		return nil, nil
@@ -51,14 +51,14 @@ func sudoDirs() (userDirs, error) {
 	if _, err := os.ReadDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("cannot read your contexts: %w; %s", err, sudoAdvice)
 	}
-	return userDirs{dir}, nil
+	return UserDirs{dir}, nil
 }
 
 const sudoAdvice = "run the command with sudo env XDG_CONFIG_HOME=DIR, where DIR is your ~/.config or a copy of it"
 
 // contexts returns the contexts of the site with a root key. It ignores the site's name and the text of its root
 // certificate, because a forged kit could have others.
-func (dirs userDirs) contexts(root *ecdsa.PublicKey) (found []*client.Context) {
+func (dirs UserDirs) contexts(root *ecdsa.PublicKey) (found []*client.Context) {
 	for _, dir := range dirs {
 		entries, _ := os.ReadDir(dir) // the user may have none
 		for _, entry := range entries {
@@ -79,15 +79,15 @@ func (dirs userDirs) contexts(root *ecdsa.PublicKey) (found []*client.Context) {
 }
 
 // retired returns the CAs that the contexts of a site list as retired.
-func (dirs userDirs) retired(root *ecdsa.PublicKey) (list []images.Digest) {
+func (dirs UserDirs) retired(root *ecdsa.PublicKey) (list []images.Digest) {
 	for _, own := range dirs.contexts(root) {
 		list = ledger.SortedDigests(list, own.Retired)
 	}
 	return list
 }
 
-// linkedName returns the name of a site at a user's hub if it is connected, and "" otherwise.
-func (dirs userDirs) linkedName(ctx context.Context, site *trust.SiteFile) (string, error) {
+// LinkedName returns the name of a site at a user's hub if it is connected, and "" otherwise.
+func (dirs UserDirs) LinkedName(ctx context.Context, site *trust.SiteFile) (string, error) {
 	var failures []error
 	for _, dir := range dirs {
 		name, err := askHub(ctx, dir, site)

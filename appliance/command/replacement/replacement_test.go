@@ -1,4 +1,4 @@
-package command
+package replacement
 
 import (
 	"bytes"
@@ -48,7 +48,7 @@ func TestSwappedBackups(t *testing.T) {
 		"truncated":            write(root, 1, 0)[:500],
 		"damaged":              bytes.Replace(write(root, 1, 0), []byte("shop.example"), []byte("evil.example"), 1),
 	} {
-		r := &replacement{rootKey: key, grants: &ledger.Grants{}}
+		r := &Replacement{rootKey: key, grants: &ledger.Grants{}}
 		r.Root, r.site = root, &ledger.Site{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
 		err := r.openBackup(content)
 		got := fmt.Sprint(err)

@@ -1,4 +1,4 @@
-package command
+package recovery
 
 import (
 	"crypto/ecdsa"
@@ -20,15 +20,15 @@ import (
 
 const acceptUnsigned = "accept-unsigned"
 
-// defineAcceptUnsigned adds the flag that [unlockRepository] reads.
-func defineAcceptUnsigned(c *cobra.Command) {
+// DefineAcceptUnsigned adds the flag that [unlockRepository] reads.
+func DefineAcceptUnsigned(c *cobra.Command) {
 	c.Flags().Bool(acceptUnsigned, false,
 		"open a repository that no current controller of its site has signed, such as one of release 0.4")
 }
 
-// unlockRepository returns the repository that a recovery kit, a directory or a site configuration file names, with a
+// UnlockRepository returns the repository that a recovery kit, a directory or a site configuration file names, with a
 // password that is known to be the site's.
-func unlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
+func UnlockRepository(c *cobra.Command, reader BackupReader, path, keyFile string) (*api.DataRepository, error) {
 	key, _, err := rootkey.Read(c, keyFile)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ func readDataSource(c *cobra.Command, path string, key *ecdsa.PrivateKey) (*api.
 // checkKitSigner asks before the kit of a retired controller is trusted to name the site's data. It may be an old kit,
 // or one that a thief has made, and only the user knows where it was kept.
 func checkKitSigner(c *cobra.Command, k *kit.Kit, key *ecdsa.PrivateKey) error {
-	if !signedByAny(k.Signers, ownDirs().retired(&key.PublicKey)) {
+	if !SignedByAny(k.Signers, ownDirs().retired(&key.PublicKey)) {
 		return nil
 	}
 	place := cli.Printable(k.Backup.Data.Target().String())
@@ -111,7 +111,7 @@ func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataReposit
 			"recovery kit, or another copy", &from.Target, err)
 	}
 	// Without a context of the site, this computer has no list of retired controllers.
-	if signedByAny(signers, ownDirs().retired(&key.PublicKey)) {
+	if SignedByAny(signers, ownDirs().retired(&key.PublicKey)) {
 		return confirmUnsigned(c, from, "are signed by a controller that has left the site")
 	}
 	return nil

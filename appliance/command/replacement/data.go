@@ -1,4 +1,4 @@
-package command
+package replacement
 
 import (
 	"cmp"
@@ -17,12 +17,13 @@ import (
 	"roost/appliance/command/installation"
 	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
+	"roost/appliance/command/recovery"
 	"roost/appliance/spec"
 )
 
 // finish restores the data of a spare that runs the site. If anything does not come back, the list of that is the last
 // output, and the replacement is complete although it returns an error.
-func (r *replacement) finish(ctx context.Context) error {
+func (r *Replacement) finish(ctx context.Context) error {
 	site, err := r.Connect(ctx)
 	if err == nil {
 		defer site.Close()
@@ -46,14 +47,14 @@ func (r *replacement) finish(ctx context.Context) error {
 }
 
 // printDuties states what the operator must do about a spare that has started.
-func (r *replacement) printDuties(s *spareState) {
+func (r *Replacement) printDuties(s *spareState) {
 	fmt.Fprint(r.command.OutOrStdout(), "The spare has started. Remove the medium, and keep the old host off.\n",
-		describeHostKey(s.config, s.controller),
+		recovery.DescribeHostKey(s.config, s.controller),
 		"Afterwards, review the site's operators, as roost alarm explain access-restored describes.\n")
 }
 
 // restoreData takes the steps after which the spare has its data. It prints a step, and takes it at the next poll.
-func (r *replacement) restoreData(ctx context.Context, site *client.Client) error {
+func (r *Replacement) restoreData(ctx context.Context, site *client.Client) error {
 	var s *spareState
 	var shown string
 	var since time.Time
@@ -110,7 +111,7 @@ func (s *spareState) reportUnsaved(w io.Writer) error {
 
 // restoreAll waits for the restore of all data, and prints its outcome. It starts one unless that is in progress, or
 // has done all that it can.
-func (r *replacement) restoreAll(ctx context.Context, site *client.Client, s *spareState) error {
+func (r *Replacement) restoreAll(ctx context.Context, site *client.Client, s *spareState) error {
 	restores, err := site.DataRestores(ctx)
 	if err != nil {
 		return err
@@ -118,7 +119,7 @@ func (r *replacement) restoreAll(ctx context.Context, site *client.Client, s *sp
 	job := s.lastRestore(restores.Items)
 	if job == nil {
 		if all, err := site.DataBackups(ctx); err == nil && r.saved == nil { // the restore reports the error
-			fmt.Fprintln(r.command.ErrOrStderr(), "Data backup ", describeDataBackups(all))
+			fmt.Fprintln(r.command.ErrOrStderr(), "Data backup ", recovery.DescribeDataBackups(all))
 		}
 		if job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true}); err != nil {
 			return err
