@@ -1,5 +1,6 @@
-// Package recovery brings back a site that has lost all its controllers, from its root key and its recovery kit or site
-// file. It finds and verifies the site's backups without the site, and prepares a restore over the network.
+// Package recovery brings back a site that has lost its controllers, with its root key. It reads the recovery kit or
+// the site file, finds and verifies backups without the site, prepares a restore over the network, and recovers the
+// quorum of a remaining controller.
 //
 // Promises: a backup, a kit or a repository that a retired controller has signed is used only if the user has chosen or
 // confirmed it; the context of another site with the same name is never replaced.

@@ -1,4 +1,4 @@
-package command
+package fleetplan
 
 import (
 	"context"
@@ -25,17 +25,17 @@ type siteRefusal struct{ error }
 
 // askSites adds the sites' own plans of their orders. The hub has neither their configurations nor their hosts'
 // addresses. A site that cannot be asked does not keep the others from their orders.
-func (a *application) askSites(ctx context.Context, hub *hubclient.Client) {
-	lines, errs := make([][]string, len(a.orders)), make([]error, len(a.orders))
+func (a *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
+	lines, errs := make([][]string, len(a.Orders)), make([]error, len(a.Orders))
 	var group errgroup.Group
 	group.SetLimit(parallelPlans)
-	for i := range a.orders {
-		group.Go(func() error { lines[i], errs[i] = a.orders[i].ask(ctx, hub); return nil })
+	for i := range a.Orders {
+		group.Go(func() error { lines[i], errs[i] = a.Orders[i].ask(ctx, hub); return nil })
 	}
 	group.Wait() // the errors are in errs
 	var refused []string
 	var first error
-	for i, o := range a.orders {
+	for i, o := range a.Orders {
 		name := o.site.Name
 		if _, refuses := errs[i].(siteRefusal); refuses {
 			if refused = append(refused, name); first == nil {
@@ -47,8 +47,8 @@ func (a *application) askSites(ctx context.Context, hub *hubclient.Client) {
 		}
 		a.changes[name] = append(a.changes[name], lines[i]...)
 	}
-	if first != nil && !a.skipChecks && a.deferred == nil {
-		a.deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
+	if first != nil && !a.SkipChecks && a.Deferred == nil {
+		a.Deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
 			"sites out with --select", display.SomeNames(refused), refused[0], cli.Printable(first.Error()))
 	}
 }
