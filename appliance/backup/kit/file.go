@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 )
 
+// Suffix ends the name of a kit's file.
 const Suffix = ".kit"
 
 // ReadFile returns the content of a recovery kit, or nil if path is none. Other readers report why.

@@ -34,7 +34,7 @@ func Read(c *cobra.Command, file string) ([]byte, error) {
 	return os.ReadFile(file)
 }
 
-// ApplyText is [applyFile] for a file that has been read.
+// ApplyText is [Apply] for a file that has been read.
 func ApplyText[T any](c *cobra.Command, file string, text []byte, verb string, apply func(*T) error) error {
 	into := new(T)
 	name := file

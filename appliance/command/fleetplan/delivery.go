@@ -21,16 +21,16 @@ import (
 )
 
 // Contradicted returns the IDs of the unfinished campaigns that have other orders than the directory.
-func (p *difference) Contradicted() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.campaigns)), func(id string) bool { return !p.campaigns[id] })
+func (d *difference) Contradicted() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.campaigns)), func(id string) bool { return !d.campaigns[id] })
 }
 
 // Abort ends the campaigns that would deliver what the directory no longer has.
-func (a *Plan) Abort(c *cobra.Command, hub *hubclient.Client, w io.Writer, ids []string) error {
-	if err := a.Print(w, "table"); err != nil {
+func (p *Plan) Abort(c *cobra.Command, hub *hubclient.Client, w io.Writer, ids []string) error {
+	if err := p.Print(w, "table"); err != nil {
 		return err
 	}
-	if err := cli.Confirm(c, a.Yes, "Abort campaign "+cli.Printable(display.SomeNames(ids))+"?"); err != nil {
+	if err := cli.Confirm(c, p.Yes, "Abort campaign "+cli.Printable(display.SomeNames(ids))+"?"); err != nil {
 		return err
 	}
 	for _, id := range ids {
@@ -47,11 +47,11 @@ func (a *Plan) Abort(c *cobra.Command, hub *hubclient.Client, w io.Writer, ids [
 }
 
 // Delivering returns the campaigns that already have some of the orders. It fails if one of them does not proceed.
-func (a *Plan) Delivering(c *cobra.Command, hub *hubclient.Client) (running []api.Campaign, err error) {
-	if a.Out != "" {
+func (p *Plan) Delivering(c *cobra.Command, hub *hubclient.Client) (running []api.Campaign, err error) {
+	if p.Out != "" {
 		return nil, nil
 	}
-	for _, id := range slices.Sorted(maps.Keys(a.campaigns)) {
+	for _, id := range slices.Sorted(maps.Keys(p.campaigns)) {
 		campaign, err := hubclient.Get[api.Campaign](c.Context(), hub, hubclient.CampaignPath(id))
 		if err != nil {
 			return nil, fmt.Errorf("cannot configure sites: some wait in campaign %s: %w", id, err)
@@ -66,20 +66,20 @@ func (a *Plan) Delivering(c *cobra.Command, hub *hubclient.Client) (running []ap
 }
 
 // Sign signs the orders, and writes them to files if that was requested.
-func (a *Plan) Sign(hub *hubclient.Client) (request api.CampaignRequest, err error) {
-	for _, o := range a.Orders {
+func (p *Plan) Sign(hub *hubclient.Client) (request api.CampaignRequest, err error) {
+	for _, o := range p.Orders {
 		signed, err := charter.Sign(&o.SiteOrder, hub.Key)
 		if err != nil {
 			return request, err
 		}
-		if request.Orders = append(request.Orders, *signed); a.Out == "" {
+		if request.Orders = append(request.Orders, *signed); p.Out == "" {
 			continue
 		}
 		documents := hub.Fleet.Documents
 		documents.Admission, documents.Order = o.site.Documents.Admission, signed
 		text, err := json.Marshal(documents)
-		if err = errors.Join(err, filesystem.MkdirAll(a.Out, 0o700)); err == nil {
-			err = filesystem.WriteFile(filepath.Join(a.Out, o.site.Name+".order"), text, 0o600)
+		if err = errors.Join(err, filesystem.MkdirAll(p.Out, 0o700)); err == nil {
+			err = filesystem.WriteFile(filepath.Join(p.Out, o.site.Name+".order"), text, 0o600)
 		}
 		if err != nil {
 			return request, fmt.Errorf("cannot write order: %w", err)

@@ -52,7 +52,7 @@ type plannedOrder struct {
 }
 
 // Compute compares a directory with the selected sites, and replaces any earlier result.
-func (a *Plan) Compute(c *cobra.Command, hub *hubclient.Client, dir, selector string) error {
+func (p *Plan) Compute(c *cobra.Command, hub *hubclient.Client, dir, selector string) error {
 	files, err := tree.Read(os.DirFS(dir))
 	if err != nil {
 		return err
@@ -64,17 +64,17 @@ func (a *Plan) Compute(c *cobra.Command, hub *hubclient.Client, dir, selector st
 	if len(sites) == 0 {
 		return errors.New("cannot configure sites: none is selected; see roost fleet sites")
 	}
-	a.difference = difference{changes: map[string][]string{}, campaigns: map[string]bool{}}
+	p.difference = difference{changes: map[string][]string{}, campaigns: map[string]bool{}}
 	for _, s := range sites {
 		admission, err := hub.Admission(&s, s.Name) // otherwise the hub could choose the files
 		if err == nil {
-			err = a.planSite(c.Context(), hub, s, admission, files)
+			err = p.planSite(c.Context(), hub, s, admission, files)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot configure site %s: %w", s.Name, err)
 		}
 	}
-	a.askSites(c.Context(), hub)
+	p.askSites(c.Context(), hub)
 	if sites, err = hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (a *Plan) Compute(c *cobra.Command, hub *hubclient.Client, dir, selector st
 	return nil
 }
 
-func (a *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
+func (p *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetSite, admission *api.Admission,
 	files tree.Tree) error {
 	want := files.For(admission.Group, s.Name)
 	last, signer, err := hub.Fleet.Order(s.Documents.Order, admission, api.DocumentVersion{})
@@ -105,7 +105,7 @@ func (a *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetS
 	lines := tree.Changes(before, public)
 	if s.Campaign != "" && len(lines) == 0 && tag != nil && last.PasswordTag != nil &&
 		s.Documents.Order.Key != trust.ShowKey(&hub.Key.PublicKey) {
-		a.Deferred = fmt.Errorf("cannot configure site %s: campaign %s has its order, with passwords that only %s can "+
+		p.Deferred = fmt.Errorf("cannot configure site %s: campaign %s has its order, with passwords that only %s can "+
 			"compare; wait for it, or end it with roost campaign abort %[2]s", s.Name, s.Campaign, signer.Name)
 		return nil
 	}
@@ -116,17 +116,17 @@ func (a *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetS
 	}
 	contradicts := s.Campaign != "" && len(lines) > 0
 	if s.Campaign != "" {
-		a.campaigns[s.Campaign] = a.campaigns[s.Campaign] || contradicts
+		p.campaigns[s.Campaign] = p.campaigns[s.Campaign] || contradicts
 	}
 	switch {
-	case len(s.Drift) > 0 && !a.Overwrite:
+	case len(s.Drift) > 0 && !p.Overwrite:
 		if len(lines) > 0 {
-			a.Withheld = append(a.Withheld, s.Name)
+			p.Withheld = append(p.Withheld, s.Name)
 		}
 		lines = []string{"skipped, because it has changed " + strings.Join(s.Drift, ", ") + "; see --overwrite"}
 	case len(s.Drift)+len(lines) == 0 && s.Campaign == "":
 		return nil
-	case len(lines) == 0 && s.Campaign != "" && a.Out == "":
+	case len(lines) == 0 && s.Campaign != "" && p.Out == "":
 		lines = []string{"campaign " + s.Campaign + " has this order"}
 	case admission.Plan != nil && admission.Plan.Machine != "":
 		lines = []string{"skipped, because its installation is incomplete; repeat roost site install"}
@@ -134,7 +134,7 @@ func (a *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetS
 		lines = []string{"skipped, because it is not installed; see roost site add --config"}
 	case admission.Unconfirmed && tag != nil:
 		lines = []string{"skipped, because it may get no passwords before roost fleet confirm"}
-	case s.State == api.SiteOffline && a.Out == "":
+	case s.State == api.SiteOffline && p.Out == "":
 		lines = []string{"skipped, because it has no link; see --out"}
 	case tooOld:
 		lines = []string{"skipped, because Roost 0.4 refuses a url with a password or a query; update the site and " +
@@ -146,7 +146,7 @@ func (a *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetS
 		if len(s.Drift) > 0 {
 			lines = append(lines, "discards the site's changes of "+strings.Join(s.Drift, ", "))
 		}
-		if err := tree.Validate(want); err != nil && !a.SkipChecks {
+		if err := tree.Validate(want); err != nil && !p.SkipChecks {
 			return err
 		}
 		warnings, err := files.CheckBareKeys(admission.Group, s.Name, before)
@@ -158,30 +158,30 @@ func (a *Plan) planSite(ctx context.Context, hub *hubclient.Client, s api.FleetS
 		if err != nil {
 			return err
 		}
-		a.Orders = append(a.Orders, plannedOrder{api.SiteOrder{
+		p.Orders = append(p.Orders, plannedOrder{api.SiteOrder{
 			DocumentHeader: hub.Fleet.Header(last.Version, time.Now()), Site: admission.Site, Config: config,
-			Name: admission.Name, Group: admission.Group, Overwrite: a.Overwrite, PasswordTag: tag,
+			Name: admission.Name, Group: admission.Group, Overwrite: p.Overwrite, PasswordTag: tag,
 		}, s, want})
-		if err := sealPasswords(ctx, hub, &a.Orders[len(a.Orders)-1].SiteOrder, admission, want); err != nil {
-			a.Deferred = fmt.Errorf("cannot configure site %s: %w", s.Name, err)
+		if err := sealPasswords(ctx, hub, &p.Orders[len(p.Orders)-1].SiteOrder, admission, want); err != nil {
+			p.Deferred = fmt.Errorf("cannot configure site %s: %w", s.Name, err)
 		}
 	}
 	if contradicts {
 		lines = append(lines, "aborts campaign "+s.Campaign+", which has another order")
 	}
-	a.changes[s.Name] = lines
+	p.changes[s.Name] = lines
 	return nil
 }
 
 // Print shows sites with equal changes together.
-func (a *Plan) Print(w io.Writer, format string) error {
+func (p *Plan) Print(w io.Writer, format string) error {
 	type entry struct {
 		Sites   []string `json:"sites"`
 		Changes []string `json:"changes"`
 	}
 	plan, sites := []entry{}, map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(a.changes)) {
-		text := strings.Join(display.Lines(a.changes[name], cli.Printable), "\n")
+	for _, name := range slices.Sorted(maps.Keys(p.changes)) {
+		text := strings.Join(display.Lines(p.changes[name], cli.Printable), "\n")
 		sites[text] = append(sites[text], name)
 	}
 	for _, text := range slices.Sorted(maps.Keys(sites)) {

@@ -25,17 +25,17 @@ type siteRefusal struct{ error }
 
 // askSites adds the sites' own plans of their orders. The hub has neither their configurations nor their hosts'
 // addresses. A site that cannot be asked does not keep the others from their orders.
-func (a *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
-	lines, errs := make([][]string, len(a.Orders)), make([]error, len(a.Orders))
+func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
+	lines, errs := make([][]string, len(p.Orders)), make([]error, len(p.Orders))
 	var group errgroup.Group
 	group.SetLimit(parallelPlans)
-	for i := range a.Orders {
-		group.Go(func() error { lines[i], errs[i] = a.Orders[i].ask(ctx, hub); return nil })
+	for i := range p.Orders {
+		group.Go(func() error { lines[i], errs[i] = p.Orders[i].ask(ctx, hub); return nil })
 	}
 	group.Wait() // the errors are in errs
 	var refused []string
 	var first error
-	for i, o := range a.Orders {
+	for i, o := range p.Orders {
 		name := o.site.Name
 		if _, refuses := errs[i].(siteRefusal); refuses {
 			if refused = append(refused, name); first == nil {
@@ -43,12 +43,12 @@ func (a *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
 			}
 			lines[i] = append(lines[i], "refused: "+errs[i].Error())
 		} else if errs[i] != nil {
-			lines[i] = append(lines[i], unaskedWarnings(a.changes[name])...)
+			lines[i] = append(lines[i], unaskedWarnings(p.changes[name])...)
 		}
-		a.changes[name] = append(a.changes[name], lines[i]...)
+		p.changes[name] = append(p.changes[name], lines[i]...)
 	}
-	if first != nil && !a.SkipChecks && a.Deferred == nil {
-		a.Deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
+	if first != nil && !p.SkipChecks && p.Deferred == nil {
+		p.Deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
 			"sites out with --select", display.SomeNames(refused), refused[0], cli.Printable(first.Error()))
 	}
 }

@@ -34,7 +34,7 @@ const (
 )
 
 // InstallAll installs the calling sites that this computer has added. With --wait, it runs until none is planned.
-func (m *Options) InstallAll(c *cobra.Command, hub *hubclient.Client) error {
+func (o *Options) InstallAll(c *cobra.Command, hub *hubclient.Client) error {
 	pending, err := plannedHere(c, hub)
 	if err != nil {
 		return err
@@ -42,26 +42,26 @@ func (m *Options) InstallAll(c *cobra.Command, hub *hubclient.Client) error {
 	fmt.Fprintf(c.ErrOrStderr(), "Planned: %s.\nEach machine that calls with its site's medium is installed on the "+
 		"planned disk, or its smallest one. A disk with data is erased only if its site was added with wipe.\n",
 		display.SomeNames(slices.Sorted(maps.Keys(pending))))
-	if err := cli.Confirm(c, m.Yes, "Install them?"); err != nil {
+	if err := cli.Confirm(c, o.Yes, "Install them?"); err != nil {
 		return err
 	}
 	out := &syncWriter{w: c.OutOrStdout()}
 	b := &batch{pending: pending, running: map[string]bool{}, failed: map[string]bool{}}
 	install := func(ctx context.Context, name string) error {
-		err := m.installCalling(ctx, hub, name, out)
+		err := o.installCalling(ctx, hub, name, out)
 		if err != nil {
 			fmt.Fprintf(out, "%s: %s\n", name, cli.Printable(firstLine(err.Error())))
 		}
 		return err
 	}
-	options := follow.Options{MinPause: time.Second, MaxPause: installSearch, FailFirst: true, Timeout: m.Wait.Timeout}
+	options := follow.Options{MinPause: time.Second, MaxPause: installSearch, FailFirst: true, Timeout: o.Wait.Timeout}
 	err = follow.Until(c.Context(), out, options, func(ctx context.Context) (follow.Progress, error) {
 		calling, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", url.Values{"select": {"state!=planned"}})
 		if err != nil {
 			return follow.Progress{}, err
 		}
 		running, remaining := b.start(ctx, calling, install)
-		return follow.Progress{Done: running == 0 && (!m.Wait.On || remaining == 0)}, nil
+		return follow.Progress{Done: running == 0 && (!o.Wait.On || remaining == 0)}, nil
 	})
 	b.installs.Wait()
 	if err != nil && !follow.TimedOut(err) {
@@ -71,7 +71,7 @@ func (m *Options) InstallAll(c *cobra.Command, hub *hubclient.Client) error {
 		return fmt.Errorf("cannot install %s; roost site install hub:NAME shows a machine's disks and NICs",
 			display.SomeNames(slices.Sorted(maps.Keys(b.failed))))
 	}
-	if rest := display.SomeNames(slices.Sorted(maps.Keys(pending))); len(pending) > 0 && m.Wait.On {
+	if rest := display.SomeNames(slices.Sorted(maps.Keys(pending))); len(pending) > 0 && o.Wait.On {
 		return fmt.Errorf("stopped waiting for the machines of %s", rest)
 	} else if len(pending) > 0 {
 		fmt.Fprintf(out, "No machine has called yet for %s; --wait waits for them.\n", rest)
@@ -143,12 +143,12 @@ func plannedHere(c *cobra.Command, hub *hubclient.Client) (map[string]time.Time,
 	return pending, nil
 }
 
-func (m *Options) installCalling(ctx context.Context, hub *hubclient.Client, name string, out io.Writer) error {
+func (o *Options) installCalling(ctx context.Context, hub *hubclient.Client, name string, out io.Writer) error {
 	s, err := ledger.Find(ctx, hub, name)
 	if err != nil || s.Plan == nil { // another command has installed it
 		return err
 	}
-	r := &remoteInstall{flags: m, site: s, unattended: true}
+	r := &remoteInstall{flags: o, site: s, unattended: true}
 	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) {
 		return s.OpenRoot(nil, "", "") // the ledger has the key, so nobody is asked for a passphrase
 	}

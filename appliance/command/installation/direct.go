@@ -14,7 +14,6 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/configfile"
-	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
 	"roost/appliance/command/rootkey"
 	"roost/appliance/setup"
@@ -24,12 +23,12 @@ import (
 
 // InstallDirectly installs the site in a directory on the machine at an address, or else at that of its controller. It
 // returns the name of the site if the user has a context for it.
-func (m *Options) InstallDirectly(c *cobra.Command, path, address string) (site string, err error) {
+func (o *Options) InstallDirectly(c *cobra.Command, path, address string) (site string, err error) {
 	file, dir, err := configfile.ReadSite(c, path)
 	if err != nil {
 		return "", err
 	}
-	keyFile := cmp.Or(m.RootKey, filepath.Join(dir, "root.key"))
+	keyFile := cmp.Or(o.RootKey, filepath.Join(dir, "root.key"))
 	key, text, err := rootkey.Read(c, keyFile)
 	if err != nil {
 		return "", err
@@ -53,53 +52,53 @@ func (m *Options) InstallDirectly(c *cobra.Command, path, address string) (site 
 	if err != nil {
 		return "", err
 	}
-	m.runs = func(ctx context.Context) bool {
+	o.runs = func(ctx context.Context) bool {
 		return len(grants.Authorities) > 0 && !grants.Installed && InService(ctx, i.Connect, "") == nil
 	}
 	switch runs := InService(c.Context(), i.Connect, "") == nil; {
 	case runs && (grants.Installed || len(grants.Authorities) == 0):
 		return "", fmt.Errorf("cannot install site %s: it is running; boot further machines from a new medium of roost "+
 			"site medium, which has its present addresses, and add them with roost host approve", file.Name)
-	case grants.Installed && !m.Again:
+	case grants.Installed && !o.Again:
 		return "", fmt.Errorf("cannot install site %s: it has run before; restore it with roost site replace, or start it "+
 			"again without its data with --again", file.Name)
 	case !runs:
 		u, _ := url.Parse(file.Controller) // validated
-		i.Machine, err = m.Dial(c, cmp.Or(address, u.Host), key)
+		i.Machine, err = o.Dial(c, cmp.Or(address, u.Host), key)
 		if errors.Is(err, errRuns) {
 			break
 		} else if err != nil {
 			return "", err
 		}
 		defer i.Machine.Close()
-		if err := m.runDirectly(c, i, file, grants); err != nil {
+		if err := o.runDirectly(c, i, file, grants); err != nil {
 			return "", err
 		}
 	}
 	grants.Installed = true
 	fmt.Fprintf(c.OutOrStdout(), "Site %s is running. Remove the medium, and store %s offline.\n", file.Name, keyFile)
-	if err := jsonfile.Write(dir, ledger.GrantsFile, grants); err != nil || own != known {
+	if err := grants.Save(); err != nil || own != known {
 		return "", err
 	}
 	return file.Name, nil
 }
 
-func (m *Options) runDirectly(c *cobra.Command, i *Installation, file *trust.SiteFile, grants *ledger.Grants) error {
+func (o *Options) runDirectly(c *cobra.Command, i *Installation, file *trust.SiteFile, grants *ledger.Grants) error {
 	i.Assign = func(machine *setup.Machine) (*api.Assignment, images.Version, error) {
-		_, a, err := m.assign(machine, file)
+		_, a, err := o.assign(machine, file)
 		return a, machine.Release.Version, err
 	}
 	i.Approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), DescribeMachine(machine, i.Machine.Key), "\n", DescribeAssignment(machine, a))
-		if address, _ := setup.AddressOf(&a.Config, file.Controller); !m.Force && a.Config.Network == nil &&
+		if address, _ := setup.AddressOf(&a.Config, file.Controller); !o.Force && a.Config.Network == nil &&
 			machine.InOtherSubnet(address) {
 			return fmt.Errorf("cannot use address %s: DHCP has put the machine into another subnet; correct the site "+
 				"file, or add --force", address)
 		}
-		if m.Yes && m.Fingerprint == "" {
+		if o.Yes && o.Fingerprint == "" {
 			return errors.New("cannot use --yes without --machine: the fingerprint must be compared with the screen")
 		}
-		return cli.Confirm(c, m.Yes, "Is this the fingerprint on its screen, and may the disk be erased?")
+		return cli.Confirm(c, o.Yes, "Is this the fingerprint on its screen, and may the disk be erased?")
 	}
 	i.Record = func(_ context.Context, machine *setup.Machine, a *api.Assignment) (_ []byte, err error) {
 		grants.Installed = false

@@ -71,20 +71,20 @@ type remoteInstall struct {
 }
 
 // InstallPlanned installs a planned site of the fleet through the hub.
-func (m *Options) InstallPlanned(c *cobra.Command, hub *hubclient.Client, name string) error {
+func (o *Options) InstallPlanned(c *cobra.Command, hub *hubclient.Client, name string) error {
 	s, err := ledger.Find(c.Context(), hub, name)
 	if err != nil {
 		return err
 	}
-	r := &remoteInstall{flags: m, site: s}
-	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) { return s.OpenRoot(c, m.RootKey, m.RecoveryKey) }
+	r := &remoteInstall{flags: o, site: s}
+	r.openRoot = func() (*trust.Authority, *ecdsa.PrivateKey, error) { return s.OpenRoot(c, o.RootKey, o.RecoveryKey) }
 	r.Log = &Log{Writer: c.ErrOrStderr()}
 	r.Approve = func(machine *setup.Machine, a *api.Assignment) error {
 		fmt.Fprint(c.ErrOrStderr(), DescribeMachine(machine, r.Machine.Key), "\n", DescribeAssignment(machine, a))
-		return cli.Confirm(c, m.Yes, "Install it?")
+		return cli.Confirm(c, o.Yes, "Install it?")
 	}
-	m.runs = func(ctx context.Context) bool { return s.Plan.Authority != "" && InService(ctx, s.Connect, "") == nil }
-	result, err := r.install(c.Context(), func(try func(context.Context) error) error { return m.Await(c, try) })
+	o.runs = func(ctx context.Context) bool { return s.Plan.Authority != "" && InService(ctx, s.Connect, "") == nil }
+	result, err := r.install(c.Context(), func(try func(context.Context) error) error { return o.Await(c, try) })
 	if err == nil {
 		fmt.Fprintln(c.OutOrStdout(), result)
 	}

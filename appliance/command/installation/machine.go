@@ -34,26 +34,26 @@ type Options struct {
 var errRuns = errors.New("the site is running")
 
 // assign returns the file of a new site for a machine, and the machine's assignment.
-func (m *Options) assign(machine *setup.Machine, site *trust.SiteFile) (*trust.SiteFile, *api.Assignment, error) {
-	file, err := machine.Bind(site, m.NIC)
+func (o *Options) assign(machine *setup.Machine, site *trust.SiteFile) (*trust.SiteFile, *api.Assignment, error) {
+	file, err := machine.Bind(site, o.NIC)
 	if err = cmp.Or(err, machine.CheckComponents(&site.Config)); err != nil {
 		return nil, nil, err
 	}
-	file.First.Disk, file.First.Wipe = cmp.Or(m.Disk, file.First.Disk), m.Wipe || file.First.Wipe
+	file.First.Disk, file.First.Wipe = cmp.Or(o.Disk, file.First.Disk), o.Wipe || file.First.Wipe
 	file.Config.SetDefaults()
 	a, err := machine.Assign(file)
 	return file, a, err
 }
 
 // Await calls try until it succeeds, or only once without --wait. After a timeout, it returns the last error of try.
-func (m *Options) Await(c *cobra.Command, try func(context.Context) error) error {
-	if !m.Wait.On {
+func (o *Options) Await(c *cobra.Command, try func(context.Context) error) error {
+	if !o.Wait.On {
 		return try(c.Context())
 	}
 	var last error
-	options := follow.Options{Timeout: m.Wait.Timeout, MinPause: 2 * time.Second}
+	options := follow.Options{Timeout: o.Wait.Timeout, MinPause: 2 * time.Second}
 	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
-		if last != nil && m.runs != nil && m.runs(ctx) {
+		if last != nil && o.runs != nil && o.runs(ctx) {
 			return follow.Failed(errRuns), nil
 		}
 		err := try(ctx)
@@ -72,13 +72,13 @@ func (m *Options) Await(c *cobra.Command, try func(context.Context) error) error
 }
 
 // Dial connects directly to the machine at an address, verifies --machine, and asks for the code if it is needed.
-func (m *Options) Dial(c *cobra.Command, address string, key *ecdsa.PrivateKey) (out *setup.Client, err error) {
+func (o *Options) Dial(c *cobra.Command, address string, key *ecdsa.PrivateKey) (out *setup.Client, err error) {
 	address, _, _ = strings.Cut(strings.TrimPrefix(address, "https://"), "/") // the screen shows a prefix length
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		address = net.JoinHostPort(strings.Trim(address, "[]"), strconv.Itoa(api.Port))
 	}
 	dialer := net.Dialer{Timeout: 5 * time.Second}
-	err = m.Await(c, func(ctx context.Context) (err error) {
+	err = o.Await(c, func(ctx context.Context) (err error) {
 		out, err = setup.Dial(ctx, func(ctx context.Context) (net.Conn, error) {
 			return dialer.DialContext(ctx, "tcp", address)
 		}, key)
@@ -87,12 +87,12 @@ func (m *Options) Dial(c *cobra.Command, address string, key *ecdsa.PrivateKey) 
 	if err != nil {
 		return nil, fmt.Errorf("%w; boot it from the medium, and give the address on its screen or add --wait", err)
 	}
-	if words := setup.Fingerprint(out.Key); cmp.Or(m.Fingerprint, words) != words {
+	if words := setup.Fingerprint(out.Key); cmp.Or(o.Fingerprint, words) != words {
 		return nil, fmt.Errorf("cannot use the machine at %s: its fingerprint is %q; compare that with the screen",
 			address, words)
 	}
-	out.Code = m.Code
-	if _, err = out.Status(c.Context()); errors.Is(err, setup.ErrCode) && m.Code == "" && cli.Terminal(c) != nil {
+	out.Code = o.Code
+	if _, err = out.Status(c.Context()); errors.Is(err, setup.ErrCode) && o.Code == "" && cli.Terminal(c) != nil {
 		out.Code = cli.Ask(c, "Code on the machine's screen:")
 		_, err = out.Status(c.Context())
 	}

@@ -28,7 +28,7 @@ type Grants struct {
 
 	Replacement Replacement `json:"replacement,omitzero"`
 
-	Dir string
+	dir string
 }
 
 // GrantsFile is the name of the file with the [Grants].
@@ -36,15 +36,18 @@ const GrantsFile = "grants.json"
 
 // ReadGrants returns the record in a directory. It is empty if there is none for the site with that root certificate.
 func ReadGrants(dir, root string) (*Grants, error) {
-	log := &Grants{Dir: dir}
+	log := &Grants{dir: dir}
 	if err := jsonfile.Read(filepath.Join(dir, GrantsFile), log); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	if log.Root != root {
-		log = &Grants{Root: root, Dir: dir}
+		log = &Grants{Root: root, dir: dir}
 	}
 	return log, nil
 }
+
+// Save durably writes the record to the directory from which it was read.
+func (l *Grants) Save() error { return jsonfile.Write(l.dir, GrantsFile, l) }
 
 // Add records the CA of the next grant, and returns the earlier ones.
 func (l *Grants) Add(m *setup.Machine) ([]images.Digest, error) {
@@ -54,7 +57,7 @@ func (l *Grants) Add(m *setup.Machine) ([]images.Digest, error) {
 	}
 	earlier := slices.DeleteFunc(l.Authorities, func(ca images.Digest) bool { return ca == next })
 	l.Authorities = append(slices.Clone(earlier), next)
-	return earlier, jsonfile.Write(l.Dir, GrantsFile, l)
+	return earlier, l.Save()
 }
 
 // SortedDigests returns the union of lists of CAs, in order.

@@ -26,6 +26,7 @@ type BackupReader interface {
 	Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error
 }
 
+// CheckBackup is [OpenBackup] for a file. It also returns the size.
 func CheckBackup(file *os.File, root string) (*backup.Backup, int64, error) {
 	info, err := file.Stat()
 	if err != nil {
@@ -44,6 +45,7 @@ func OpenBackup(content *io.SectionReader, root string) (*backup.Backup, error) 
 	return backup.Open(content, content.Size(), roots[0])
 }
 
+// UnlockBackup returns the key of a backup, which the root key in the file at path decrypts.
 func UnlockBackup(c *cobra.Command, b *backup.Backup, path string) (string, error) {
 	key, _, err := rootkey.Read(c, path)
 	if err != nil {

@@ -169,6 +169,7 @@ func withOrigin(file *trust.SiteFile, b *backup.Backup, o *backup.Origin) *trust
 	return next
 }
 
+// Close removes a backup that was read from the target.
 func (r *NetworkRestore) Close() {
 	if r.temporary != "" {
 		os.RemoveAll(r.temporary)

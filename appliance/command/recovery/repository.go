@@ -20,7 +20,7 @@ import (
 
 const acceptUnsigned = "accept-unsigned"
 
-// DefineAcceptUnsigned adds the flag that [unlockRepository] reads.
+// DefineAcceptUnsigned adds the flag that [UnlockRepository] reads.
 func DefineAcceptUnsigned(c *cobra.Command) {
 	c.Flags().Bool(acceptUnsigned, false,
 		"open a repository that no current controller of its site has signed, such as one of release 0.4")

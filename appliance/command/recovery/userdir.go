@@ -99,7 +99,7 @@ func (dirs UserDirs) LinkedName(ctx context.Context, site *trust.SiteFile) (stri
 	return "", errors.Join(failures...)
 }
 
-// askHub is [userDirs.linkedName] for one directory, which may have no login.
+// askHub is [UserDirs.LinkedName] for one directory, which may have no login.
 func askHub(ctx context.Context, dir string, site *trust.SiteFile) (string, error) {
 	login := &hubclient.Login{}
 	if err := jsonfile.Read(filepath.Join(dir, "hub", "login.json"), login); errors.Is(err, fs.ErrNotExist) {

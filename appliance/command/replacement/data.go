@@ -15,8 +15,6 @@ import (
 	"roost/appliance/command/backupjob"
 	"roost/appliance/command/follow"
 	"roost/appliance/command/installation"
-	"roost/appliance/command/jsonfile"
-	"roost/appliance/command/ledger"
 	"roost/appliance/command/recovery"
 	"roost/appliance/spec"
 )
@@ -35,7 +33,7 @@ func (r *Replacement) finish(ctx context.Context) error {
 			"the command to continue", err, r.name)
 	}
 	r.grants.Replacement.Pending = false
-	if err := jsonfile.Write(r.grants.Dir, ledger.GrantsFile, r.grants); err != nil {
+	if err := r.grants.Save(); err != nil {
 		return err
 	}
 	if incomplete {

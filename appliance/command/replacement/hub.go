@@ -12,7 +12,6 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/installation"
-	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/setup"
@@ -114,5 +113,5 @@ func (r *Replacement) Undo(c *cobra.Command, hub *hubclient.Client, name string)
 	}
 	fmt.Fprintf(c.OutOrStdout(), "Turn the old host of site %s on. It resumes when it has reached the hub.\n", s.Name)
 	r.grants.Replacement = ledger.Replacement{}
-	return jsonfile.Write(r.grants.Dir, ledger.GrantsFile, r.grants)
+	return r.grants.Save()
 }

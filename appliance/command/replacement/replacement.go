@@ -22,7 +22,6 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/command/display"
 	"roost/appliance/command/installation"
-	"roost/appliance/command/jsonfile"
 	"roost/appliance/command/ledger"
 	"roost/appliance/command/recovery"
 	"roost/appliance/hub/hubclient"
@@ -170,7 +169,7 @@ func (r *Replacement) describeBackup() string {
 	return text
 }
 
-// describeCephDisks lists the blank disks of Ceph, which [describeAssignment] omits.
+// describeCephDisks lists the blank disks of Ceph, which [installation.DescribeAssignment] omits.
 func describeCephDisks(a *api.Assignment) (text string) {
 	if a.Config.Ceph == nil {
 		return ""
@@ -232,7 +231,7 @@ func (r *Replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	a.Retired = ledger.SortedDigests(earlier, o.Retired, []images.Digest{o.Authority})
 	record.Pending, record.Former, record.Retired = true, o.Authority, a.Retired
 	record.CephGeneration, r.grants.Installed = o.CephGeneration, true
-	if err := jsonfile.Write(r.grants.Dir, ledger.GrantsFile, r.grants); err != nil {
+	if err := r.grants.Save(); err != nil {
 		return nil, err
 	}
 	if r.site != nil {

@@ -83,6 +83,7 @@ func readPassphrase(path string) (string, error) {
 	return line, nil
 }
 
+// DefineNewPassphrase adds the flag that names a file with the passphrase for [Encrypt].
 func DefineNewPassphrase(c *cobra.Command) {
 	c.Flags().String(NewPassphraseFlag, "", "`file` with a passphrase that is to protect the root key")
 }
@@ -138,7 +139,7 @@ func OfferPassphrase(c *cobra.Command, text []byte) ([]byte, error) {
 	return text, nil
 }
 
-// DefinePassphraseOffer adds the flags of [offerPassphrase].
+// DefinePassphraseOffer adds the flags of [OfferPassphrase].
 func DefinePassphraseOffer(c *cobra.Command) {
 	c.Flags().Bool(passphraseFlag, false, "ask for a passphrase that is to protect the root key")
 	DefineNewPassphrase(c)

@@ -55,6 +55,7 @@ type Safe struct {
 	Root, Retired *trust.Authority
 }
 
+// NewSafe creates a site named shop with one retired controller, and gives the user an empty directory of contexts.
 func NewSafe(t *testing.T) *Safe {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	dir := t.TempDir()
@@ -83,6 +84,7 @@ func NewSafe(t *testing.T) *Safe {
 	return s
 }
 
+// Check ends the test after an error.
 func (s *Safe) Check(err error) {
 	s.T.Helper()
 	if err != nil {
@@ -101,6 +103,7 @@ func (s *Safe) BackupBy(ca *trust.Authority) []byte {
 	return out.Bytes()
 }
 
+// WantError fails the test unless an error contains a text.
 func (s *Safe) WantError(err error, want string) {
 	s.T.Helper()
 	if err == nil || !strings.Contains(err.Error(), want) {
