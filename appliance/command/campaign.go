@@ -79,7 +79,8 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 			ShowElapsed: true,
 		}
 		err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
-			now, err := hubclient.Get[api.Campaign](ctx, hub, hubclient.CampaignPath(campaign.ID))
+			path := hubclient.CampaignPath(campaign.ID)
+			now, err := hubclient.Get[api.Campaign](ctx, hub, path)
 			if err != nil {
 				return follow.Progress{}, err
 			}
@@ -88,7 +89,7 @@ func awaitCampaign(c *cobra.Command, hub *hubclient.Client, campaign *api.Campai
 				return follow.Progress{Done: true}, nil
 			}
 			// The reason is optional, so the wait continues without it after an error.
-			sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](ctx, hub, hubclient.CampaignPath(campaign.ID)+"/sites")
+			sites, _ := hubclient.Get[api.HubPage[api.CampaignSite]](ctx, hub, path+"/sites")
 			return follow.Step(describeWave(campaign) + describeBlocker(campaign, sites.Items)), nil
 		})
 		if err != nil {
@@ -140,7 +141,8 @@ func printCampaign(w io.Writer, format string, c *api.Campaign) error {
 		t.Rows = append(t.Rows, []string{waveName(c, wave), dash(countsOf(counts, api.TaskStates()...))})
 	}
 	for _, f := range c.Failures {
-		t.Rows = append(t.Rows, []string{fmt.Sprint(f.Count, " failed"), f.Reason + " (" + display.SomeNames(f.Sites) + ")"})
+		reason := f.Reason + " (" + display.SomeNames(f.Sites) + ")"
+		t.Rows = append(t.Rows, []string{fmt.Sprint(f.Count, " failed"), reason})
 	}
 	return t.Print(w, format)
 }

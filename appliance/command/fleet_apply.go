@@ -14,7 +14,7 @@ import (
 )
 
 func fleetApplyCommand() *cobra.Command {
-	var a fleetplan.Plan
+	var plan fleetplan.Plan
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "apply DIR",
@@ -30,34 +30,36 @@ func fleetApplyCommand() *cobra.Command {
 	}
 	f, options, selector := c.Flags(), defineCampaign(c), selectFlag(c)
 	f.BoolVar(&dryRun, "dry-run", false, "only show the changes")
-	f.BoolVar(&a.Yes, "yes", false, "do not ask for confirmation")
-	f.BoolVar(&a.Overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
-	f.BoolVar(&a.SkipChecks, "skip-validation", false,
+	f.BoolVar(&plan.Yes, "yes", false, "do not ask for confirmation")
+	f.BoolVar(&plan.Overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
+	f.BoolVar(&plan.SkipChecks, "skip-validation", false,
 		"leave validation to the sites when they get their orders, as for files that refer to settings which they "+
 			"do not own")
-	f.StringVar(&a.Out, "out", "", "write the orders to this directory for roost site order, and start no campaign")
+	f.StringVar(&plan.Out, "out", "", "write the orders to this directory for roost site order, and start no campaign")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		if err := a.Compute(c, hub, args[0], *selector); err != nil {
+		if err := plan.Compute(c, hub, args[0], *selector); err != nil {
 			return err
 		}
 		if dryRun {
-			return errors.Join(a.Print(c.OutOrStdout(), *options.format), a.Deferred)
+			return errors.Join(plan.Print(c.OutOrStdout(), *options.format), plan.Deferred)
 		}
-		for aborted := a.Contradicted(); len(aborted) > 0; aborted = a.Contradicted() {
-			if err := a.Abort(c, hub, planWriter(c, options), aborted); err != nil {
+		for aborted := plan.Contradicted(); len(aborted) > 0; aborted = plan.Contradicted() {
+			if err := plan.Abort(c, hub, planWriter(c, options), aborted); err != nil {
 				return err
 			}
-			if err := a.Compute(c, hub, args[0], *selector); err != nil { // only the sites that have begun have its order
+			// Only the sites that have begun have the order of an aborted campaign.
+			if err := plan.Compute(c, hub, args[0], *selector); err != nil {
 				return err
 			}
 		}
-		if a.Deferred != nil {
-			return a.Deferred
+		if plan.Deferred != nil {
+			return plan.Deferred
 		}
-		if err := deliverPlan(c, hub, &a, *selector, options); err != nil || len(a.Withheld) == 0 {
+		if err := deliverPlan(c, hub, &plan, *selector, options); err != nil || len(plan.Withheld) == 0 {
 			return err
 		}
-		return fmt.Errorf("cannot configure %s, because of drift; undo it, or use --overwrite", display.SomeNames(a.Withheld))
+		return fmt.Errorf("cannot configure %s, because of drift; undo it, or use --overwrite",
+			display.SomeNames(plan.Withheld))
 	})
 	return c
 }
@@ -72,26 +74,26 @@ func planWriter(c *cobra.Command, options *campaignFlags) io.Writer {
 
 // deliverPlan starts the campaign for the orders of a plan, or follows those that have them already.
 func deliverPlan(
-	c *cobra.Command, hub *hubclient.Client, a *fleetplan.Plan, selector string, options *campaignFlags,
+	c *cobra.Command, hub *hubclient.Client, plan *fleetplan.Plan, selector string, options *campaignFlags,
 ) error {
-	if err := a.Print(planWriter(c, options), "table"); err != nil {
+	if err := plan.Print(planWriter(c, options), "table"); err != nil {
 		return err
 	}
-	running, err := a.Delivering(c, hub)
+	running, err := plan.Delivering(c, hub)
 	if err != nil {
 		return err
 	}
-	if len(a.Orders) == 0 {
+	if len(plan.Orders) == 0 {
 		for _, campaign := range running {
 			err = errors.Join(err, awaitCampaign(c, hub, &campaign, options.wait, *options.format))
 		}
 		return err
 	}
-	if err := cli.Confirm(c, a.Yes, fmt.Sprintf("Sign orders for %d sites?", len(a.Orders))); err != nil {
+	if err := cli.Confirm(c, plan.Yes, fmt.Sprintf("Sign orders for %d sites?", len(plan.Orders))); err != nil {
 		return err
 	}
-	request, err := a.Sign(hub)
-	if err != nil || a.Out != "" {
+	request, err := plan.Sign(hub)
+	if err != nil || plan.Out != "" {
 		return err
 	}
 	request.Select = selector

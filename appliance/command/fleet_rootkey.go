@@ -116,7 +116,8 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 		err = writeNew(filepath.Join(dir, "site.yaml"), []byte(s.Escrow.SiteFile), 0o644)
 	}
 	if err == nil && s.Plan == nil {
-		err = jsonfile.Write(dir, ledger.GrantsFile, ledger.Grants{Root: s.Root, Authorities: s.Retired, Installed: true})
+		grants := ledger.Grants{Root: s.Root, Authorities: s.Retired, Installed: true}
+		err = jsonfile.Write(dir, ledger.GrantsFile, grants)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot export the root key: %w", err)
@@ -127,8 +128,9 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 
 func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string) error {
 	sites, err := hubclient.ListWithDocuments(c.Context(), hub, "")
-	if _, invalid := rootkey.ReadFleetKey(recoveryKey); errors.Join(err, invalid, ledger.CheckCharterAdmin(hub)) != nil {
-		return errors.Join(err, invalid, ledger.CheckCharterAdmin(hub))
+	_, invalid := rootkey.ReadFleetKey(recoveryKey)
+	if err := errors.Join(err, invalid, ledger.CheckCharterAdmin(hub)); err != nil {
+		return err
 	}
 	var errs []error
 	count, want := 0, slices.Sorted(slices.Values(hub.Fleet.Charter.RecoveryKeys))

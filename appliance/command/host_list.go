@@ -64,7 +64,8 @@ func hostListing(c *cobra.Command, site *client.Client, siteName, format string)
 			return l.table().Print(c.OutOrStdout(), format)
 		},
 		equal: func(a, b hostList) bool {
-			return a.stale == b.stale && printAlike(a.withoutHeartbeats().table(), b.withoutHeartbeats().table(), format)
+			return a.stale == b.stale &&
+				printAlike(a.withoutHeartbeats().table(), b.withoutHeartbeats().table(), format)
 		},
 	}
 }

@@ -152,7 +152,8 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 			continue
 		}
 		if err = s.site.Save(c.Context()); err == nil && len(s.labels) > 0 {
-			err = hub.Do(c.Context(), http.MethodPost, hubclient.SitePath(s.Name)+"/labels", api.LabelChange{Set: s.labels}, nil)
+			path := hubclient.SitePath(s.Name) + "/labels"
+			err = hub.Do(c.Context(), http.MethodPost, path, api.LabelChange{Set: s.labels}, nil)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot add site %s: %w; repeat the command for it and the remaining sites", s.Name, err)

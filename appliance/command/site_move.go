@@ -40,9 +40,9 @@ func (j *joining) move(c *cobra.Command) (*api.FleetMembership, error) {
 	from, to := charter.Content[api.Charter](have.Documents.Charter).Name, next.Fleet.Charter.Name
 	group := charter.Content[api.Admission](want.Documents.Admission).Group
 	announceRetirement(c, site, peopleAt(next.Fleet, want, group))
-	err = cli.Confirm(c, j.yes, fmt.Sprintf("The people of fleet %s will lose access to site %s, and those of fleet %s "+
-		"will get it. Move the site?", cli.Printable(from), own.Site, to))
-	if err != nil {
+	question := fmt.Sprintf("The people of fleet %s will lose access to site %s, and those of fleet %s "+
+		"will get it. Move the site?", cli.Printable(from), own.Site, to)
+	if err := cli.Confirm(c, j.yes, question); err != nil {
 		return nil, err
 	}
 	pending, err := site.MoveToFleet(c.Context(), want, j.force)

@@ -153,7 +153,8 @@ func awaitStaging(c *cobra.Command, w *cli.Wait, site *client.Client, s *api.Sta
 		refreshStaging(s, now)
 		progress := follow.Progress{Done: !slices.ContainsFunc(s.Hosts, isStaging)}
 		for _, h := range s.Hosts {
-			progress.Steps = append(progress.Steps, strings.TrimSuffix(h.Name+": "+stagingStep(h, 10)+": "+h.Note, ": "))
+			step := strings.TrimSuffix(stagingStep(h, 10)+": "+h.Note, ": ")
+			progress.Steps = append(progress.Steps, h.Name+": "+step)
 		}
 		return progress, nil
 	})

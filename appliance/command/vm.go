@@ -62,7 +62,10 @@ func changeVM(
 
 // continuingVMOperation describes the wait for an operation that an interruption does not cancel.
 func continuingVMOperation(c *cobra.Command, op *api.VMOperation) follow.Options {
-	return follow.Options{Subject: "the operation", Hint: "roost vm show " + op.Name + cli.SiteFlag(c) + " has its progress"}
+	return follow.Options{
+		Subject: "the operation",
+		Hint:    "roost vm show " + op.Name + cli.SiteFlag(c) + " has its progress",
+	}
 }
 
 // awaitVMOperation prints the steps of an operation until it has ended, and returns an error if it has failed.

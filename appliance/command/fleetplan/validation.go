@@ -97,7 +97,8 @@ func (o *plannedOrder) ask(ctx context.Context, hub *hubclient.Client) ([]string
 		return lines, err
 	}
 	ofHosts, _ := plan.ByHosts(func(h *api.HostConfigPlan) []string {
-		return append(display.Lines(h.Restarts, api.ConfigRestart.String), display.Lines(h.Warnings, display.Warning)...)
+		restarts := display.Lines(h.Restarts, api.ConfigRestart.String)
+		return append(restarts, display.Lines(h.Warnings, display.Warning)...)
 	})
 	return slices.Concat(lines, ofHosts, display.Lines(plan.Warnings, display.Warning)), nil
 }

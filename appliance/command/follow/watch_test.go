@@ -72,7 +72,9 @@ func TestWatch(t *testing.T) {
 			id: "b", events: []timedEvent{hostEvent(9, "a", 11), hostEvent(20, "b", 12)}, want: []int{0, 20},
 		},
 		"a resync concerns every object": {
-			id: "b", events: []timedEvent{{9 * time.Second, api.Event{Kind: "resync", Revision: 11}}}, want: []int{0, 9},
+			id:     "b",
+			events: []timedEvent{{9 * time.Second, api.Event{Kind: "resync", Revision: 11}}},
+			want:   []int{0, 9},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -123,6 +123,7 @@ func confirmUnsigned(c *cobra.Command, from *api.DataRepository, reason string) 
 		return fmt.Errorf("cannot prove that the site wrote the backups in %s: they %s; use its recovery kit, or add "+
 			"--%s if only the site could write there", &from.Target, reason, acceptUnsigned)
 	}
-	return cli.Confirm(c, accepted, cli.Printable(fmt.Sprintf("The backups in %s %s. Anybody who can write there could "+
-		"have replaced them. Use them?", &from.Target, reason)))
+	question := fmt.Sprintf("The backups in %s %s. Anybody who can write there could have replaced them. Use them?",
+		&from.Target, reason)
+	return cli.Confirm(c, accepted, cli.Printable(question))
 }

@@ -58,7 +58,8 @@ func TestContextOfNamesake(t *testing.T) {
 	path, err := client.ContextPath("shop")
 	s.Check(errors.Join(err, (&client.Context{Site: "shop", Root: other.Root.RootPEM()}).Save(path)))
 	r := &Replacement{}
-	if err := r.Directly(&cobra.Command{}, s.Kit, ""); err == nil || !strings.Contains(err.Error(), "move that file away") {
+	err = r.Directly(&cobra.Command{}, s.Kit, "")
+	if err == nil || !strings.Contains(err.Error(), "move that file away") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -108,7 +108,8 @@ func (r *Replacement) openBackup(content []byte) (err error) {
 	case r.BackupFile != "" || images.DigestOf(content) == r.grants.Replacement.Backup: // the user has accepted it
 	case r.site != nil && recovery.SignedByAny(r.backup.Signers, r.site.Retired):
 		return fmt.Errorf("cannot trust the hub's backup of %s: a retired controller has made it; if you have no other, "+
-			"download it with roost fleet backups, and use hub:%s with --backup", display.DateAndAge(r.backup.Time), r.name)
+			"download it with roost fleet backups, and use hub:%s with --backup",
+			display.DateAndAge(r.backup.Time), r.name)
 	case r.lost != nil && recovery.SignedByAny(r.backup.Signers, r.lost.Retired()):
 		return recovery.ErrRetiredSigner(r.backup)
 	}
@@ -212,12 +213,14 @@ func (r *Replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
 	if err != nil {
 		return err
 	}
-	return cli.Confirm(c, r.Options.Yes, "Is this the fingerprint on the spare's screen, and may these disks be erased?")
+	return cli.Confirm(c, r.Options.Yes,
+		"Is this the fingerprint on the spare's screen, and may these disks be erased?")
 }
 
 func (r *Replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.Assignment) ([]byte, error) {
 	if describeCephDisks(a) != r.approved {
-		return nil, fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", installation.ErrRestarted)
+		return nil, fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command",
+			installation.ErrRestarted)
 	}
 	node, err := certificate.RequestedKey(m.Enrollment.Request)
 	if err = errors.Join(err, r.checkDown(ctx)); err != nil { // the confirmation may have taken long
