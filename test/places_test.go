@@ -19,7 +19,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup/statedir"
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/pool"
 	"roost/appliance/spec"
 	"roost/images"
 	"roost/recipes"
@@ -273,16 +273,16 @@ func fieldOf(object *ast.CompositeLit, name string) ast.Expr {
 // addPools adds the pools of images, and each text in the functions that plan pools, except the names of the component
 // and of Ceph's applications.
 func (p *product) addPools(found map[string]string) {
-	const pkg = "appliance/component/ceph"
+	const pkg = "appliance/component/ceph/pool"
 	all := &spec.Config{}
 	all.Ceph = &spec.Ceph{}
 	all.Kubernetes = &spec.Kubernetes{}
 	all.OpenStack = &spec.OpenStack{}
-	for _, pool := range append(ceph.Pools(all, &api.Cloud{}), spec.ServicePool) {
-		found["pool "+pool] = pkg
+	for _, name := range append(pool.Images(all, &api.Cloud{}), spec.ServicePool) {
+		found["pool "+name] = pkg
 	}
 	for f, s := range p.functions(pkg) {
-		if f.Type.Results == nil || !isListOf(f.Type.Results.List[0].Type, "poolSpec") {
+		if f.Type.Results == nil || !isListOf(f.Type.Results.List[0].Type, "Spec") {
 			continue
 		}
 		for _, text := range p.texts(s, f.Body) {

@@ -5,6 +5,7 @@ import (
 
 	"roost/appliance/backup/data"
 	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/admin"
 	"roost/appliance/store"
 )
 
@@ -14,10 +15,10 @@ func (c *core) cephUsers(ctx context.Context) (data.CephUsers, error) {
 	if err != nil {
 		return nil, err
 	}
-	admin := ceph.Admin{Secrets: secrets}
+	access := admin.Access{Secrets: secrets}
 	err = c.store.View(ctx, func(tx *store.Tx) error {
-		admin.Placement = store.Placement(tx)
+		access.Placement = store.Placement(tx)
 		return nil
 	})
-	return admin, err
+	return access, err
 }

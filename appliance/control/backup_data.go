@@ -14,6 +14,7 @@ import (
 	"roost/appliance/backup/worker"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/admin"
 	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/component/kubernetes"
 	"roost/appliance/server"
@@ -35,7 +36,7 @@ func (c *core) dataConfig() data.Config {
 	claims := kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
 		return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
 	}}
-	creator := &ceph.BackupUserCreator{}
+	creator := &admin.BackupUserCreator{}
 	start := func(ctx context.Context, config worker.Config, useCeph bool) (data.Worker, error) {
 		if useCeph {
 			if err := c.addCephAccess(ctx, &config, creator); err != nil {
@@ -65,25 +66,25 @@ func (c *Control) backUpSite(ctx context.Context) (string, error) {
 }
 
 // addCephAccess adds the access to Ceph to a configuration. It does not connect to Ceph, which may be down.
-func (c *core) addCephAccess(ctx context.Context, config *worker.Config, creator *ceph.BackupUserCreator) error {
+func (c *core) addCephAccess(ctx context.Context, config *worker.Config, creator *admin.BackupUserCreator) error {
 	secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
 	if err != nil {
 		return err
 	}
-	admin := ceph.Admin{Secrets: secrets}
+	access := admin.Access{Secrets: secrets}
 	var site *spec.SiteRevision
 	err = c.store.View(ctx, func(tx *store.Tx) error {
-		admin.Placement = store.Placement(tx)
+		access.Placement = store.Placement(tx)
 		site = c.configs.Site(tx)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	config.Gateways = worker.Gateways{URLs: ceph.GatewayURLs(admin.Placement), Root: c.config.Authority.RootPEM()}
-	config.Ceph = &rbd.Access{Monitors: admin.Placement.MonHost()}
-	config.Ceph.User, config.Ceph.Key = ceph.BackupUser(secrets)
-	config.PrepareCeph = func() error { return creator.Ensure(ctx, admin, site.Config.Host()) }
+	config.Gateways = worker.Gateways{URLs: ceph.GatewayURLs(access.Placement), Root: c.config.Authority.RootPEM()}
+	config.Ceph = &rbd.Access{Monitors: access.Placement.MonHost()}
+	config.Ceph.User, config.Ceph.Key = admin.BackupUser(secrets)
+	config.PrepareCeph = func() error { return creator.Ensure(ctx, access, site.Config.Host()) }
 	return nil
 }
 

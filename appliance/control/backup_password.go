@@ -8,6 +8,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/admin"
 	"roost/appliance/store"
 )
 
@@ -44,7 +45,7 @@ func (c *core) backupPassword(ctx context.Context) (string, error) {
 	}
 	if derived {
 		secrets, err := c.components.Secrets(ctx, ceph.Authority{}.Name())
-		return ceph.BackupPassword(secrets), err
+		return admin.BackupPassword(secrets), err
 	}
 	secrets, err := c.components.Secrets(ctx, own)
 	return string(secrets[secretPassword]), err

@@ -5,7 +5,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/admin"
 	"roost/appliance/store"
 )
 
@@ -30,7 +30,7 @@ func TestBackupPasswordOutlastsTheArrivalOfCeph(t *testing.T) {
 		})
 		secrets, _ := c.components.Secrets(t.Context(), "ceph")
 		if after, _ := c.backupPassword(t.Context()); err != nil || len(before) < 32 || after != before ||
-			(after == ceph.BackupPassword(secrets)) != cephFirst {
+			(after == admin.BackupPassword(secrets)) != cephFirst {
 			t.Errorf("with Ceph first %v, the password is short, has changed, or has another source: %v", cephFirst, err)
 		}
 	}

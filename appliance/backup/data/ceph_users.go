@@ -9,17 +9,17 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/admin"
 	"roost/appliance/spec"
 )
 
 const cephUsersFile = "users.json" // frozen: backups contain it
 
-// CephUsers has the users, options and pools that admins have created in Ceph; [ceph.Admin] implements it.
+// CephUsers has the users, options and pools that admins have created in Ceph; [admin.Access] implements it.
 // backupd may not read keys.
 type CephUsers interface {
-	Users(context.Context) ([]ceph.User, error)
-	AddUser(context.Context, ceph.User) error
+	Users(context.Context) ([]admin.User, error)
+	AddUser(context.Context, admin.User) error
 	OtherPools(ctx context.Context, known []string) ([]string, error)
 	HasPlainObjects(ctx context.Context, pool string) (bool, error)
 	Options(context.Context) ([]string, error)
@@ -73,8 +73,8 @@ func (r *run) listOtherPools(ctx context.Context, cluster CephUsers) (all []*ite
 // compareCephUsers returns the users of a backup that Ceph does not have, and those that it has in another form.
 func (r *run) compareCephUsers(
 	ctx context.Context, cluster CephUsers, b *api.DataBackup,
-) (missing, changed []ceph.User, err error) {
-	var saved []ceph.User
+) (missing, changed []admin.User, err error) {
+	var saved []admin.User
 	if err := r.readJSON(b, cephUsersFile, &saved); err != nil {
 		return nil, nil, err
 	}
@@ -83,7 +83,7 @@ func (r *run) compareCephUsers(
 		return nil, nil, err
 	}
 	for _, u := range saved {
-		switch at := slices.IndexFunc(present, func(p ceph.User) bool { return p.Name == u.Name }); {
+		switch at := slices.IndexFunc(present, func(p admin.User) bool { return p.Name == u.Name }); {
 		case at < 0:
 			missing = append(missing, u)
 		case present[at].Key != u.Key || !maps.Equal(present[at].Caps, u.Caps):

@@ -8,15 +8,15 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/admin"
 	"roost/appliance/spec"
 )
 
-type cephUsers []ceph.User
+type cephUsers []admin.User
 
-func (c *cephUsers) Users(context.Context) ([]ceph.User, error) { return slices.Clone(*c), nil }
+func (c *cephUsers) Users(context.Context) ([]admin.User, error) { return slices.Clone(*c), nil }
 
-func (c *cephUsers) AddUser(_ context.Context, u ceph.User) error {
+func (c *cephUsers) AddUser(_ context.Context, u admin.User) error {
 	*c = append(*c, u)
 	return nil
 }
@@ -30,8 +30,8 @@ func (*cephUsers) HasPlainObjects(context.Context, string) (bool, error) { retur
 func (*cephUsers) Options(context.Context) ([]string, error) { return nil, nil }
 
 func TestMissingCephUsersAreRestored(t *testing.T) {
-	till := ceph.User{Name: "client.till", Key: "first", Caps: map[string]string{"mon": "allow r"}}
-	rekeyed := ceph.User{Name: "client.camera", Key: "new"}
+	till := admin.User{Name: "client.till", Key: "first", Caps: map[string]string{"mon": "allow r"}}
+	rekeyed := admin.User{Name: "client.camera", Key: "new"}
 	users := &cephUsers{till, {Name: rekeyed.Name, Key: "leaked"}}
 	s := newRealSite(t, newRealTarget(t))
 	config := &spec.SiteConfig{}

@@ -14,7 +14,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/pool"
 	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/operation"
 	"roost/appliance/spec"
@@ -158,9 +158,9 @@ func (r *run) addSettings(b *api.DataBackup, images []worker.Image) error {
 
 // pools returns all pools of images, and those of ceph.pools that no component uses.
 func (r *run) pools() (all, own []string) {
-	all = ceph.Pools(r.site.Host(), r.placement.Cloud)
-	return all, slices.DeleteFunc(slices.Clone(all), func(pool string) bool {
-		return slices.Contains(ceph.ComponentPools(r.site.Host()), pool)
+	all = pool.Images(r.site.Host(), r.placement.Cloud)
+	return all, slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+		return slices.Contains(pool.OfComponents(r.site.Host()), name)
 	})
 }
 

@@ -23,7 +23,7 @@ func TestAccountStep(t *testing.T) {
 		{"another coordinator", 5, 1, "ben", false, false},
 		{"its return", 6, 1, "ben", true, true},
 	} {
-		b.coordinates, b.placement = c.coordinates, &api.Placement{
+		b.Coordinates, b.Placement = c.coordinates, &api.Placement{
 			Revision: c.revision, Generation: c.generation,
 			Accounts: &api.Accounts{Users: []api.Account{{User: c.user}}},
 		}

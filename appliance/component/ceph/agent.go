@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,20 +16,21 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/ceph/cephx"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/coordinator"
+	"roost/appliance/component/ceph/disk"
+	"roost/appliance/component/ceph/keystore"
+	"roost/appliance/component/ceph/monitor"
+	"roost/appliance/component/ceph/osd"
+	"roost/appliance/component/ceph/plan"
+	"roost/appliance/component/ceph/pool"
+	"roost/appliance/component/ceph/restart"
+	"roost/appliance/component/ceph/units"
 	"roost/appliance/spec"
 	"roost/images"
+	"roost/images/durable"
 )
-
-// Machine is the host interface that Ceph needs; linux.Machine implements it.
-type Machine interface {
-	component.Machine
-	Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error)
-	RunUnit(ctx context.Context, unit string) error
-	Restarts(ctx context.Context, unit string) (int, error)
-	AwaitsRestart(ctx context.Context, unit string) (bool, error)
-	ResetRestarts(ctx context.Context, unit string) error
-	Memory() (int64, error) // total, in bytes
-}
 
 // Config configures an [Agent].
 type Config struct {
@@ -39,11 +39,11 @@ type Config struct {
 
 	Log     *slog.Logger // may be nil
 	Root    string       // root directory; / outside of tests
-	Machine Machine
+	Machine units.Machine
 	Keys    component.Files // the directory var/lib/roost/ceph
 	Join    func(context.Context, api.CredentialRequest) (*api.Credentials, error)
 	// OpenDisk opens a disk. With write, it requires an unused disk and erases its signatures.
-	OpenDisk   func(path string, write bool) (Device, error)
+	OpenDisk   func(path string, write bool) (disk.Device, error)
 	Signatures func(path string) ([]string, error) // known formats on a disk
 	ID, Node   string                              // ID and name of this host
 	Placement  func() *api.Placement               // the current placement; never nil
@@ -64,18 +64,18 @@ type Config struct {
 type Agent struct {
 	Config
 
-	client    *cephClient
-	cache     *statusCache
-	sockets   sockets
-	records   *recordStore
-	inspector *inspector
-	watcher   *watcher
+	client    *client.Client
+	cache     *client.Cache
+	sockets   client.Sockets
+	records   *osd.Store
+	inspector *disk.Inspector
+	watcher   *monitor.Watcher
 	loop      *dataLoop
 
-	coordinator coordinator
-	diskKeys    diskKeyring
-	refusals    refusals
-	stops       stopCache
+	coordinator coordinator.Coordinator
+	diskKeys    keystore.DiskKeyring
+	refusals    osd.Refusals
+	stops       restart.Verdicts
 	history     history
 	repaired    atomic.Pointer[api.CephRepairResult] // result of the last repair
 	sanRenewal  component.SANRenewal
@@ -85,18 +85,19 @@ type Agent struct {
 // New returns an agent.
 func New(config Config) *Agent {
 	a := &Agent{Config: config}
-	a.client = &cephClient{
+	a.client = &client.Client{
 		Machine: a.Machine,
-		Bootstrap: identity{
-			User: userBootstrap, Keyring: filepath.Join("/", a.Root, confDir, "ceph."+userBootstrap+".keyring"),
+		Bootstrap: client.Identity{
+			User: cephx.UserBootstrap, Keyring: filepath.Join("/", a.Root, units.ConfDir,
+				"ceph."+cephx.UserBootstrap+".keyring"),
 		},
 	}
 	manages := func() bool { return a.Placement().Managers.Has(a.ID) }
-	a.cache = &statusCache{Client: a.client, IsAdmin: manages, Now: a.Now}
-	a.sockets = sockets{Root: a.Root, Dial: a.dial}
-	a.records = &recordStore{Files: a.Keys}
-	a.inspector = &inspector{Open: a.OpenDisk, Signatures: a.Signatures}
-	a.watcher = &watcher{Root: a.Root, node: a.Node, sockets: a.sockets, records: a.records, Now: a.Now}
+	a.cache = &client.Cache{Client: a.client, IsAdmin: manages, Now: a.Now}
+	a.sockets = client.Sockets{Root: a.Root, Dial: a.dial}
+	a.records = &osd.Store{Files: a.Keys}
+	a.inspector = &disk.Inspector{Open: a.OpenDisk, Signatures: a.Signatures}
+	a.watcher = &monitor.Watcher{Root: a.Root, Node: a.Node, Sockets: a.sockets, Records: a.records, Now: a.Now}
 	a.loop = &dataLoop{coordinator: &a.coordinator, cache: a.cache, installed: a.installed, Now: a.Now, Log: a.Log}
 	return a
 }
@@ -124,7 +125,7 @@ func (a *Agent) Name() string { return name }
 func (a *Agent) Wanted(c *spec.Config) bool {
 	p := a.Placement()
 	return c.Ceph != nil &&
-		(p.Monitors.Has(a.ID) || p.Managers.Has(a.ID) || len(c.Ceph.On(a.Node)) > 0 || a.watcher.lastMonitor().exists)
+		(p.Monitors.Has(a.ID) || p.Managers.Has(a.ID) || len(c.Ceph.On(a.Node)) > 0 || a.watcher.Last().Exists)
 }
 
 // Steps returns the steps that install Ceph on this host, or remove it.
@@ -140,46 +141,46 @@ func (a *Agent) Steps(c *spec.Config) []component.Step {
 	r := a.reconciler(p)
 	r.gateway.sanSteps = a.sanRenewal.Steps(c, certGateway, a.Keys, a.Now, a.Join)
 	steps := []component.Step{
-		component.PerGeneration(component.Step{Name: "keys", Check: r.hasKeys, Apply: r.issued.fetchKeys}, a.Keys,
-			p.lastGeneration()),
+		component.PerGeneration(component.Step{Name: "keys", Check: r.hasKeys, Apply: r.issued.Fetch}, a.Keys,
+			p.LastGeneration()),
 		component.Settings(a.Root, r.planned),
 		{Name: "remove unused services", Check: r.services.hasNoUnusedServices, Apply: r.services.removeUnusedServices},
 	}
 	version := a.version()
-	if version.holds(p.placement) {
+	if version.holds(p.Placement) {
 		return append(steps, component.Step{Name: "programs", Check: r.programsStart})
 	}
-	if a.Series != "" && version.inherited(p.placement) == "" { // with the record, the site would resume an upgrade
+	if a.Series != "" && version.inherited(p.Placement) == "" { // with the record, the site would resume an upgrade
 		steps = append(steps, version.recordSeries())
 	}
 	switch {
-	case p.placement.Rebuild != nil:
-		return append(steps, r.rebuilder.rebuildSteps()...)
-	case version.upgrades(p.placement):
+	case p.Placement.Rebuild != nil:
+		return append(steps, r.rebuilder.Steps()...)
+	case version.upgrades(p.Placement):
 		return append(steps, r.upgradeSteps()...)
 	}
-	steps = slices.Concat(steps, r.daemon.monitorKeySteps(), r.daemon.monitorSteps(), r.users.rotationSteps())
-	if p.manages {
+	steps = slices.Concat(steps, r.monitor.KeySteps(), r.monitor.Steps(), r.users.rotationSteps())
+	if p.Manages {
 		steps = append(steps, r.users.sharedKeysStep())
 	}
-	steps = append(steps, r.daemon.moveSteps()...)
-	if p.manages {
+	steps = append(steps, r.monitor.MoveSteps()...)
+	if p.Manages {
 		steps = slices.Concat(steps, a.coordinator.OptionSteps(r.term), r.services.aroundOSDs(r.osdSteps(r.tolerate)),
 			r.poolSteps(), r.users.accountStep("operators", r.users.syncAccounts))
 		if lanes := r.serviceLanes(); len(lanes) > 0 {
 			steps = append(steps, component.Step{Name: "services", Parallel: lanes})
 		}
-		if p.spec.Objects {
+		if p.Spec.Objects {
 			steps = append(steps, r.users.accountStep("S3 keys", r.gateway.syncGatewayKeys)...)
 		}
 		steps = append(steps, r.services.metricsStep())
-		steps = append(steps, a.bound.management.Steps(c, p.own.String())...)
+		steps = append(steps, a.bound.management.Steps(c, p.Own.String())...)
 	} else {
 		steps = append(steps, r.osdSteps(r.tolerate)...)
 	}
-	steps = append(steps, a.bound.storage.Steps(c, p.storage.String(), p.address.String(), p.clusterAddr.String())...)
-	stable := component.Stable(a.Machine, a.runner().units)
-	return slices.Concat(steps, r.lastSteps(), r.daemon.monitorGates(), []component.Step{stable})
+	steps = append(steps, a.bound.storage.Steps(c, p.Storage.String(), p.Address.String(), p.ClusterAddr.String())...)
+	stable := component.Stable(a.Machine, a.runner().Installed)
+	return slices.Concat(steps, r.lastSteps(), r.monitor.Gates(), []component.Step{stable})
 }
 
 // Report adds the last observed state of this host's monitor and of the data.
@@ -198,185 +199,77 @@ func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
 }
 
 // plan derives the plan of this host from its configuration.
-func (a *Agent) plan(c *spec.Config) (p plan, err error) {
-	p = plan{spec: c.Ceph.Defaults(), hostID: a.ID, node: a.Node, series: a.Series}
-	p.spec.Pools = poolsOf(c, a.Placement().Cloud)
-	if err := p.place(a.Placement(), a.ID); err != nil {
+func (a *Agent) plan(c *spec.Config) (p plan.Plan, err error) {
+	p = plan.Plan{Spec: c.Ceph.Defaults(), HostID: a.ID, Node: a.Node, Series: a.Series}
+	p.Spec.Pools = pool.ImagePools(c, a.Placement().Cloud)
+	if err := p.Place(a.Placement(), a.ID); err != nil {
 		return p, err
 	}
-	p.hasMonitor = p.keepsMonitor || a.watcher.hasDatabase()
-	p.locate(c, a.ID)
+	p.HasMonitor = p.KeepsMonitor || a.watcher.HasDatabase()
+	p.Locate(c, a.ID)
 	have := component.Addresses(c, a.Machine)
-	if err := p.bind(have); err != nil {
+	if err := p.Bind(have); err != nil {
 		return p, err
 	}
-	p.memory, err = a.Machine.Memory()
+	p.Memory, err = a.Machine.Memory()
 	return p, err
-}
-
-// place sets the roles of a host.
-func (p *plan) place(placement *api.Placement, host string) (err error) {
-	p.placement, p.monHost, p.roles = placement, placement.MonHost(), rolesOf(placement, host)
-	p.coordinates = placement.Coordinates(placement.Managers, host)
-	if in := cmp.Or(placement.Managers.On(host), placement.Monitors.On(host)); in != nil {
-		if p.own, err = netip.ParseAddr(in.Address); err != nil {
-			return fmt.Errorf("cannot run Ceph at %q: the URL of the controller must have an IP address", in.Address)
-		}
-	}
-	return nil
-}
-
-// bind chooses the addresses of the daemons among those of the host.
-func (p *plan) bind(have []netip.Addr) (err error) {
-	switch {
-	case len(have) == 0:
-		return component.ErrNoAddress
-	case p.spec.Network != "":
-		p.address, err = addressIn(have, p.spec.Network)
-	case p.storage.IsValid():
-		p.address = p.storage
-	case slices.Contains(have, p.own):
-		p.address = p.own
-	default:
-		p.address = have[0]
-	}
-	if !p.own.IsValid() {
-		p.own = p.address
-	}
-	if p.clusterAddr = p.address; err == nil && p.spec.Cluster != "" {
-		p.clusterAddr, err = addressIn(have, p.spec.Cluster)
-	}
-	return err
-}
-
-// monitorAddress returns the address of this host's monitor.
-func (p plan) monitorAddress() netip.Addr { return cmp.Or(p.monitor, p.storage, p.own) }
-
-// addressIn returns the first address in a network.
-func addressIn(have []netip.Addr, network string) (netip.Addr, error) {
-	prefix, err := netip.ParsePrefix(network)
-	if err != nil {
-		return netip.Addr{}, err
-	}
-	for _, a := range have {
-		if prefix.Contains(a) {
-			return a, nil
-		}
-	}
-	return netip.Addr{}, fmt.Errorf("this host has no address in %s", network)
-}
-
-func (r runner) path(name string) string { return filepath.Join("/", r.Root, name) }
-
-// await returns a step that waits for a state of the cluster.
-func (r *reconciler) await(name string, check func(*cluster) error) component.Step {
-	return component.Step{Name: name, Limit: 2 * time.Minute, Check: func(ctx context.Context) error {
-		c, err := r.cache.clusterStatus(ctx)
-		if err != nil {
-			return err
-		}
-		return check(c)
-	}}
-}
-
-// manualStep returns a step that only an operator can fix.
-func manualStep(name string, check func(context.Context) error) component.Step {
-	return component.Step{Name: name, Check: check, Apply: check, Permanent: true}
-}
-
-// start returns the step that starts a unit.
-func (r runner) start(u component.Unit, name string, limit time.Duration) component.Step {
-	step := component.Start(r.Machine, r.Root, u, "active", "reloading")
-	apply := step.Apply
-	step.Name, step.Limit = name, limit
-	step.Apply = func(ctx context.Context) error {
-		r.BeforeStart()
-		if r.runs(ctx, u) == nil {
-			return nil // an interrupted run had started it
-		}
-		return apply(ctx)
-	}
-	return step
-}
-
-func (r runner) runs(ctx context.Context, u component.Unit) error {
-	return component.Runs(ctx, r.Machine, r.Root, u, "active", "reloading")
-}
-
-// planned returns the files of the plan, with the keys that the site issued.
-func (r *reconciler) planned() ([]component.File, error) {
-	keys, err := r.issued.keys()
-	if err != nil {
-		return nil, err
-	}
-	return plannedFiles(r.plan, keys), nil
-}
-
-func (ds *osdDaemons) checkOSDs(ctx context.Context, c *cluster) error {
-	list, err := ds.inventory.disks()
-	if err != nil {
-		return err
-	}
-	for _, d := range list {
-		if d.action == serve && !d.Leave {
-			if err := cmp.Or(ds.checkService(ctx, d.record), checkOSD(c, d.record)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-// units lists the installed units in the order in which they are stopped.
-func (r runner) units() (list []string) {
-	for _, pattern := range []string{"ceph-radosgw@*", "ceph-mds@*", "ceph-osd@*", "ceph-osd-make@*", "ceph-mgr@*",
-		"ceph-mon@*"} {
-		found, err := filepath.Glob(filepath.Join("/", r.Root, unitDir, pattern+".service"))
-		if err != nil {
-			panic(err) // the patterns are well-formed
-		}
-		for _, path := range found {
-			list = append(list, filepath.Base(path))
-		}
-	}
-	return list
 }
 
 // isUninstalled returns nil if Ceph is not installed on the running machine.
 func (a *Agent) isUninstalled(context.Context) error {
-	if list := a.runner().units(); len(list) > 0 {
+	if list := a.runner().Installed(); len(list) > 0 {
 		return fmt.Errorf("not removed yet: %s", strings.Join(list, ", "))
 	}
-	if _, err := os.Stat(filepath.Join("/", a.Root, runDir)); err == nil {
-		return fmt.Errorf("not removed yet: /%s", runDir)
+	if _, err := os.Stat(filepath.Join("/", a.Root, units.RunDir)); err == nil {
+		return fmt.Errorf("not removed yet: /%s", units.RunDir)
 	}
 	return nil
-}
-
-func (r runner) removeUnit(ctx context.Context, unit string) error {
-	if err := r.Machine.StopUnit(ctx, unit); err != nil {
-		return err
-	}
-	return os.RemoveAll(filepath.Join("/", r.Root, unitDir, unit))
 }
 
 // uninstall stops Ceph and removes its configuration. It keeps disks, keys and state, in case the host runs Ceph
 // again.
 func (a *Agent) uninstall(ctx context.Context) error {
-	a.cache.invalidate()
-	for _, unit := range a.runner().units() {
-		if err := a.runner().removeUnit(ctx, unit); err != nil {
+	a.cache.Invalidate()
+	for _, unit := range a.runner().Installed() {
+		if err := a.runner().RemoveUnit(ctx, unit); err != nil {
 			return err
 		}
 	}
-	keyrings, err := filepath.Glob(filepath.Join("/", a.Root, confDir, "ceph.*"))
+	keyrings, err := filepath.Glob(filepath.Join("/", a.Root, units.ConfDir, "ceph.*"))
 	if err != nil {
 		return err
 	}
-	for _, path := range append(keyrings, filepath.Join("/", a.Root, runDir)) {
+	for _, path := range append(keyrings, filepath.Join("/", a.Root, units.RunDir)) {
 		if err := os.RemoveAll(path); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (a *Agent) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if a.Dial != nil {
+		return a.Dial(ctx, network, address)
+	}
+	return (&net.Dialer{}).DialContext(ctx, network, address)
+}
+
+// OSDs returns the UUIDs of the OSDs that this host has created or adopted, and of the cluster's former OSDs on the
+// disks of its configuration. c may be nil.
+func (a *Agent) OSDs(c *spec.Ceph) (uuids []string, err error) {
+	records, err := a.records.All()
+	for uuid, o := range records {
+		if o.Created {
+			uuids = append(uuids, uuid)
+		}
+	}
+	var keys map[string]string
+	_, _ = durable.ReadJSON(a.Keys.Read, keystore.KeysFile, &keys) // without them, no disk belongs to the cluster
+	for _, d := range cmp.Or(c, &spec.Ceph{}).On(a.Node) {
+		if l := disk.LabelOf(d.Path); l.UUID != "" && keys != nil && l.Meta["ceph_fsid"] == keys[cephx.SecretFSID] {
+			uuids = append(uuids, l.UUID)
+		}
+	}
+	slices.Sort(uuids)
+	return slices.Compact(uuids), err
 }

@@ -1,7 +1,6 @@
-package ceph
+package ceph_test
 
 import (
-	"encoding/base64"
 	"maps"
 	"slices"
 	"strings"
@@ -12,6 +11,10 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
 	"roost/appliance/component/access"
+	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/cephtest"
+	"roost/appliance/component/ceph/cephx"
+	"roost/appliance/component/ceph/plan"
 	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"
 )
@@ -19,14 +22,14 @@ import (
 // TestAuthority makes secrets once and gives each requester the keys of their own.
 func TestAuthority(t *testing.T) {
 	have, site := component.Secrets{}, &api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
-	a := Authority{Signer: componenttest.NewSigner(t)}
+	a := ceph.Authority{Signer: componenttest.NewSigner(t)}
 	for _, want := range []bool{true, false} {
 		if added, err := a.EnsureSecrets(have, site, time.Now()); added != want || err != nil {
 			t.Errorf("added %v, %v", added, err)
 		}
 	}
-	wants, not := withDisks(spec.CephDisk{Path: "/dev/a"}), &spec.Config{}
-	theirs := withDisks(spec.CephDisk{Path: "/dev/a", Host: "one"})
+	wants, not := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"}), &spec.Config{}
+	theirs := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a", Host: "one"})
 	objects := &spec.Config{
 		Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Files: true, Objects: true}}},
 	}
@@ -89,7 +92,7 @@ func TestAuthority(t *testing.T) {
 			component.Requester{Host: &api.Host{Name: "two", Personality: "worker"}, Config: objects}, "fsid",
 		},
 	} {
-		p := placedOn("id-one")()
+		p := cephtest.PlacedOn("id-one")()
 		p.Managers = append(p.Managers, api.Instance{Host: "id-two", Address: "10.77.0.3", State: api.Joined})
 		p.Monitors = append(p.Monitors, api.Instance{Host: "id-three", Address: "10.77.0.4", State: api.Joining},
 			api.Instance{Host: "id-two", Address: "10.77.0.3", State: api.Leaving})
@@ -101,10 +104,10 @@ func TestAuthority(t *testing.T) {
 			}
 			continue
 		}
-		names := sorted(out.Secrets)
-		if test.by.Host != nil && manages(test.by) { // no other requester gets these
+		names := slices.Sorted(maps.Keys(out.Secrets))
+		if test.by.Host != nil && p.Managers.Has(test.by.Host.ID) { // no other requester gets these
 			names = slices.DeleteFunc(names, func(name string) bool {
-				return name == accountKeys || strings.HasSuffix(name, retiredSuffix)
+				return name == cephx.AccountKeys || strings.HasSuffix(name, cephx.RetiredSuffix)
 			})
 		}
 		if got := strings.Join(names, " "); got != test.want ||
@@ -113,18 +116,18 @@ func TestAuthority(t *testing.T) {
 		}
 		if test.by.Host == nil {
 			got, err := access.NewCeph(out, "/x")
-			if err != nil || !strings.Contains(got.Files["ceph.conf"], string(have[secretFSID])) ||
+			if err != nil || !strings.Contains(got.Files["ceph.conf"], string(have[cephx.SecretFSID])) ||
 				!strings.Contains(got.Files["ceph."+got.User+".keyring"], "["+got.User+"]\n\tkey = AQAAAA") {
 				t.Fatalf("%s: got %+v, %v", name, got, err)
 			}
 			for _, line := range []string{"AWS_ENDPOINT_URL='https://10.77.0.2:7480'", "AWS_CA_BUNDLE='/x/ca.crt'",
-				"AWS_SECRET_ACCESS_KEY='" + string(out.Secrets[secretSecret]) + "'"} {
+				"AWS_SECRET_ACCESS_KEY='" + string(out.Secrets[cephx.SecretSecret]) + "'"} {
 				if strings.Contains(got.Files["s3.env"], line) != strings.Contains(test.want, "objects") {
 					t.Errorf("%s: got %s", name, got.Files["s3.env"])
 				}
 			}
 		}
-		isSeed := func(value []byte) bool { return slices.Equal(value, have[secretSeed]) }
+		isSeed := func(value []byte) bool { return slices.Equal(value, have[cephx.SecretSeed]) }
 		if slices.ContainsFunc(slices.Collect(maps.Values(out.Secrets)), isSeed) {
 			t.Errorf("%s gets the seed", name)
 		}
@@ -136,16 +139,16 @@ func TestAuthority(t *testing.T) {
 
 // TestDiskKeys gives each host a key of its own for its encrypted disks, and the same when it is installed anew.
 func TestDiskKeys(t *testing.T) {
-	have, site := component.Secrets{secretSeed: []byte("seed")},
+	have, site := component.Secrets{cephx.SecretSeed: []byte("seed")},
 		&api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
 	key := func(id, name string) string {
 		by := component.Requester{Site: site, Host: &api.Host{ID: id, Name: name, Personality: "worker"},
-			Config: withDisks(spec.CephDisk{Path: "/dev/a"}), Placement: placedOn("id-one")()}
-		out, err := Authority{}.Issue(have, by, &api.CredentialRequest{Schema: 1}, time.Now())
+			Config: cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"}), Placement: cephtest.PlacedOn("id-one")()}
+		out, err := ceph.Authority{}.Issue(have, by, &api.CredentialRequest{Schema: 1}, time.Now())
 		if err != nil {
 			t.Fatal(err)
 		}
-		return string(out.Secrets[diskKey])
+		return string(out.Secrets[cephx.DiskKey])
 	}
 	if one := key("1", "one"); one == key("2", "two") || one != key("3", "one") {
 		t.Errorf("got %x for one, %x for two, and %x for another one", one, key("2", "two"), key("3", "one"))
@@ -154,9 +157,9 @@ func TestDiskKeys(t *testing.T) {
 
 // TestCertificate gives the gateway's certificate to the controller of a site that has a gateway, and to nobody else.
 func TestCertificate(t *testing.T) {
-	have, site := component.Secrets{secretSeed: []byte("seed")},
+	have, site := component.Secrets{cephx.SecretSeed: []byte("seed")},
 		&api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
-	a := Authority{Signer: componenttest.NewSigner(t)}
+	a := ceph.Authority{Signer: componenttest.NewSigner(t)}
 	_, request, err := certificate.NewRequest()
 	if err != nil {
 		t.Fatal(err)
@@ -171,71 +174,41 @@ func TestCertificate(t *testing.T) {
 		request string
 		kind    api.Kind // empty: it gets one
 	}{
-		"controller":           {component.Requester{Host: one, Config: objects}, certGateway, request, ""},
+		"controller":           {component.Requester{Host: one, Config: objects}, "gateway", request, ""},
 		"under another name":   {component.Requester{Host: one, Config: objects}, "monitor", request, api.Denied},
-		"nonsense":             {component.Requester{Host: one, Config: objects}, certGateway, "x", api.Invalid},
-		"site without gateway": {component.Requester{Host: one, Config: blocks}, certGateway, request, api.Denied},
-		"worker":               {component.Requester{Host: two, Config: objects}, certGateway, request, api.Denied},
+		"nonsense":             {component.Requester{Host: one, Config: objects}, "gateway", "x", api.Invalid},
+		"site without gateway": {component.Requester{Host: one, Config: blocks}, "gateway", request, api.Denied},
+		"worker":               {component.Requester{Host: two, Config: objects}, "gateway", request, api.Denied},
 		"administrator": {
 			component.Requester{Role: "admin", Account: &api.Account{}, Config: objects},
-			certGateway, request, api.Denied,
+			"gateway", request, api.Denied,
 		},
 	} {
-		test.by.Site, test.by.Placement = site, placedOn("id-one")()
+		test.by.Site, test.by.Placement = site, cephtest.PlacedOn("id-one")()
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1,
 			Requests: map[string]string{test.name: test.request}}, time.Now())
 		if test.kind != "" && !test.kind.In(err) || test.kind == "" && (err != nil ||
-			!strings.Contains(out.Certificates[certGateway], "BEGIN CERTIFICATE")) {
+			!strings.Contains(out.Certificates["gateway"], "BEGIN CERTIFICATE")) {
 			t.Errorf("%s: got %+v, %v", name, out, err)
 		}
 	}
 }
 
-// TestKey is of the form that Ceph reads.
-func TestKey(t *testing.T) {
-	a, b := keyOf([]byte("seed"), "client.a"), keyOf([]byte("seed"), "client.b")
-	raw, err := base64.StdEncoding.DecodeString(a)
-	if err != nil || len(raw) != 28 || raw[0] != 1 || raw[10] != 16 || a == b ||
-		a != keyOf([]byte("seed"), "client.a") {
-		t.Errorf("got %x and %s, %v", raw, b, err)
-	}
-}
-
-// TestPools has a pool for each use that other components make of Ceph, whatever pools the site names.
-func TestPools(t *testing.T) {
-	kubernetes, openstack := &spec.Kubernetes{}, &spec.OpenStack{}
-	for _, test := range []struct {
-		named []string
-		more  spec.Components
-		want  string
-	}{
-		{nil, spec.Components{}, "volumes"},
-		{nil, spec.Components{Kubernetes: kubernetes}, "volumes kubernetes"},
-		{[]string{"vms"}, spec.Components{Kubernetes: kubernetes}, "vms kubernetes"},
-		{[]string{"vms", "kubernetes"}, spec.Components{Kubernetes: kubernetes}, "vms kubernetes"},
-		{nil, spec.Components{OpenStack: openstack}, "volumes cinder glance"},
-		{[]string{"glance"}, spec.Components{Kubernetes: kubernetes, OpenStack: openstack}, "glance kubernetes cinder"},
-	} {
-		test.more.Ceph = &spec.Ceph{Pools: test.named}
-		if got := strings.Join(poolsOf(&spec.Config{
-			Shared: spec.Shared{Components: test.more},
-		}, nil), " "); got != test.want {
-			t.Errorf("pools %s, want %s", got, test.want)
+// TestMonitorKey changes with each rebuild.
+func TestMonitorKey(t *testing.T) {
+	p, seen := cephtest.MonitorsOn("one"), map[string]bool{}
+	for p.Generation = 0; p.Generation < 3; p.Generation++ {
+		by := component.Requester{Host: &api.Host{ID: "id-one", Name: "one"}, Config: cephtest.ThreeDisks(),
+			Placement: p}
+		out, err := ceph.Authority{}.Issue(component.Secrets{cephx.SecretSeed: []byte("seed")}, by,
+			&api.CredentialRequest{}, time.Now())
+		if err != nil {
+			t.Fatal(err)
 		}
-	}
-}
-
-// TestRights lets each user of pools into its own alone, and cinder also into that of images.
-func TestRights(t *testing.T) {
-	pools := []string{poolKubernetes, poolCinder, poolGlance, "volumes"}
-	for user, want := range map[string]string{
-		userKubernetes: "profile rbd pool=kubernetes, allow rw pool=cephfs.data namespace=fsvolumens_*",
-		userGlance:     "profile rbd pool=glance",
-		userCinder:     "profile rbd pool=cinder, profile rbd pool=glance",
-	} {
-		if got := capsOf(user, pools); !strings.HasPrefix(got[1][1], "profile rbd") ||
-			got[2] != [2]string{"osd", want} {
-			t.Errorf("%s may %q, want %s", user, got, want)
+		key := string(out.Secrets[plan.RolesOf(p, "id-one").MonitorKey])
+		if key == "" || seen[key] {
+			t.Errorf("generation %d has key %q", p.Generation, key)
 		}
+		seen[key] = true
 	}
 }

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/pool"
 	"roost/images/sleep"
 )
 
@@ -20,23 +22,10 @@ import (
 // logged without executing it (PrimaryLogPG::do_op). No metadata server may therefore take over until the epoch is
 // above all that the OSDs have logged.
 
-// recoveryKey is set in the application metadata of the metadata pool until then.
-const recoveryKey = "recovering" // frozen: stored in the cluster
-
-// beginRecovery adds the existing file system to a rebuilt monitor, closed to metadata servers. Without --recover they
-// would initialize it again (Ceph's documentation, "Recovering the file system after catastrophic Monitor store loss").
-func (rb *rebuilder) beginRecovery(ctx context.Context) error {
-	err := rb.client.Do(ctx, SetApplicationKey(poolMetadata, fileSystem, recoveryKey, "yes"))
-	if err == nil {
-		err = rb.client.Do(ctx, RecoverFileSystem(fileSystem, poolMetadata, poolFiles))
-	}
-	return err
-}
-
 func (mds *fileSystemDaemon) isRecovered(ctx context.Context) error {
-	c, err := mds.cache.clusterStatus(ctx)
-	if err == nil && slices.ContainsFunc(c.Pools, func(p pool) bool {
-		return p.Name == poolMetadata && p.Applications[fileSystem][recoveryKey] != nil
+	c, err := mds.cache.Status(ctx)
+	if err == nil && slices.ContainsFunc(c.Pools, func(p client.Pool) bool {
+		return p.Name == pool.Metadata && p.Applications[pool.FileSystem][pool.RecoveryKey] != nil
 	}) {
 		return errors.New("the file system is closed until its placement groups are active and their logs are read")
 	}
@@ -45,10 +34,10 @@ func (mds *fileSystemDaemon) isRecovered(ctx context.Context) error {
 
 // completeRecovery raises the epoch, and opens the file system to metadata servers.
 func (mds *fileSystemDaemon) completeRecovery(ctx context.Context) error {
-	defer mds.cache.invalidate()
-	c, err := mds.cache.recentStatus(ctx, 0)
-	for err == nil && (len(c.Placement.Groups) == 0 || c.reachable() != nil) && sleep.For(ctx, 5*time.Second) {
-		c, err = mds.cache.recentStatus(ctx, 0)
+	defer mds.cache.Invalidate()
+	c, err := mds.cache.Recent(ctx, 0)
+	for err == nil && (len(c.Placement.Groups) == 0 || c.Reachable() != nil) && sleep.For(ctx, 5*time.Second) {
+		c, err = mds.cache.Recent(ctx, 0)
 	}
 	if err := errors.Join(err, ctx.Err()); err != nil || mds.isRecovered(ctx) == nil {
 		return err
@@ -58,32 +47,32 @@ func (mds *fileSystemDaemon) completeRecovery(ctx context.Context) error {
 		return err
 	}
 	for epoch := c.Files.Epoch; epoch < logged; epoch = c.Files.Epoch {
-		if err := mds.client.RaiseFileSystemEpoch(ctx, fileSystem, min(logged-epoch, 200)); err != nil {
+		if err := mds.client.RaiseFileSystemEpoch(ctx, pool.FileSystem, min(logged-epoch, 200)); err != nil {
 			return err
 		}
-		if c, err = mds.cache.recentStatus(ctx, 0); err != nil {
+		if c, err = mds.cache.Recent(ctx, 0); err != nil {
 			return err
 		}
 		if c.Files.Epoch == epoch {
 			return fmt.Errorf("cannot raise the epoch of the file system from %d to %d", epoch, logged)
 		}
 	}
-	if err := mds.client.Do(ctx, OpenFileSystem(fileSystem)); err != nil {
+	if err := mds.client.Do(ctx, client.OpenFileSystem(pool.FileSystem)); err != nil {
 		return err
 	}
-	return mds.client.Do(ctx, RemoveApplicationKey(poolMetadata, fileSystem, recoveryKey))
+	return mds.client.Do(ctx, client.RemoveApplicationKey(pool.Metadata, pool.FileSystem, pool.RecoveryKey))
 }
 
 // requestID matches the ID of a metadata server's request, mds.RANK.EPOCH:NUMBER, in the log of a placement group.
 var requestID = regexp.MustCompile(`"reqid":\s*"mds\.\d+\.(\d+):`)
 
 // loggedEpoch returns the highest epoch of a metadata server in the logs of the file system's placement groups.
-func (mds *fileSystemDaemon) loggedEpoch(ctx context.Context, c *cluster) (highest int, err error) {
+func (mds *fileSystemDaemon) loggedEpoch(ctx context.Context, c *client.Status) (highest int, err error) {
 	var mu sync.Mutex // guards highest
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(4)
 	for _, p := range c.Pools {
-		for n := 0; n < p.Groups && p.Applications[fileSystem] != nil; n++ {
+		for n := 0; n < p.Groups && p.Applications[pool.FileSystem] != nil; n++ {
 			group.Go(func() error {
 				ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 				defer cancel()

@@ -4,6 +4,8 @@ import (
 	"context"
 
 	"roost/appliance/api"
+	"roost/appliance/component"
+	"roost/appliance/component/ceph/plan"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -18,13 +20,13 @@ func (a *Agent) Repair(ctx context.Context, c *spec.Config, r *api.CephRepair) e
 
 // ImportUser imports the user of a daemon, as before its start.
 func (a *Agent) ImportUser(ctx context.Context, p *api.Placement, user string) error {
-	return a.reconciler(plan{placement: p}).users.importUser(ctx, user)
+	return a.reconciler(plan.Plan{Placement: p}).users.importUser(ctx, user)
 }
 
 // Opened returns the latest series that may have opened the data.
 func (a *Agent) Opened() images.Version { return a.version().opened() }
 
-// RevokeUsers removes the users of forgotten hosts.
-func RevokeUsers(ctx context.Context, t *term) error {
-	return (&hostRemover{term: t, revoked: map[string]bool{}}).revokeUsers(ctx)
-}
+// PlannedFiles returns the configuration and the units of a plan.
+func PlannedFiles(p plan.Plan, keys map[string]string) []component.File { return plannedFiles(p, keys) }
+
+const KeptCrashDumps = keptCrashDumps

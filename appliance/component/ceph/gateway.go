@@ -19,15 +19,21 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/api/certificate"
 	"roost/appliance/component"
+	"roost/appliance/component/ceph/cephx"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/keystore"
+	"roost/appliance/component/ceph/plan"
+	"roost/appliance/component/ceph/pool"
+	"roost/appliance/component/ceph/units"
 )
 
 // gatewayDaemon runs the object gateway of this host.
 type gatewayDaemon struct {
-	plan
-	Machine  Machine
-	client   *cephClient
-	cache    *statusCache
-	issued   *issuedKeys
+	plan.Plan
+	Machine  units.Machine
+	client   *client.Client
+	cache    *client.Cache
+	issued   *keystore.Keys
 	services *services
 	dial     dialer
 	Now      func() time.Time
@@ -50,29 +56,13 @@ const (
 // certGateway is the name of the gateway's certificate.
 const certGateway = "gateway"
 
-// poolZones is the pool with the configuration of the gateways.
-const poolZones = ".rgw.root"
-
-// poolGatewayUsers is the pool with the users of the gateways.
-const poolGatewayUsers = "default.rgw.meta"
-
-// objectPools returns the pools of the gateway's only zone. The gateway would create them itself, but with as many
-// placement groups as large pools.
-func objectPools() (list []poolSpec) {
-	for _, name := range []string{poolZones, "default.rgw.log", "default.rgw.control", poolGatewayUsers,
-		"default.rgw.buckets.index", "default.rgw.buckets.non-ec"} {
-		list = append(list, poolSpec{name, "rgw", 8})
-	}
-	return append(list, poolSpec{"default.rgw.buckets.data", "rgw", 16})
-}
-
 // gatewaySteps returns the steps that start the gateway.
 func (gw *gatewayDaemon) gatewaySteps() []component.Step {
 	steps := []component.Step{{Name: "certificate", Check: gw.hasCertificate, Apply: gw.requestCertificate}}
-	u := gatewayUnitOf(gw.plan)
+	u := gatewayUnitOf(gw.Plan)
 	steps = append(append(steps, gw.sanSteps...),
 		component.Step{Name: "gateway zone", Check: gw.mayStartGateway, Limit: 5 * time.Minute},
-		gw.services.startAs(u, "gateway", time.Minute, gateway(gw.node)),
+		gw.services.startAs(u, "gateway", time.Minute, cephx.GatewayUser(gw.Node)),
 		gw.services.once(u, component.Step{
 			Name:  "gateway API",
 			Check: func(ctx context.Context) error { _, err := gw.probeGateway(ctx, false); return err },
@@ -80,7 +70,7 @@ func (gw *gatewayDaemon) gatewaySteps() []component.Step {
 		}),
 		gw.services.once(u, component.Step{Name: "gateway user", Check: gw.hasGatewayUser,
 			Apply: gw.createGatewayUser}))
-	if gw.coordinates {
+	if gw.Coordinates {
 		steps = append(steps, gw.services.once(u,
 			component.Step{Name: "other gateways", Check: gw.hasZone, Apply: gw.recordZone}))
 	}
@@ -90,7 +80,7 @@ func (gw *gatewayDaemon) gatewaySteps() []component.Step {
 // mayStartGateway returns nil unless the coordinator's gateway has yet to create the zone. Gateways that start
 // together could each create their own.
 func (gw *gatewayDaemon) mayStartGateway(ctx context.Context) error {
-	if state, err := gw.Machine.UnitState(ctx, gatewayUnitOf(gw.plan).Name); gw.coordinates || err != nil ||
+	if state, err := gw.Machine.UnitState(ctx, gatewayUnitOf(gw.Plan).Name); gw.Coordinates || err != nil ||
 		state == "active" {
 		return err
 	}
@@ -99,12 +89,12 @@ func (gw *gatewayDaemon) mayStartGateway(ctx context.Context) error {
 
 // hasZone checks the application metadata of the gateway's root pool, which records that the zone exists.
 func (gw *gatewayDaemon) hasZone(ctx context.Context) error {
-	c, err := gw.cache.clusterStatus(ctx)
+	c, err := gw.cache.Status(ctx)
 	if err != nil {
 		return err
 	}
 	for _, p := range c.Pools {
-		if p.Name == poolZones && p.Applications["rgw"]["zone"] != nil {
+		if p.Name == pool.Zones && p.Applications["rgw"]["zone"] != nil {
 			return nil
 		}
 	}
@@ -112,22 +102,23 @@ func (gw *gatewayDaemon) hasZone(ctx context.Context) error {
 }
 
 func (gw *gatewayDaemon) recordZone(ctx context.Context) error {
-	gw.cache.invalidate()
-	return gw.client.Do(ctx, SetApplicationKey(poolZones, "rgw", "zone", "default"))
+	gw.cache.Invalidate()
+	return gw.client.Do(ctx, client.SetApplicationKey(pool.Zones, "rgw", "zone", "default"))
 }
 
 // gatewayUnitOf returns the gateway's service. Multisite sync is off, because there is only one zone. A quarter of
 // the default number of threads suits a host that it shares.
-func gatewayUnitOf(p plan) component.Unit {
+func gatewayUnitOf(p plan.Plan) component.Unit {
 	return component.Unit{
-		Reads: []string{settingsFile},
-		Name:  "ceph-radosgw@" + p.node + ".service", Description: "Ceph object gateway " + p.node,
-		Head: afterMonitor(p.node),
-		Credentials: [][2]string{{"keyring", runDir + "/gateway.keyring"}, {"certificate", keyDir + "/" + gatewayCert},
-			{"key", keyDir + "/" + gatewayKey}},
-		Lines: append(daemonLines(), "PrivateDevices=yes",
+		Reads: []string{units.SettingsFile},
+		Name:  "ceph-radosgw@" + p.Node + ".service", Description: "Ceph object gateway " + p.Node,
+		Head: units.AfterMonitor(p.Node),
+		Credentials: [][2]string{{"keyring", units.RunDir + "/gateway.keyring"},
+			{"certificate", units.KeyDir + "/" + gatewayCert},
+			{"key", units.KeyDir + "/" + gatewayKey}},
+		Lines: append(units.DaemonLines(), "PrivateDevices=yes",
 			"TimeoutStopSec=15", // it does not stop while its pools are unavailable
-			"ExecStart=/usr/bin/radosgw --foreground --name "+gateway(p.node)+
+			"ExecStart=/usr/bin/radosgw --foreground --name "+cephx.GatewayUser(p.Node)+
 				" --keyring %d/keyring --rgw-enable-apis=s3 --rgw-run-sync-thread=false --rgw-thread-pool-size=128"+
 				` "--rgw-frontends=beast ssl_endpoint=`+gatewayEndpoint(p)+
 				` ssl_certificate=%d/certificate ssl_private_key=%d/key"`),
@@ -135,13 +126,13 @@ func gatewayUnitOf(p plan) component.Unit {
 }
 
 // gatewayEndpoint returns the gateway's ADDRESS:PORT.
-func gatewayEndpoint(p plan) string {
-	return net.JoinHostPort(p.own.String(), strconv.Itoa(gatewayPort))
+func gatewayEndpoint(p plan.Plan) string {
+	return net.JoinHostPort(p.Own.String(), strconv.Itoa(gatewayPort))
 }
 
 func (gw *gatewayDaemon) hasCertificate(context.Context) error {
-	if err := certificate.Usable(gw.issued.read(gatewayCert), gw.issued.read(gatewayKey), gw.issued.read(siteRoot),
-		gw.own.String(),
+	if err := certificate.Usable(gw.issued.Read(gatewayCert), gw.issued.Read(gatewayKey), gw.issued.Read(siteRoot),
+		gw.Own.String(),
 		gw.Now()); err != nil {
 		return fmt.Errorf("certificate of the object gateway: %w", err)
 	}
@@ -180,7 +171,7 @@ func (gw *gatewayDaemon) createGatewayUser(ctx context.Context) error {
 	if err := gw.syncGatewayKeys(ctx); !errors.Is(err, errGatewayUser) { // it exists, with other keys
 		return err
 	}
-	keys, err := gw.issued.keys()
+	keys, err := gw.issued.All()
 	if err != nil {
 		return err
 	}
@@ -206,19 +197,19 @@ func (gw *gatewayDaemon) putGatewayUser(ctx context.Context, data any) error {
 func (gw *gatewayDaemon) probeGateway(ctx context.Context, signed bool) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+gatewayEndpoint(gw.plan)+"/", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+gatewayEndpoint(gw.Plan)+"/", nil)
 	if err != nil {
 		return 0, fmt.Errorf("cannot query the object gateway: %w", err)
 	}
 	if signed {
-		keys, err := gw.issued.keys()
+		keys, err := gw.issued.All()
 		if err != nil {
 			return 0, err
 		}
-		sign(request, keys[secretAccess], keys[secretSecret], gw.Now())
+		sign(request, keys[cephx.SecretAccess], keys[cephx.SecretSecret], gw.Now())
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(gw.issued.read(siteRoot))
+	roots.AppendCertsFromPEM(gw.issued.Read(siteRoot))
 	transport := &http.Transport{TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: roots},
 		DialContext: gw.dial}
 	defer transport.CloseIdleConnections()
@@ -259,4 +250,12 @@ func sign(r *http.Request, access, secret string, now time.Time) {
 	r.Header.Set("X-Amz-Content-Sha256", empty)
 	r.Header.Set("Authorization", "AWS4-HMAC-SHA256 Credential="+access+"/"+scope+", SignedHeaders="+headers+
 		", Signature="+signature)
+}
+
+// GatewayURLs returns the URLs of the hosts that have an S3 gateway if the site has any.
+func GatewayURLs(p *api.Placement) (urls []string) {
+	for _, address := range p.Managers.Addresses() {
+		urls = append(urls, "https://"+net.JoinHostPort(address, strconv.Itoa(gatewayPort)))
+	}
+	return urls
 }

@@ -1,111 +1,22 @@
-package ceph
+package ceph_test
 
 import (
-	"encoding/json"
-	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/ceph/cephtest"
 	"roost/appliance/component/componenttest"
 	"roost/appliance/spec"
 )
 
-// TestHealth judges what ceph status says of a cluster's health.
-func TestHealth(t *testing.T) {
-	warn := func(code, message string) string {
-		return fmt.Sprintf(`%q: {"severity": "HEALTH_WARN", "summary": {"message": %q, "count": 1}, "muted": false}`, code, message)
-	}
-	fail := func(code, message string) string {
-		return strings.Replace(warn(code, message), "HEALTH_WARN", "HEALTH_ERR", 1)
-	}
-	const clean = "active+clean"
-	const degraded = "Degraded data redundancy: 24/72 objects degraded (33.333%), 17 pgs degraded"
-	for name, test := range map[string]struct {
-		groups string
-		checks []string
-		want   string
-	}{
-		"all is well": {clean, nil, ""},
-		"one host, one disk, one copy": {clean, []string{
-			warn("POOL_NO_REDUNDANCY", "3 pool(s) have no replicas configured"),
-			warn("TOO_FEW_OSDS", "OSD count 1 < osd_pool_default_size 3"),
-			warn("MDS_INSUFFICIENT_STANDBY", "insufficient standby MDS daemons available"),
-		}, ""},
-		"a disk is away": {
-			"active+undersized+degraded", []string{warn("OSD_DOWN", "1 osds down"), warn("PG_DEGRADED", degraded)},
-			"major ceph-copies-missing ceph: " + degraded,
-		},
-		"too many are away": {
-			"undersized+peered", []string{warn("PG_AVAILABILITY", "Reduced data availability: 33 pgs inactive")},
-			"critical ceph-stopped ceph: Reduced data availability: 33 pgs inactive",
-		},
-		"it has just begun": {"down", nil, "critical ceph-stopped ceph: 33 placement groups of Ceph are down"},
-		"nearly full": {
-			clean, []string{warn("OSD_NEARFULL", "1 nearfull osd(s)"), warn("POOL_NEAR_FULL", "2 pool(s) nearfull")},
-			"major ceph-full ceph: 1 nearfull osd(s); 2 pool(s) nearfull; 86 % of all space is used",
-		},
-		"full": {
-			clean, []string{fail("OSD_FULL", "1 full osd(s)")},
-			"critical ceph-full ceph: 1 full osd(s); 86 % of all space is used",
-		},
-		"damaged": {
-			"active+clean+inconsistent",
-			[]string{
-				fail("OSD_SCRUB_ERRORS", "1 scrub errors"),
-				fail("PG_DAMAGED", "Possible data damage: 1 pg inconsistent"),
-			},
-			"major ceph-damaged ceph: 1 scrub errors; Possible data damage: 1 pg inconsistent",
-		},
-		"lost": {
-			clean, []string{warn("OBJECT_UNFOUND", "1/72 objects unfound (1.389%)")},
-			"critical ceph-damaged ceph: 1/72 objects unfound (1.389%)",
-		},
-		"slow": {
-			clean, []string{warn("SLOW_OPS", "3 slow ops, oldest one blocked for 35 sec, osd.2 has slow ops")},
-			"minor ceph-slow ceph: 3 slow ops, oldest one blocked for 35 sec, osd.2 has slow ops",
-		},
-		"no files": {
-			clean,
-			[]string{fail("MDS_ALL_DOWN", "1 filesystem is offline"), warn("FS_DEGRADED", "1 filesystem is degraded")},
-			"critical ceph-files-down ceph: 1 filesystem is degraded; 1 filesystem is offline",
-		},
-		"paused": {
-			clean, []string{warn("OSDMAP_FLAGS", "pauserd,pausewr flag(s) set")},
-			"critical ceph-stopped ceph: pauserd,pausewr flag(s) set",
-		},
-		"kept": {
-			clean, []string{warn("OSDMAP_FLAGS", "noout flag(s) set")}, "minor ceph-other ceph: noout flag(s) set",
-		},
-		"new error": {clean, []string{fail("SOMETHING_NEW", "all is lost")}, "critical ceph-other ceph: all is lost"},
-		"muted":     {clean, []string{strings.Replace(warn("RECENT_CRASH", "1 crashed"), "false", "true", 1)}, ""},
-		"overdue":   {clean, []string{warn("PG_NOT_SCRUBBED", "12 pgs not scrubbed in time")}, ""},
-	} {
-		c, f := &cluster{}, &component.Faults{}
-		text := fmt.Sprintf(`{"health": {"status": "HEALTH_WARN", "checks": {%s}, "mutes": []},
-			"pgmap": {"pgs_by_state": [{"state_name": %q, "count": 33}], "bytes_used": 86, "bytes_avail": 14, "bytes_total": 100}}`,
-			strings.Join(test.checks, ","), test.groups)
-		if err := json.Unmarshal([]byte(text), c); err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		addHealthChecks(c, f, true)
-		if got := strings.TrimSuffix(componenttest.Lines(t, f.Conditions()), "\n"); got != test.want {
-			t.Errorf("%s: got %q, want %q", name, got, test.want)
-		}
-		f = &component.Faults{}
-		if addHealthChecks(c, f, false); name == "no files" && len(f.Conditions()) > 0 {
-			t.Errorf("a site without the file system misses it: %v", f.Conditions())
-		}
-	}
-}
-
 // TestChecks takes a disk, the gateway and the monitor away from a cluster that works.
 func TestChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t)
-		h, config := w.host(), all()
+		w := cephtest.NewWorld(t)
+		h, config := w.NewAgent(), cephtest.AllServices()
 		run := func(config *spec.Config) (text string) {
 			time.Sleep(time.Minute) // what the cluster said before is old
 			for _, check := range h.Checks() {
@@ -117,7 +28,7 @@ func TestChecks(t *testing.T) {
 			}
 			return text
 		}
-		if err := w.ensure(h, config); err != nil {
+		if err := w.Ensure(h, config); err != nil {
 			t.Fatal(err)
 		}
 		if got := run(config); got != "" {
@@ -125,21 +36,21 @@ func TestChecks(t *testing.T) {
 		}
 		diskName := func(path string) string { return "S6XNNS0T" + path[len(path)-1:] }
 		h.DiskName = diskName
-		w.units["ceph-osd@0.service"] = "activating"
-		notes, err := w.records().all()
+		w.Units["ceph-osd@0.service"] = "activating"
+		notes, err := w.Records().All()
 		if err != nil {
 			t.Fatal(err)
 		}
-		path := notes[w.osds[0].UUID].Path
+		path := notes[w.OSDs[0].UUID].Path
 		down := "major ceph-disk-down host/1/disk/" + h.DiskName(path) + ": one: "
 		if got := run(config); !strings.HasPrefix(got, down+"osd.0 of disk "+path+" keeps failing") {
 			t.Errorf("without disk %s there is %s", path, got)
 		}
-		o := notes[w.osds[0].UUID]
+		o := notes[w.OSDs[0].UUID]
 		o.Encrypted = true
-		h = w.host() // a new daemon has no key
+		h = w.NewAgent() // a new daemon has no key
 		h.DiskName = diskName
-		if err := w.records().saveRecord(&o); err != nil {
+		if err := w.Records().Save(&o); err != nil {
 			t.Fatal(err)
 		}
 		locked := "critical disk-locked host/1/disk/" + h.DiskName(path) +
@@ -154,23 +65,23 @@ func TestChecks(t *testing.T) {
 			t.Error("the site has given the key, and the disk counts as locked")
 		}
 		o.Encrypted = false
-		if err := w.records().saveRecord(&o); err != nil {
+		if err := w.Records().Save(&o); err != nil {
 			t.Fatal(err)
 		}
-		w.units["ceph-osd@0.service"], w.osds[0].Up = "active", 0
+		w.Units["ceph-osd@0.service"], w.OSDs[0].Up = "active", 0
 		if got := run(config); got != down+"OSD 0 of disk "+path+" is not up\n" {
 			t.Errorf("with a disk that hangs there is %s", got)
 		}
-		w.osds[0].Up = 1
-		delete(w.units, gatewayUnit)
+		w.OSDs[0].Up = 1
+		delete(w.Units, cephtest.GatewayUnit)
 		if got := run(config); !strings.HasPrefix(got, "major ceph-objects-down ceph: ") {
 			t.Errorf("without the gateway there is %s", got)
 		}
-		if got := run(three()); got != "" {
+		if got := run(cephtest.ThreeDisks()); got != "" {
 			t.Errorf("a site without it misses the gateway: %s", got)
 		}
-		delete(w.units, "ceph-mon@one.service")
-		if got := run(three()); !strings.HasPrefix(got, "critical ceph-silent ceph: ") {
+		delete(w.Units, "ceph-mon@one.service")
+		if got := run(cephtest.ThreeDisks()); !strings.HasPrefix(got, "critical ceph-silent ceph: ") {
 			t.Errorf("without the monitor there is %s", got)
 		}
 	})

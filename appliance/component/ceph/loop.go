@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/coordinator"
+	"roost/appliance/component/ceph/units"
 	"roost/appliance/spec"
 )
 
@@ -21,8 +24,8 @@ const (
 // is separate from the steps, so that a fault of the coordinator's own disks does not delay it, and so that a host is
 // ready while data moves.
 type dataLoop struct {
-	coordinator *coordinator
-	cache       *statusCache
+	coordinator *coordinator.Coordinator
+	cache       *client.Cache
 	installed   func(*spec.Config) *reconciler // see [Agent.installed]
 	Now         func() time.Time
 	Log         *slog.Logger // may be nil
@@ -71,7 +74,7 @@ func (l *dataLoop) run(ctx context.Context) {
 			case <-within.Done():
 			}
 		})
-		wait := min(max(l.Now().Sub(since)/16, busyMin), ttlMax)
+		wait := min(max(l.Now().Sub(since)/16, busyMin), client.MaxTTL)
 		busy, err := l.pass(within, config, wait)
 		if err != nil && within.Err() == nil && err.Error() != logged && l.Log != nil {
 			logged = err.Error()
@@ -97,57 +100,17 @@ func (a *Agent) installed(config *spec.Config) *reconciler {
 		return nil
 	}
 	p, err := a.plan(config)
-	if _, missing := os.Stat(a.runner().path(settingsFile)); err != nil || missing != nil {
+	if _, missing := os.Stat(a.runner().Path(units.SettingsFile)); err != nil || missing != nil {
 		return nil
 	}
 	return a.reconciler(p)
-}
-
-func (hr *hostRemover) passDepartures(ctx context.Context) error {
-	var last departures
-	hr.observed.update(func() { last = hr.observed.departures })
-	if last.done && last.placement == hr.placement &&
-		len(unlisted(hr.plan, hr.cache.cachedStatus()))+len(unlifted(hr.plan, hr.cache.cachedStatus())) == 0 {
-		return nil
-	}
-	out, err := hr.depart(ctx, func(out departures) {
-		hr.observed.update(func() { hr.observed.departures.blocklisted = out.blocklisted })
-	})
-	if err != nil && len(out.operations) == 0 && last.placement == out.placement {
-		out.operations = last.operations
-	}
-	hr.observed.update(func() { hr.observed.departures = out })
-	return err
-}
-
-func (rep *replicator) passReplication(ctx context.Context) error {
-	op, err := rep.replicate(ctx)
-	c := rep.cache.cachedStatus()
-	if c == nil && err == nil {
-		c, err = rep.cache.clusterStatus(ctx)
-	}
-	if c == nil {
-		rep.observed.update(func() { rep.observed.summary.Clean = false }) // the rest is the last known state
-		return err
-	}
-	trusted := rep.cache.unchangedFor(c, reportDelay)
-	rep.observed.update(func() {
-		rep.observed.summary = summarize(rep.plan, c, rep.observed.summary, trusted)
-		// The last pool is still moving, or the states do not show it yet.
-		if op == nil && rep.observed.replicating != nil && (!trusted || c.moving() || err != nil) {
-			op = &api.Operation{Kind: "replicate", Subject: name, Step: "verifying the replicas",
-				Progress: c.progress()}
-		}
-		rep.observed.replicating = op
-	})
-	return err
 }
 
 // pass takes the next steps, and reports whether an operation is in progress. While one is, the cluster's status is at
 // most maxAge old.
 func (l *dataLoop) pass(ctx context.Context, config *spec.Config, maxAge time.Duration) (busy bool, err error) {
 	r := l.installed(config)
-	if r == nil || !r.coordinates {
+	if r == nil || !r.Coordinates {
 		l.coordinator.Reset()
 	}
 	if r == nil {
@@ -155,18 +118,18 @@ func (l *dataLoop) pass(ctx context.Context, config *spec.Config, maxAge time.Du
 		return false, nil
 	}
 	if l.busy() {
-		l.cache.expire(maxAge)
+		l.cache.Expire(maxAge)
 	}
 	var parts []func(context.Context) error
-	if r.coordinates {
+	if r.Coordinates {
 		parts = l.coordinator.Parts(r.term)
 	}
 	retire := func(ctx context.Context) error {
-		operations, err := r.remover.retireDisks(ctx)
+		operations, err := r.remover.RetireDisks(ctx)
 		l.setRetirements(operations)
 		return err
 	}
-	err = runParts(ctx, append(parts, retire, r.daemon.dropLostMessages)...)
+	err = runParts(ctx, append(parts, retire, r.monitor.DropLostMessages)...)
 	return l.busy(), err
 }
 

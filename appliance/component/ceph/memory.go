@@ -6,6 +6,9 @@ import (
 	"strconv"
 
 	"roost/appliance/api"
+	"roost/appliance/component/ceph/cephx"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/plan"
 	"roost/appliance/spec"
 )
 
@@ -54,8 +57,8 @@ func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 	return b
 }
 
-func plannedBudget(p plan) budget {
-	return budgetOf(p.spec, p.placement.AutoOSDMemory, p.node, p.memory)
+func plannedBudget(p plan.Plan) budget {
+	return budgetOf(p.Spec, p.Placement.AutoOSDMemory, p.Node, p.Memory)
 }
 
 // Memory returns the bytes of a host's memory that are reserved for Ceph, and so not offered to pods and VMs. control
@@ -100,14 +103,14 @@ func (rp *repairer) resizeCaches(ctx context.Context, accepted cacheSizes) error
 			accepted[daemon] = size
 		}
 	}
-	records, err := rp.records.all()
+	records, err := rp.records.All()
 	for _, o := range records {
 		if o.Created {
-			set(osdName(o.ID), "osd_memory_target", plannedBudget(rp.plan).osdTarget)
+			set(client.OSDName(o.ID), "osd_memory_target", plannedBudget(rp.Plan).osdTarget)
 		}
 	}
-	if rp.manages && rp.spec.Files {
-		set(metadata(rp.node), "mds_cache_memory_limit", plannedBudget(rp.plan).mdsCache)
+	if rp.Manages && rp.Spec.Files {
+		set(cephx.MetadataUser(rp.Node), "mds_cache_memory_limit", plannedBudget(rp.Plan).mdsCache)
 	}
 	return err
 }

@@ -1,8 +1,6 @@
 package ceph
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 
 	"roost/appliance/api"
@@ -22,24 +20,12 @@ func TestMemoryByHost(t *testing.T) {
 		{32, 2, true, "", 4096, 12390}, {32, 3, true, "", 2560, 11776}, {64, 4, false, "auto", 4096, 22220},
 		{128, 24, true, "", 2048, 61542}, {64, 1, false, "10GiB", 10240, 14848},
 	} {
-		c, total := withDisks(make([]spec.CephDisk, test.osds)...), test.installed*gib/100*97
-		c.Ceph.Files, c.Ceph.OSDMemory = true, test.setting
+		c, total := &spec.Config{}, test.installed*gib/100*97
+		c.Ceph = &spec.Ceph{Disks: make([]spec.CephDisk, test.osds), Files: true, OSDMemory: test.setting}
 		target := budgetOf(*c.Ceph, test.fits, "one", total).osdTarget >> 20
 		reserved := Memory(c, &api.Placement{AutoOSDMemory: test.fits}, "one", true, total) >> 20
 		if target != test.target || reserved != test.reserved {
 			t.Errorf("%+v: the target is %d MiB, and %d MiB are reserved", test, target, reserved)
 		}
 	}
-}
-
-func TestMemoryChangesWithoutRestart(t *testing.T) {
-	withCoordinator(t, three(), func(s *site) {
-		s.total = 62 * gib
-		s.wantAlarm()
-		s.config.Ceph.OSDMemory = spec.AutoMemory
-		if s.starts("ceph") > 0 || strings.Count(s.configured, fmt.Sprint(4*gib)) != 3 {
-			t.Errorf("did %q, and sent %s", s.acts, s.configured)
-		}
-		s.wantAlarm()
-	})
 }

@@ -6,6 +6,9 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/ceph/monitor"
+	"roost/appliance/component/ceph/plan"
+	"roost/appliance/component/ceph/units"
 	"roost/appliance/spec"
 )
 
@@ -16,7 +19,7 @@ func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config)
 		own = have[0]
 	}
 	old, next := predict(h, placement, before, own), predict(h, placement, after, own)
-	osds := component.Unit{Name: "ceph-osd@*.service", Reads: []string{settingsFile}}
+	osds := component.Unit{Name: "ceph-osd@*.service", Reads: []string{units.SettingsFile}}
 	if before.Ceph != nil && len(before.Ceph.On(h.Name)) > 0 {
 		old.Units = append(old.Units, osds)
 		// Beside other daemons, an OSD keeps running without its entry.
@@ -25,7 +28,7 @@ func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config)
 		}
 	}
 	if component.AddsSiteAddress(before, after) {
-		next.Files = append(next.Files, component.File{Path: keyDir + "/" + gatewayCert, Text: "new"})
+		next.Files = append(next.Files, component.File{Path: units.KeyDir + "/" + gatewayCert, Text: "new"})
 	}
 	return component.Restarts(name, old, next, func(unit string) string {
 		daemon, _, _ := strings.Cut(unit, "@")
@@ -44,19 +47,19 @@ func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Ad
 	if c.Ceph == nil {
 		return out
 	}
-	p := plan{spec: c.Ceph.Defaults(), node: h.Name, placement: &api.Placement{}}
-	p.manages, p.hasMonitor = placement.Managers.Has(h.ID), placement.Monitors.Has(h.ID)
+	p := plan.Plan{Spec: c.Ceph.Defaults(), Node: h.Name, Placement: &api.Placement{}}
+	p.Manages, p.HasMonitor = placement.Managers.Has(h.ID), placement.Monitors.Has(h.ID)
 	if address, found := c.RoleAddress(spec.RoleManagement); found {
 		own = address
 	}
-	if p.own = own; !p.manages && !p.hasMonitor {
-		p.own = netip.Addr{}
+	if p.Own = own; !p.Manages && !p.HasMonitor {
+		p.Own = netip.Addr{}
 	}
-	p.storage, _ = c.RoleAddress(spec.RoleStorage)
-	_ = p.bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
+	p.Storage, _ = c.RoleAddress(spec.RoleStorage)
+	_ = p.Bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
 	out.Files, out.Units = plannedFiles(p, nil), managerUnits(p)
-	if p.hasMonitor {
-		out.Units = append([]component.Unit{monitorUnit(p)}, out.Units...)
+	if p.HasMonitor {
+		out.Units = append([]component.Unit{monitor.Unit(p)}, out.Units...)
 	}
 	return out
 }

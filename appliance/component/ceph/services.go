@@ -10,14 +10,18 @@ import (
 	"time"
 
 	"roost/appliance/component"
+	"roost/appliance/component/ceph/cephx"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/plan"
+	"roost/appliance/component/ceph/units"
 )
 
 // services runs the manager of this host, and what the metadata server and the gateway have in common with it.
 type services struct {
-	plan
-	runner
-	client  *cephClient
-	cache   *statusCache
+	plan.Plan
+	units.Runner
+	client  *client.Client
+	cache   *client.Cache
 	users   *userKeeper
 	history *history
 	dial    dialer
@@ -26,7 +30,7 @@ type services struct {
 // startAs returns the step that starts a service with a Ceph user of its own. It imports that user first, because the
 // monitor may have been created before the user existed.
 func (s *services) startAs(u component.Unit, name string, limit time.Duration, user string) component.Step {
-	step := s.start(u, name, limit)
+	step := s.Start(u, name, limit)
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
 		if err := s.users.importUser(ctx, user); err != nil {
@@ -42,10 +46,10 @@ const metricsPort = 9283
 
 // startManager returns the step that starts the manager, with metrics on this host's address only.
 func (s *services) startManager() component.Step {
-	step := s.startAs(managerUnit(s.plan), "manager", time.Minute, manager(s.node))
+	step := s.startAs(managerUnit(s.Plan), "manager", time.Minute, cephx.ManagerUser(s.Node))
 	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
-		address := SetModuleOption("mgr/prometheus/"+s.node+"/server_addr", s.own.String())
+		address := client.SetModuleOption("mgr/prometheus/"+s.Node+"/server_addr", s.Own.String())
 		if err := s.client.Do(ctx, address); err != nil {
 			return err
 		}
@@ -55,17 +59,17 @@ func (s *services) startManager() component.Step {
 }
 
 func (s *services) metricsStep() component.Step {
-	return s.once(managerUnit(s.plan), component.Step{Name: "metrics", Check: s.isManagerUp, Limit: 2 * time.Minute})
+	return s.once(managerUnit(s.Plan), component.Step{Name: "metrics", Check: s.isManagerUp, Limit: 2 * time.Minute})
 }
 
 // isManagerUp returns nil if this host's manager serves metrics, or is a standby. A standby of Debian's Ceph 18
 // does not listen, because it fails to load the module's class for standbys.
 func (s *services) isManagerUp(ctx context.Context) error {
-	conn, err := s.dial(ctx, "tcp", netip.AddrPortFrom(s.own, metricsPort).String())
+	conn, err := s.dial(ctx, "tcp", netip.AddrPortFrom(s.Own, metricsPort).String())
 	if err == nil {
 		return conn.Close()
 	}
-	if len(s.placement.Managers) > 1 && s.client.IsStandbyManager(ctx, s.node) {
+	if len(s.Placement.Managers) > 1 && s.client.IsStandbyManager(ctx, s.Node) {
 		return nil
 	}
 	return fmt.Errorf("the Ceph manager neither serves metrics nor is a standby yet: %w", err)
@@ -100,22 +104,11 @@ func (s *services) once(u component.Unit, step component.Step) component.Step {
 	return step
 }
 
-// serviceLanes returns the steps for the configured services besides block devices, one sequence for each.
-func (r *reconciler) serviceLanes() (lanes [][]component.Step) {
-	if r.spec.Files {
-		lanes = append(lanes, r.fileSystem.cephFSSteps())
-	}
-	if r.spec.Objects {
-		lanes = append(lanes, r.gateway.gatewaySteps())
-	}
-	return lanes
-}
-
 // unusedServices lists the units of services that are no longer configured, or have moved to other hosts.
 func (s *services) unusedServices() []string {
-	return slices.DeleteFunc(s.units(), func(name string) bool {
+	return slices.DeleteFunc(s.Installed(), func(name string) bool {
 		return strings.HasPrefix(name, "ceph-osd") || strings.HasPrefix(name, "ceph-mon") ||
-			slices.ContainsFunc(managerUnits(s.plan), func(u component.Unit) bool { return u.Name == name })
+			slices.ContainsFunc(managerUnits(s.Plan), func(u component.Unit) bool { return u.Name == name })
 	})
 }
 
@@ -129,9 +122,9 @@ func (s *services) hasNoUnusedServices(context.Context) error {
 // removeUnusedServices removes these units. Their data stays in the cluster. Ceph reports a file system without a
 // metadata server as an error until an operator removes the file system.
 func (s *services) removeUnusedServices(ctx context.Context) error {
-	s.cache.invalidate()
+	s.cache.Invalidate()
 	for _, name := range s.unusedServices() {
-		if err := s.removeUnit(ctx, name); err != nil {
+		if err := s.RemoveUnit(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -140,3 +133,33 @@ func (s *services) removeUnusedServices(ctx context.Context) error {
 
 // dialer connects to a daemon of this host.
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+// aroundOSDs returns the steps of the OSDs with the start of the manager. That comes first, unless the host is
+// blocklisted: then it waits, and with it the metadata server and the gateway. OSDs are not affected by the blocklist.
+func (s *services) aroundOSDs(osds []component.Step) []component.Step {
+	early := s.startManager()
+	runs := early.Check
+	early.Check = func(ctx context.Context) error {
+		if err := runs(ctx); err != nil && s.mayStartManager(ctx) == nil {
+			return err
+		}
+		return nil
+	}
+	wait := component.Step{Name: "blocklist", Check: s.mayStartManager, Limit: 10 * time.Minute}
+	return slices.Concat([]component.Step{early}, osds, []component.Step{wait, s.startManager()})
+}
+
+// mayStartManager returns nil if the manager is running, or this host is not blocklisted. It reads the OSD map, because
+// a host boots with the placement from before its fence.
+func (s *services) mayStartManager(ctx context.Context) error {
+	if state, _ := s.Machine.UnitState(ctx, managerUnit(s.Plan).Name); state == "active" || state == "activating" {
+		return nil
+	}
+	c, err := s.cache.Status(ctx)
+	if err == nil && !c.BlocklistedUntil(s.Address).IsZero() {
+		s.cache.RecordHealth(false) // poll more often
+		return fmt.Errorf("waiting for the site to take %s off Ceph's blocklist; see 'roost host show %s'",
+			s.Address, s.Node)
+	}
+	return err
+}

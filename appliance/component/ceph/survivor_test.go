@@ -1,7 +1,6 @@
-package ceph
+package ceph_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,78 +9,80 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/ceph/cephtest"
+	"roost/appliance/component/ceph/client"
 	"roost/appliance/spec"
 )
 
 // mirror models two servers with one OSD each, whose IDs are the indexes of the arrays.
 type mirror struct {
-	*site
+	*cephtest.Site
 	dead   [2]bool
 	stale  [2]bool // the other has accepted writes without it
 	peered [2]bool // it has the log of those writes, so Ceph would let it serve alone
 }
 
 func withMirror(t *testing.T, test func(*mirror)) {
-	config := withDisks(spec.CephDisk{Path: "/dev/a"})
+	config := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"})
 	config.Ceph.Copies, config.Ceph.Pools = 1, []string{"a", "b"}
-	withCoordinator(t, config, func(s *site) {
-		s.config.Ceph.Copies, s.config.Ceph.SingleCopyWrites = 2, true
-		s.grow(1)
-		if data := s.settle().Data; data.MinReplicas != 1 || s.pools[0].MinSize != 2 {
-			t.Fatalf("the report is %+v, and the pools are %+v", data, s.pools)
+	cephtest.WithSite(t, config, func(s *cephtest.Site) {
+		s.Config.Ceph.Copies, s.Config.Ceph.SingleCopyWrites = 2, true
+		s.Grow(1)
+		if data := s.Converge().Data; data.MinReplicas != 1 || s.Pools[0].MinSize != 2 {
+			t.Fatalf("the report is %+v, and the pools are %+v", data, s.Pools)
 		}
-		test(&mirror{site: s})
+		test(&mirror{Site: s})
 	})
 }
 
 func (m *mirror) lowered() bool {
-	return slices.ContainsFunc(m.pools, func(p pool) bool { return p.MinSize == 1 })
+	return slices.ContainsFunc(m.Pools, func(p client.Pool) bool { return p.MinSize == 1 })
 }
 
 // place publishes the fenced server and the one that stops by plan; -1 is none.
 func (m *mirror) place(fenced, stopping int) {
-	m.depart()
-	m.placement.Isolations, m.placement.CephStopping = nil, ""
+	m.Depart()
+	m.Placement.Isolations, m.Placement.CephStopping = nil, ""
 	if fenced >= 0 {
-		m.placement.Isolations = []api.Isolation{
-			{Fence: fmt.Sprint(m.placement.Revision), Name: m.hostOf(fenced), State: api.Blocklisting},
+		m.Placement.Isolations = []api.Isolation{
+			{Fence: fmt.Sprint(m.Placement.Revision), Name: m.HostOf(fenced), State: api.Blocklisting},
 		}
 	}
 	if stopping >= 0 {
-		m.placement.CephStopping = m.hostOf(stopping)
+		m.Placement.CephStopping = m.HostOf(stopping)
 	}
 }
 
 // ceph does what Ceph and its clients do between two passes.
 func (m *mirror) ceph() {
-	m.maps.silent = nil
+	m.Maps.Silent = nil
 	for id := range m.dead {
 		if !m.dead[id] {
-			m.osds[id].Up = 1
-		} else if m.maps.silent = append(m.maps.silent, osdName(id)); !m.osds[id].hasNodown() {
-			m.osds[id].Up = 0
+			m.OSDs[id].Up = 1
+		} else if m.Maps.Silent = append(m.Maps.Silent, client.OSDName(id)); !m.OSDs[id].HasNodown() {
+			m.OSDs[id].Up = 0
 		}
 	}
-	m.acts = append(m.acts, "a new OSD map")
-	m.maps.missing = map[int]bool{}
-	m.groups = "stale+active+clean"
+	m.Acts = append(m.Acts, "a new OSD map")
+	m.Maps.Missing = map[int]bool{}
+	m.Groups = "stale+active+clean"
 	for id := range m.dead {
 		m.peered[id] = m.peered[id] || m.dead == [2]bool{}
-		m.maps.missing[id] = m.stale[id] && m.peered[id]
+		m.Maps.Missing[id] = m.stale[id] && m.peered[id]
 		switch {
-		case m.osds[id].Up == 0:
-		case m.osds[1-id].Up == 1 && m.stale == [2]bool{}:
-			m.groups = "active+clean"
-		case m.osds[1-id].Up == 1:
-			m.groups = "active+recovering+degraded"
+		case m.OSDs[id].Up == 0:
+		case m.OSDs[1-id].Up == 1 && m.stale == [2]bool{}:
+			m.Groups = "active+clean"
+		case m.OSDs[1-id].Up == 1:
+			m.Groups = "active+recovering+degraded"
 		case m.stale[id] && !m.peered[id]:
-			m.groups = "down"
+			m.Groups = "down"
 		case !m.lowered():
-			m.groups = "undersized+degraded+peered"
+			m.Groups = "undersized+degraded+peered"
 		case m.stale[id]:
-			m.t.Fatalf("the stale OSD %d serves alone after %q", id, m.acts)
+			m.T.Fatalf("the stale OSD %d serves alone after %q", id, m.Acts)
 		default:
-			m.groups, m.stale[1-id], m.peered[1-id] = "active+undersized+degraded", true, false
+			m.Groups, m.stale[1-id], m.peered[1-id] = "active+undersized+degraded", true, false
 		}
 	}
 }
@@ -91,9 +92,9 @@ func (m *mirror) passes(n, commands int) {
 	for range n {
 		m.ceph()
 		time.Sleep(time.Minute) // the cached status expires
-		m.left, m.h.Complete = commands, func(api.Isolation) {}
-		m.h.Pass(m.t.Context(), m.config)
-		m.left = -1
+		m.Left, m.Agent.Complete = commands, func(api.Isolation) {}
+		m.Agent.Pass(m.T.Context(), m.Config)
+		m.Left = -1
 		m.ceph()
 	}
 }
@@ -120,19 +121,19 @@ func TestSurvivor(t *testing.T) {
 			{"its host is locked instead", func() { m.place(-1, 0) }, true, "only b has all data"},
 			{"it is repaired", func() { m.dead[0], m.stale[0] = false, false; m.place(-1, -1) }, false, ""},
 			{"b is locked and off", func() { m.dead[1] = true; m.place(-1, 1) }, true, "only one has all data"},
-			{"the setting is removed", func() { m.config.Ceph.SingleCopyWrites = false }, false, "ceph-stopped"},
+			{"the setting is removed", func() { m.Config.Ceph.SingleCopyWrites = false }, false, "ceph-stopped"},
 		} {
 			step.change()
 			m.passes(4, -1)
-			alarms := m.alarms()
-			pinned := slices.ContainsFunc(m.osds, member.hasNodown)
+			alarms := m.Alarms()
+			pinned := slices.ContainsFunc(m.OSDs, client.OSD.HasNodown)
 			if m.lowered() != step.lowered || pinned != step.lowered || !strings.Contains(alarms, step.alarm) ||
 				step.alarm == "" && alarms != "" {
-				t.Errorf("%s: pools %v, OSDs %v, alarms %q", step.name, m.pools, m.osds, alarms)
+				t.Errorf("%s: pools %v, OSDs %v, alarms %q", step.name, m.Pools, m.OSDs, alarms)
 			}
 		}
-		if m.maps.survivor != "" {
-			t.Errorf("the record %q remains", m.maps.survivor)
+		if m.Maps.Survivor != "" {
+			t.Errorf("the record %q remains", m.Maps.Survivor)
 		}
 	})
 }
@@ -152,7 +153,7 @@ func TestStaleOSDsNeverServeAlone(t *testing.T) {
 				case 4:
 					m.stale[id] = m.stale[id] && m.dead != [2]bool{}
 				case 5:
-					m.reboot()
+					m.Reboot()
 				}
 				m.passes(1, random.IntN(8)-1)
 			}
@@ -162,38 +163,9 @@ func TestStaleOSDsNeverServeAlone(t *testing.T) {
 			}
 			m.dead[lost], m.dead[1-lost] = true, false
 			m.place(lost, -1)
-			if m.passes(5, -1); m.groups != "active+undersized+degraded" {
-				t.Fatalf("round %d: the data is %s, with pools %v and OSDs %v", round, m.groups, m.pools, m.osds)
+			if m.passes(5, -1); m.Groups != "active+undersized+degraded" {
+				t.Fatalf("round %d: the data is %s, with pools %v and OSDs %v", round, m.Groups, m.Pools, m.OSDs)
 			}
 		}
 	})
-}
-
-func TestRestartOfAServer(t *testing.T) {
-	for _, test := range []struct {
-		groups   string
-		state    restartState
-		blocker  string
-		imminent bool
-	}{
-		{groups: "active+clean", state: restartState{verdict: verdict{osdsNeeded: true}}},
-		{groups: "active+clean", state: restartState{verdict: verdict{osdsNeeded: true}}, imminent: true,
-			blocker: "preparing"},
-		{groups: "active+clean", imminent: true},
-		{groups: "active+clean", state: restartState{survivor: true}, imminent: true, blocker: "preparing"},
-		{groups: "active+degraded", state: restartState{survivor: true}, blocker: "only complete copy"},
-	} {
-		d := test.state
-		d.own, d.paired, d.imminent, d.cluster = []int{0}, true, test.imminent, &cluster{}
-		text := fmt.Sprintf(`{"osdmap":{"num_osds":2},"pgmap":{"pgs_by_state":[{"state_name":%q,"count":1}]}}`,
-			test.groups)
-		if err := json.Unmarshal([]byte(text), d.cluster); err != nil {
-			t.Fatal(err)
-		}
-		got := d.effects()
-		if blockers := strings.Join(got.Blockers, ";"); !strings.Contains(blockers, test.blocker) ||
-			(blockers == "") != (test.blocker == "") || len(got.Unreachable) > 0 {
-			t.Errorf("%+v: got %+v", test, got)
-		}
-	}
 }

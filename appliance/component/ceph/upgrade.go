@@ -3,7 +3,6 @@ package ceph
 import (
 	"context"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,6 +12,8 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/units"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -63,8 +64,8 @@ func (s seriesGuard) inherited(p *api.Placement) images.Version {
 		return ""
 	}
 	root, markers := filepath.Join("/", s.Root), map[string]bool{}
-	paths, _ := filepath.Glob(filepath.Join(root, dataDir, "osd/ceph-*/require_osd_release")) // a valid pattern
-	for _, path := range append(paths, filepath.Join(root, monitorDir(s.node), "min_mon_release")) {
+	paths, _ := filepath.Glob(filepath.Join(root, units.DataDir, "osd/ceph-*/require_osd_release")) // a valid pattern
+	for _, path := range append(paths, filepath.Join(root, units.MonitorDir(s.node), "min_mon_release")) {
 		text, _ := os.ReadFile(path) // without a marker, the host holds its daemons
 		markers[strings.TrimSpace(string(text))] = true
 	}
@@ -140,20 +141,20 @@ func (r *reconciler) programsStart(ctx context.Context) error {
 
 // upgradeSteps returns the steps that start this host's daemons up to the stage of the upgrade.
 func (r *reconciler) upgradeSteps() []component.Step {
-	version := r.placement.Ceph
+	version := r.Placement.Ceph
 	stages := map[api.State][]component.Step{
-		api.CephMonitors: slices.Concat(r.daemon.monitorSteps(), r.daemon.moveSteps()),
+		api.CephMonitors: slices.Concat(r.monitor.Steps(), r.monitor.MoveSteps()),
 		api.CephOSDs:     r.osdSteps(func(s component.Step) component.Step { return s }), // none may be left out
 	}
-	if r.manages { // not only the coordinator, so that a failover cannot skip a change of the cluster
+	if r.Manages { // not only the coordinator, so that a failover cannot skip a change of the cluster
 		stages[api.CephManagers] = append(r.services.aroundOSDs(nil), r.services.metricsStep())
 		if version.Stage != api.CephCompleting {
 			stages[api.CephMonitors] = append(stages[api.CephMonitors], r.changeMap("noout", r.noout))
 		}
-		if stages[api.CephMDS] = r.poolSteps(); r.spec.Files {
+		if stages[api.CephMDS] = r.poolSteps(); r.Spec.Files {
 			stages[api.CephMDS] = append(stages[api.CephMDS], r.fileSystem.cephFSSteps()...)
 		}
-		if r.spec.Objects {
+		if r.Spec.Objects {
 			stages[api.CephGateways] = r.gateway.gatewaySteps()
 		}
 		stages[api.CephCompleting] = []component.Step{
@@ -166,7 +167,7 @@ func (r *reconciler) upgradeSteps() []component.Step {
 			steps = append(steps, stages[stage]...)
 		}
 	}
-	return slices.Concat(steps, r.daemon.monitorGates(), []component.Step{r.completes(version.Stage)})
+	return slices.Concat(steps, r.monitor.Gates(), []component.Step{r.completes(version.Stage)})
 }
 
 // completes returns the step that records a stage for the site.
@@ -189,57 +190,44 @@ func (a *Agent) reportUpgrade(status *api.ServiceStatus) {
 }
 
 // changeMap returns a step that runs the command that the OSD map needs, if any.
-func (r *reconciler) changeMap(name string, needs func(*osdMap) Command) component.Step {
-	step := r.await(name, func(c *cluster) error {
-		if command := needs(&c.osdMap); command != nil {
+func (r *reconciler) changeMap(name string, needs func(*client.OSDMap) client.Command) component.Step {
+	step := r.await(name, func(c *client.Status) error {
+		if command := needs(&c.OSDMap); command != nil {
 			return fmt.Errorf("'ceph %s' has not taken effect yet", command)
 		}
 		return nil
 	})
-	step.Limit, step.Serves = time.Minute, r.cache.available
+	step.Limit, step.Serves = time.Minute, r.cache.Available
 	step.Apply = func(ctx context.Context) error {
-		c, err := r.cache.recentStatus(ctx, 0)
-		if err != nil || needs(&c.osdMap) == nil {
+		c, err := r.cache.Recent(ctx, 0)
+		if err != nil || needs(&c.OSDMap) == nil {
 			return err
 		}
-		return r.cache.change(ctx, needs(&c.osdMap))
+		return r.cache.Change(ctx, needs(&c.OSDMap))
 	}
 	return step
 }
 
-func (m *osdMap) hasNoout() bool { return slices.Contains(strings.Split(m.Flags, ","), "noout") }
-
 // noout keeps stopped OSDs in the cluster. A host that boots with an outdated placement must not set it again after
 // the upgrade.
-func (r *reconciler) noout(m *osdMap) Command {
-	if m.hasNoout() || r.requireRelease(m) == nil {
+func (r *reconciler) noout(m *client.OSDMap) client.Command {
+	if m.HasNoout() || r.requireRelease(m) == nil {
 		return nil
 	}
-	return SetClusterFlag("noout")
+	return client.SetClusterFlag("noout")
 }
 
 // requireRelease excludes earlier OSDs. Ceph refuses that while one is up, or a monitor has not been upgraded.
-func (r *reconciler) requireRelease(m *osdMap) Command {
-	if name := images.CephName(r.series); m.Release != name {
-		return RequireOSDRelease(name)
+func (r *reconciler) requireRelease(m *client.OSDMap) client.Command {
+	if name := images.CephName(r.Series); m.Release != name {
+		return client.RequireOSDRelease(name)
 	}
 	return nil
 }
 
-func clearNoout(m *osdMap) Command {
-	if !m.hasNoout() {
+func clearNoout(m *client.OSDMap) client.Command {
+	if !m.HasNoout() {
 		return nil
 	}
-	return UnsetClusterFlag("noout")
-}
-
-// withoutUpgradeWarnings returns the status without the health checks that follow from the steps of an upgrade.
-func withoutUpgradeWarnings(c *cluster) *cluster {
-	out := *c
-	out.Health.Checks = maps.Clone(c.Health.Checks)
-	maps.DeleteFunc(out.Health.Checks, func(code string, check healthCheck) bool {
-		return code == "OSD_UPGRADE_FINISHED" || code == "DAEMON_OLD_VERSION" ||
-			code == "OSDMAP_FLAGS" && strings.HasPrefix(check.Summary.Message, "noout flag")
-	})
-	return &out
+	return client.UnsetClusterFlag("noout")
 }

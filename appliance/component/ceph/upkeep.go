@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"roost/appliance/component/ceph/osd"
 	"roost/appliance/spec"
 	"roost/images/sleep"
 )
@@ -22,15 +23,15 @@ type upkeep struct {
 // run runs the loop until ctx is canceled.
 func (u *upkeep) run(ctx context.Context) {
 	sizes := cacheSizes{}
-	delays := backoffs{}
+	delays := osd.Backoffs{}
 	for logged := ""; sleep.Aligned(ctx, upkeepInterval); {
 		r := u.installed(u.config())
 		if r == nil {
 			continue
 		}
-		review := func(ctx context.Context) error { return r.supervisor.reviewBackoffs(ctx, delays) }
+		review := func(ctx context.Context) error { return r.supervisor.ReviewBackoffs(ctx, delays) }
 		resize := func(ctx context.Context) error { return r.repairer.resizeCaches(ctx, sizes) }
-		err := runParts(ctx, r.repairer.runRepair, review, r.supervisor.labelDisks, resize, r.repairer.limitCrashDumps)
+		err := runParts(ctx, r.repairer.runRepair, review, r.supervisor.LabelDisks, resize, r.repairer.limitCrashDumps)
 		if err == nil {
 			logged = ""
 		} else if ctx.Err() == nil && err.Error() != logged && u.Log != nil {

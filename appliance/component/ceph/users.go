@@ -8,6 +8,12 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/ceph/cephx"
+	"roost/appliance/component/ceph/client"
+	"roost/appliance/component/ceph/keystore"
+	"roost/appliance/component/ceph/osd"
+	"roost/appliance/component/ceph/plan"
+	"roost/appliance/component/ceph/pool"
 	"roost/appliance/spec"
 )
 
@@ -16,25 +22,25 @@ import (
 
 // userKeeper keeps the users of the cluster, their keys and their capabilities current.
 type userKeeper struct {
-	plan
+	plan.Plan
 	Root    string
-	client  *cephClient
-	cache   *statusCache
-	issued  *issuedKeys
-	osds    *osdDaemons
+	client  *client.Client
+	cache   *client.Cache
+	issued  *keystore.Keys
+	osds    *osd.Daemons
 	history *history
 }
 
 // importUser adds the user of a daemon to the cluster, unless this host has done so before. If the daemon has to be
 // started again, its user may be missing, and is imported if the site confirms that the host is still part of it.
 func (uk *userKeeper) importUser(ctx context.Context, user string) error {
-	keys, err := uk.issued.keys()
+	keys, err := uk.issued.All()
 	if err != nil {
 		return err
 	}
-	text := keyring(user, keys[user], capsOf(user, nil))
-	file, digest := user+".imported", fmt.Sprintf("%x %d\n", sha256.Sum256([]byte(text)), uk.placement.Generation)
-	if again := uk.history.remember("start " + user); string(uk.issued.read(file)) == digest &&
+	text := cephx.Keyring(user, keys[user], cephx.CapsOf(user, nil))
+	file, digest := user+".imported", fmt.Sprintf("%x %d\n", sha256.Sum256([]byte(text)), uk.Placement.Generation)
+	if again := uk.history.remember("start " + user); string(uk.issued.Read(file)) == digest &&
 		(!again || !uk.isMember(ctx)) {
 		return nil
 	}
@@ -47,14 +53,14 @@ func (uk *userKeeper) importUser(ctx context.Context, user string) error {
 // outdatedUsers returns the users whose capabilities have not been updated since the daemon started. An old cluster
 // can have stored fewer, and release 0.4 grants operators more, also again after a rollback.
 func (uk *userKeeper) outdatedUsers() (users []string) {
-	if slices.Contains(uk.spec.Pools, spec.ServicePool) {
-		users = append(users, userVolumes)
+	if slices.Contains(uk.Spec.Pools, spec.ServicePool) {
+		users = append(users, cephx.UserVolumes)
 	}
-	if slices.Contains(uk.spec.Pools, poolGlance) {
-		users = append(users, userCinder)
+	if slices.Contains(uk.Spec.Pools, pool.Glance) {
+		users = append(users, cephx.UserCinder)
 	}
-	if slices.Contains(uk.spec.Pools, poolKubernetes) {
-		users = append(users, userKubernetes)
+	if slices.Contains(uk.Spec.Pools, pool.Kubernetes) {
+		users = append(users, cephx.UserKubernetes)
 	}
 	return slices.DeleteFunc(users, func(user string) bool { return uk.history.remembers("update " + user) })
 }
@@ -67,12 +73,12 @@ func (uk *userKeeper) hasCurrentCaps(context.Context) error {
 }
 
 func (uk *userKeeper) updateCaps(ctx context.Context) error {
-	keys, err := uk.issued.keys()
+	keys, err := uk.issued.All()
 	if err != nil {
 		return err
 	}
 	for _, user := range uk.outdatedUsers() {
-		text := clientEntry(user, keys, uk.spec.Pools)
+		text := cephx.ClientEntry(user, keys, uk.Spec.Pools)
 		if err := uk.client.ImportUsers(ctx, text); err != nil {
 			return err
 		}
@@ -87,35 +93,4 @@ func (uk *userKeeper) isMember(ctx context.Context) bool {
 	defer cancel()
 	_, err := uk.issued.Join(ctx, api.CredentialRequest{Schema: 1})
 	return err == nil
-}
-
-// revokeUsers removes the users of forgotten hosts, and makes their daemons sign off. A successor with the same name
-// replaces the keys instead.
-func (hr *hostRemover) revokeUsers(ctx context.Context) error {
-	pending := slices.DeleteFunc(slices.Clone(hr.placement.Departures), func(d api.Departure) bool {
-		return d.State == api.Draining || hr.revoked[d.Host] ||
-			slices.ContainsFunc(hr.placement.Managers, func(in api.Instance) bool { return in.Name == d.Name })
-	})
-	if len(pending) == 0 {
-		return nil
-	}
-	have, err := hr.client.Users(ctx)
-	if err != nil {
-		return err
-	}
-	for _, d := range pending {
-		for _, daemon := range [][2]string{{manager(d.Name), "mgr"}, {metadata(d.Name), "mds"}, {gateway(d.Name)}} {
-			if !slices.ContainsFunc(have, func(e entity) bool { return e.Entity == daemon[0] }) {
-				continue
-			}
-			if err := hr.client.Do(ctx, RemoveUser(daemon[0])); err != nil {
-				return err
-			}
-			if daemon[1] != "" {
-				_ = hr.client.Do(ctx, FailDaemon(daemon[1], d.Name)) // it is usually not running
-			}
-		}
-		hr.revoked[d.Host] = true
-	}
-	return nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/disk"
 	"roost/appliance/manager/fault/probe"
 	"roost/appliance/spec"
 	"roost/images"
@@ -69,7 +70,7 @@ const diskTimeout = time.Minute
 
 // openDisk opens a disk for Ceph. Ceph writes only to a disk that is blank or that it may wipe, so the signatures are
 // removed before a write, as in the installer.
-func (env *componentEnv) openDisk(path string, write bool) (ceph.Device, error) {
+func (env *componentEnv) openDisk(path string, write bool) (disk.Device, error) {
 	if write {
 		ctx, cancel := context.WithTimeout(context.Background(), diskTimeout)
 		defer cancel()

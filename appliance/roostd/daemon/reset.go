@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"roost/appliance/component/ceph"
+	"roost/appliance/component/ceph/disk"
 	"roost/appliance/manager/config"
 	"roost/appliance/spec"
 	"roost/images/durable"
@@ -68,7 +68,7 @@ func (d *daemon) eraseOSDs(ctx context.Context, uuids []string) (err error) {
 		devices, _ := filepath.Glob("/sys/class/block/*")
 		for _, device := range devices {
 			path := "/dev/" + filepath.Base(device)
-			if i := slices.Index(uuids, ceph.IdentifyDisk(path)); i >= 0 {
+			if i := slices.Index(uuids, disk.Identify(path)); i >= 0 {
 				uuids = slices.Delete(uuids, i, i+1)
 				err = errors.Join(err, erase.Disk(path, d.eraseProgress(path)))
 			}

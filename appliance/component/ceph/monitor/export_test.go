@@ -1,0 +1,6 @@
+package monitor
+
+const (
+	ElectionTime = electionTime
+	StallTime    = stallTime
+)

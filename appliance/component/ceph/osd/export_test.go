@@ -1,0 +1,6 @@
+package osd
+
+const (
+	Remedy       = remedy
+	BackoffReset = backoffReset
+)
