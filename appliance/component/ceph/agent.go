@@ -55,7 +55,7 @@ type Config struct {
 	InImage    bool                            // the running release has Ceph
 	Series     images.Version                  // its major version; empty if that is unknown
 	OnTrial    func() bool                     // the running release is not committed; may be nil
-	FreeSpace  func() (percent int, err error) // of the state partition
+	FreeSpace  func() (percent int, err error) // free space of the state partition
 	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }

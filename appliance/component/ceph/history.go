@@ -16,7 +16,7 @@ type history struct {
 	mu          sync.Mutex // guards the fields below
 	events      []string
 	confirmed   map[string]time.Time // the start of the unit for which a step has succeeded; see [services.once]
-	osdsAwaited time.Time            // when a step first waited for an OSD
+	osdsAwaited time.Time            // time at which a step first waited for an OSD
 	stage       api.State            // the last stage of an upgrade that this host has completed
 }
 

@@ -17,7 +17,7 @@ import (
 
 const (
 	busyMin     = 2 * time.Second // first interval of the loop while an operation is in progress
-	passTimeout = 3 * time.Minute // for one part of a pass
+	passTimeout = 3 * time.Minute // limit of one part of a pass
 )
 
 // dataLoop does the work that takes long or concerns other hosts: it moves data, retires disks and removes hosts. It

@@ -15,13 +15,13 @@ import (
 const (
 	gib = 1 << 30
 
-	daemonMemory = gib / 2  // reserved for a monitor, manager or gateway
+	daemonMemory = gib / 2  // memory reserved for a monitor, manager or gateway
 	smallHost    = 12 * gib // below this, headroom for Ceph would leave nothing to workloads
 )
 
 // budget is the memory of the daemons whose caches have a size, in bytes.
 type budget struct {
-	osdTarget, osdReserved int64 // of each OSD
+	osdTarget, osdReserved int64 // memory of each OSD
 	mdsCache, mdsReserved  int64
 }
 

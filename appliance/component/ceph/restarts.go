@@ -14,7 +14,7 @@ import (
 
 // Restarts lists the services of Ceph that a change of a host's configuration restarts or stops.
 func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config) []component.Restart {
-	var own netip.Addr // in the placement; only a management subnet changes it
+	var own netip.Addr // address in the placement; only a management subnet changes it
 	if have := component.ExpectedAddresses(h, before); len(have) > 0 {
 		own = have[0]
 	}

@@ -18,7 +18,7 @@ import (
 type User struct {
 	Name string            `json:"entity"`
 	Key  string            `json:"key"`
-	Caps map[string]string `json:"caps"` // by the type of daemon
+	Caps map[string]string `json:"caps"` // capabilities, by the type of daemon
 }
 
 // isApplication reports whether neither Roost nor the monitors have created the user. Both create theirs again, and a

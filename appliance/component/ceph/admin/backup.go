@@ -35,7 +35,7 @@ func BackupUser(have component.Secrets) (user, key string) {
 // whether the site backs up its data. Its zero value is ready for use.
 type BackupUserCreator struct {
 	mu      sync.Mutex
-	failure error // of the last attempt
+	failure error // error of the last attempt
 	failed  time.Time
 }
 

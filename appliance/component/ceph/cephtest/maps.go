@@ -28,13 +28,13 @@ const (
 
 // clusterMaps is the part of the world that concerns the placement of data, and other hosts' OSDs.
 type clusterMaps struct {
-	Flags, Release string // of the OSD map
+	Flags, Release string // fields of the OSD map
 	Broken         string // a program that does not start
 
-	hosts   map[int]string // of OSDs; "one" if absent
+	hosts   map[int]string // host of each OSD; "one" if absent
 	weights map[int]int    // testWeight if absent
 	Buckets []string       // hosts, including those without OSDs
-	Rules   []client.Rule  // besides the first
+	Rules   []client.Rule  // rules besides the first
 	Ranges  map[string]string
 	Ledger  string
 	Data    float64 // bytes
@@ -49,11 +49,11 @@ type clusterMaps struct {
 	NormalRatio string  // value of keyFullRatio
 
 	Held    string             // value of keyNoout
-	Classes map[int]string     // of OSDs; ssd if absent
+	Classes map[int]string     // class of each OSD; ssd if absent
 	Stored  map[string]float64 // bytes by pool
 	Quorum  []string           // "one" if nil
 
-	Sessions []client.Session // of each monitor
+	Sessions []client.Session // sessions of each monitor
 
 	Survivor string       // value of keySurvivor
 	Silent   []string     // OSDs that do not respond

@@ -30,13 +30,13 @@ import (
 
 // World is a machine with disks, systemd and Ceph, as far as a bring-up sees them.
 type World struct {
-	filesEpoch    int            // of the file system map
+	filesEpoch    int            // epoch of the file system map
 	MonitorOps    string         // JSON of the operations in the monitor
 	Total         int64          // memory; 8 GiB if zero
 	Stalled       string         // path of a disk that does not respond
 	Damaged       string         // UUID of an OSD that does not start
 	Configured    string         // changes of options through admin sockets
-	RestartCounts map[string]int // of running units
+	RestartCounts map[string]int // restarts of running units
 
 	T      *testing.T
 	Root   string
@@ -44,7 +44,7 @@ type World struct {
 
 	Mu             sync.Mutex // guards the fields below
 	Disks          map[string][]byte
-	Units          map[string]string // to state
+	Units          map[string]string // state of each unit
 	started        map[string]time.Time
 	OSDs           []client.OSD
 	Downs          []client.DownStamp
@@ -52,12 +52,12 @@ type World struct {
 	Locks          map[string]string // keys of encrypted disks, likewise
 	Pools          []client.Pool
 	Groups         string // state of all placement groups; empty: all is well
-	files          bool   // a file system
+	files          bool   // a file system exists
 	Maps           clusterMaps
-	shared         bool            // and a place in it for volumes of pods
+	shared         bool            // the file system has the subvolume group for pod volumes
 	Users          string          // keyrings that were imported
 	objects        map[string]bool // users of the gateway, by the names of their keys
-	Shown          tls.Certificate // by the gateway, since it started
+	Shown          tls.Certificate // certificate that the gateway has presented since it started
 	metricsAddress string          // address
 	Options        map[string]map[string]string
 	Peers          Peers

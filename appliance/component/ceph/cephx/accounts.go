@@ -12,8 +12,8 @@ import (
 // managers derive them from one master key, which is not stored in Ceph.
 const (
 	AccountKeys         = "accounts"         // the master key
-	AccountPrefix       = "client.operator." // of the users
-	AccountAccessPrefix = "ROOST"            // of the S3 access keys; the shared one is hexadecimal
+	AccountPrefix       = "client.operator." // prefix of the users
+	AccountAccessPrefix = "ROOST"            // prefix of the S3 access keys; the shared one is hexadecimal
 
 	// RetiredSuffix follows the name of a shared secret in the name of its replacement, which only hosts get.
 	RetiredSuffix = " after retirement"

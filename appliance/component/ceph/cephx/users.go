@@ -40,8 +40,8 @@ const (
 	UserServices = "client.services"
 
 	// These are not users, but master keys from which other keys are derived.
-	DiskKey = "disks" // for a host's encrypted disks; issued to that host only
-	// for OSD keys; shared by all OSD hosts, because each may create OSDs, all OSDs have equal caps, and disks may
+	DiskKey = "disks" // master key of a host's encrypted disks; issued to that host only
+	// OSDKeys is shared by all OSD hosts, because each may create OSDs, all OSDs have equal caps, and disks may
 	// move
 	OSDKeys = "osds"
 )

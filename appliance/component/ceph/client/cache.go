@@ -50,13 +50,13 @@ func (sc *Cache) UnchangedFor(c *Status, d time.Duration) bool {
 // cacheState is the cached cluster status.
 type cacheState struct {
 	cluster *Status       // the last one that was read
-	at      time.Time     // when it arrived
+	at      time.Time     // time at which it arrived
 	reading chan struct{} // closed when the query in progress ends; nil if there is none
 	valid   bool          // it has not been invalidated
 	serial  int           // counts invalidations, so that a query that overlaps one is not valid
 	healthy bool          // all steps succeeded with it; a cluster without disks is healthy too
-	since   time.Time     // when the cluster became unhealthy or was last invalidated
-	changed time.Time     // of the last call of change
+	since   time.Time     // time at which the cluster became unhealthy or was last invalidated
+	changed time.Time     // time of the last call of Change
 }
 
 // Status returns the cluster status, from the cache if it is fresh.

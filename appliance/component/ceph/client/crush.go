@@ -31,7 +31,7 @@ type Bucket struct {
 // Item is a child of a [Bucket].
 type Item struct {
 	ID     int `json:"id"`
-	Weight int `json:"weight"` // in units of weightUnit
+	Weight int `json:"weight"` // weight, in units of WeightUnit
 }
 
 // WeightUnit is the capacity of the smallest CRUSH weight: weights are TiB, in 16.16 fixed point.

@@ -12,7 +12,7 @@ import (
 type OSDMap struct {
 	Epoch        int               `json:"epoch"`
 	CrushVersion int               `json:"crush_version"`
-	Flags        string            `json:"flags"`               // separated by commas
+	Flags        string            `json:"flags"`               // flags, separated by commas
 	Release      string            `json:"require_osd_release"` // name of the oldest version that may join
 	FullRatio    float64           `json:"full_ratio"`
 	OSDs         []OSD             `json:"osds"`

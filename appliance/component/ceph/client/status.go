@@ -20,7 +20,7 @@ type Status struct {
 			State string `json:"state_name"`
 			Count int    `json:"count"`
 		} `json:"pgs_by_state"`
-		Data  float64 `json:"data_bytes"` // of one replica
+		Data  float64 `json:"data_bytes"` // bytes of one replica
 		Used  float64 `json:"bytes_used"`
 		Total float64 `json:"bytes_total"`
 	} `json:"pgmap"`
@@ -48,7 +48,7 @@ type Status struct {
 	Usage  struct {
 		Pools []poolUsage `json:"pools"`
 	} `json:"-"` // the output of ceph df; read only if there are several device classes
-	At time.Time `json:"-"` // when its query began
+	At time.Time `json:"-"` // time at which its query began
 }
 
 // HealthCheck is a failing health check of the cluster.
@@ -57,7 +57,7 @@ type HealthCheck struct {
 	Summary  struct {
 		Message string `json:"message"`
 	} `json:"summary"`
-	Muted bool `json:"muted"` // by ceph health mute
+	Muted bool `json:"muted"` // an operator has run ceph health mute
 }
 
 // poolUsage is an entry of ceph df.
@@ -65,7 +65,7 @@ type poolUsage struct {
 	Name  string `json:"name"`
 	Stats struct {
 		Stored float64 `json:"stored"`     // bytes of one replica
-		Used   float64 `json:"bytes_used"` // of all replicas
+		Used   float64 `json:"bytes_used"` // bytes of all replicas
 	} `json:"stats"`
 }
 
@@ -111,7 +111,7 @@ func (c *Status) Progress() int {
 
 // Stored estimates the bytes that one replica of all data occupies, including its metadata.
 func (c *Status) Stored() int64 {
-	const empty = 300 << 20 // at most, of an OSD without data
+	const empty = 300 << 20 // most bytes that an OSD without data uses
 	copies := 1
 	for _, p := range c.Pools {
 		copies = max(copies, p.Size)

@@ -47,7 +47,7 @@ func TestDrain(t *testing.T) {
 func TestBlocklist(t *testing.T) {
 	cephtest.WithSite(t, cephtest.ThreeDisks(), func(s *cephtest.Site) {
 		s.Grow(2)
-		for _, own := range []string{"10.77.0.9/32", "10.77.1.3/32"} { // of an operator
+		for _, own := range []string{"10.77.0.9/32", "10.77.1.3/32"} { // entries of an operator
 			if err := s.ChangeRange("add", own); err != nil {
 				t.Fatal(err)
 			}

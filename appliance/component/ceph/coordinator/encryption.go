@@ -69,7 +69,7 @@ type encryptionState struct {
 	configured bool      // the database has all of [requirementOptions]
 	overridden string    // one of them that an admin has overridden, as SECTION/NAME
 	clients    []string  // clients that use msgr1
-	quietSince time.Time // since when there is no such client
+	quietSince time.Time // time since which there is no such client
 	status     api.CephEncryption
 }
 

@@ -12,7 +12,7 @@ func TestLaggyGroups(t *testing.T) {
 	for name, test := range map[string]struct {
 		state       string
 		acting      []int
-		flag, flags string // of OSD 0, and of the cluster
+		flag, flags string // flags of OSD 0, and of the cluster
 		otherUp     int
 		want        string // the OSDs to mark down, and the placement groups to repeer
 	}{

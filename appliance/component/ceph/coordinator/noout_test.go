@@ -33,7 +33,7 @@ func withPairs(t *testing.T, test func(*cephtest.Site)) {
 
 func TestNoout(t *testing.T) {
 	withPairs(t, func(s *cephtest.Site) {
-		s.OSDs[5].State = []string{"noout"} // by an operator
+		s.OSDs[5].State = []string{"noout"} // flag of an operator
 		for _, step := range []struct {
 			name   string
 			change func()

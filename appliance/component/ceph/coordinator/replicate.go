@@ -80,7 +80,7 @@ func (rep *replicator) resize(ctx context.Context) (*client.Status, error) {
 	if err := rep.coordinate(ctx, commands); err != nil || len(commands) == 0 {
 		return c, err
 	}
-	_, err = rep.setDefaults(ctx) // of min_size
+	_, err = rep.setDefaults(ctx) // sets the default of min_size
 	return c, err
 }
 

@@ -37,13 +37,13 @@ const survivorKey = "roost/survivor" // frozen: stored in the cluster
 // The flag nodown also hides a dead OSD, so the coordinator probes those of the survivor.
 const (
 	probeInterval = 20 * time.Second
-	probeGrace    = time.Minute // without a response, after which Ceph may mark them down
+	probeGrace    = time.Minute // time without a response, after which Ceph may mark them down
 )
 
 // survivorState is what the coordinator remembers between passes.
 type survivorState struct {
-	inputs            string // that were last reconciled
-	host              string // of the record; empty if there is none
+	inputs            string // inputs that were last reconciled
+	host              string // host of the record; empty if there is none
 	probed, responded time.Time
 }
 

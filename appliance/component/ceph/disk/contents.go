@@ -12,7 +12,7 @@ import (
 type Contents struct {
 	OSD    *Label // nil if the disk has no OSD
 	Mark   string // UUID of the OSD whose creation began
-	Size   int64  // of the disk, in bytes
+	Size   int64  // size of the disk, in bytes
 	Others string // any other data; empty for a blank disk
 }
 

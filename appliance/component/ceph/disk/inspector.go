@@ -25,7 +25,7 @@ type Inspector struct {
 	Open       func(path string, write bool) (Device, error)
 	Signatures func(path string) ([]string, error) // returns the known formats on a disk
 
-	stalls sync.Map // by the path of a disk, a channel that is closed when its stalled read ends
+	stalls sync.Map // a channel that is closed when the stalled read of a disk ends, by its path
 }
 
 // stallTimeout is how long the inspection of a disk may take. The kernel gives a command as long.

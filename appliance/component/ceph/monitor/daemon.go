@@ -30,7 +30,7 @@ type Daemon struct {
 	Inventory *osd.Inventory
 	Watcher   *Watcher
 	Sockets   client.Sockets
-	FreeSpace func() (percent int, err error) // returns that of the state partition
+	FreeSpace func() (percent int, err error) // free space of the state partition
 	Now       func() time.Time
 }
 

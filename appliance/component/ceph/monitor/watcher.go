@@ -26,15 +26,15 @@ const (
 
 // State is an observation of this host's monitor.
 type State struct {
-	Exists   bool     // its database
+	Exists   bool     // it has a database
 	running  bool     // it responds; the fields below are empty otherwise
 	inQuorum bool     // it is the leader or a peon
-	names    []string // in its map, by rank
+	names    []string // names in its map, by rank
 	quorum   []string
 	epoch    int
-	address  netip.Addr // of the first monitor in its map
+	address  netip.Addr // address of the first monitor in its map
 
-	since     time.Time // when running or inQuorum last changed
+	since     time.Time // time at which running or inQuorum last changed
 	hadQuorum bool      // it has been in the quorum since it began to respond
 }
 

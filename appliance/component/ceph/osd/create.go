@@ -94,7 +94,7 @@ func (ds *Daemons) markOut(ctx context.Context, o *Record) error {
 	return ds.Client.As(ds.asOSD(o)).Do(ctx, client.MarkOut(o.ID))
 }
 
-const formatTimeout = 5 * time.Minute // for one OSD on a slow disk
+const formatTimeout = 5 * time.Minute // limit for one OSD on a slow disk
 
 // format runs the service that creates the OSD and waits for it. It overwrites the remains of an interrupted run.
 func (ds *Daemons) format(ctx context.Context, o *Record) error {

@@ -147,7 +147,7 @@ type Disk struct {
 	spec.CephDisk
 	Record  *Record
 	Found   *disk.Contents
-	ReadErr error // why found is nil
+	ReadErr error // the reason why Found is nil
 	Action  action
 	refused error
 }

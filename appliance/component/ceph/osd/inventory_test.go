@@ -25,7 +25,7 @@ func TestDisks(t *testing.T) {
 	for name, test := range map[string]struct {
 		before func(*cephtest.World)
 		disks  []spec.CephDisk
-		says   string // in the error; empty: all is well
+		says   string // text in the error; empty if there is none
 		osds   string // ids
 	}{
 		"a disk is added": {

@@ -17,10 +17,10 @@ import (
 type Record struct {
 	Path      string `json:"path"` // last configured disk path; the label identifies the OSD, not the path
 	UUID      string `json:"uuid"`
-	ID        int    `json:"id"` // assigned by the cluster; -1 before that
+	ID        int    `json:"id"` // number that the cluster has assigned; -1 before that
 	Encrypted bool   `json:"encrypted,omitempty"`
 	Created   bool   `json:"made,omitempty"` // creation is complete; until then the disk has no user data
-	Size      int64  `json:"size,omitempty"` // of the disk, in bytes
+	Size      int64  `json:"size,omitempty"` // size of the disk, in bytes
 
 	Weight  int  `json:"weight,omitempty"`  // CRUSH weight before its retirement began; 0 if it is not retiring
 	Retired bool `json:"retired,omitempty"` // its data has moved to other disks

@@ -48,12 +48,12 @@ type circumstances struct {
 	inputs       string // its unit and settings
 	disk, quorum bool   // its disk is readable; the monitors respond
 	outage       bool   // clients may be waiting for it
-	restarts     int    // by systemd; it identifies the delay, also if no observation saw the OSD run
+	restarts     int    // restarts by systemd, which identify the delay even if no observation saw it run
 }
 
 // backoff follows an OSD through a delay.
 type backoff struct {
-	since    time.Time     // when the delay was first seen; zero if there is none
+	since    time.Time     // time at which the delay was first seen; zero if there is none
 	past     circumstances // the first inputs, and whether disk and quorum were there all the time
 	returned time.Time     // last start for the return of its disk, which a dying one repeats
 }

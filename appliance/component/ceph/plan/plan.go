@@ -20,7 +20,7 @@ import (
 
 // Plan has all inputs for rendering this host's files.
 type Plan struct {
-	Spec        spec.Ceph // with defaults
+	Spec        spec.Ceph // the settings, with their defaults
 	HostID      string
 	Node        string // name of this host
 	Series      images.Version
@@ -29,21 +29,21 @@ type Plan struct {
 	Monitor     netip.Addr // its monitor there, which differs only after the host has lost that address
 	Address     netip.Addr // this host on the public network
 	ClusterAddr netip.Addr // this host on the cluster network
-	Memory      int64      // total of this host, in bytes
+	Memory      int64      // total memory of this host, in bytes
 
 	Placement *api.Placement
 	MonHost   string // all monitors; empty if they are lost
 	Roles
-	HasMonitor  bool // runs a monitor, which may be leaving
-	Coordinates bool // is the manager that runs the cluster-wide steps and health checks
+	HasMonitor  bool // the host runs a monitor, which may be leaving
+	Coordinates bool // the host runs the cluster-wide steps and health checks
 }
 
 // Roles are the tasks of a host that need keys.
 type Roles struct {
-	KeepsMonitor bool // has a monitor that is not leaving
-	Manages      bool // runs a manager and the configured services, and has the key of client.admin
-	Bootstraps   bool // may create the cluster
-	Rebuilds     bool // restores the monitor's database in a rebuild
+	KeepsMonitor bool // the host has a monitor that is not leaving
+	Manages      bool // it runs a manager and the configured services, and has the key of client.admin
+	Bootstraps   bool // it may create the cluster
+	Rebuilds     bool // it restores the monitor's database in a rebuild
 
 	MonitorKey string // name of the secret that the monitors share
 }

@@ -7,8 +7,8 @@ import (
 
 // growth has the inputs that determine the replication of a site's pools.
 type growth struct {
-	current Scheme // of the pools; zero if there are none
-	copies  int    // as configured
+	current Scheme // replication of the pools; zero if there are none
+	copies  int    // configured number of replicas
 	hosts   []Host
 	stored  int64    // bytes of one replica of all data
 	awaited []string // hosts with configured disks that have no OSD yet
@@ -17,8 +17,8 @@ type growth struct {
 // target is the replication that the pools should have now.
 type target struct {
 	Scheme
-	Short   error // why it has fewer replicas than configured
-	Waiting error // why it is not spread as widely as the hosts allow
+	Short   error // the reason why it has fewer replicas than configured
+	Waiting error // the reason why it is not spread as widely as the hosts allow
 }
 
 // next returns the target. It never exceeds the configured number of replicas, and never takes a replica away that is

@@ -13,7 +13,7 @@ import (
 // Layout is what one of Roost's rules does.
 type Layout struct {
 	perHost int    // most replicas on one host; 0 if they are only on different disks
-	class   string // of the disks; empty for all
+	class   string // device class of the disks; empty for all
 }
 
 // ruleByDisk is the rule that Ceph creates. It chooses OSDs (osd_crush_chooseleaf_type in ceph.conf).

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	verdictTTL = 10 * time.Minute // for a cluster whose status does not change
+	verdictTTL = 10 * time.Minute // lifetime of a verdict while the cluster's status does not change
 	// silenceGrace is how long a restart waits for a cluster that has stopped responding, as it does in an election
 	// or to an overloaded host.
 	silenceGrace = 10 * time.Minute
@@ -36,7 +36,7 @@ type Verdicts struct {
 	verdict  verdict
 	status   string // the cluster status that the verdict is for
 	at       time.Time
-	answered time.Time // when the cluster last responded
+	answered time.Time // time at which the cluster last responded
 }
 
 // verdict is Ceph's answer to whether this host's daemons may stop.

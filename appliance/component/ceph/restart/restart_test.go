@@ -21,7 +21,7 @@ import (
 type stopCluster struct {
 	osds    int      // number of OSDs
 	down    []int    // OSDs that are down
-	size    int      // of the only pool, whose min_size is 2
+	size    int      // size of the only pool, whose min_size is 2
 	up      []int    // OSDs of the only placement group
 	state   string   // its state
 	refuses []string // commands that fail

@@ -18,7 +18,7 @@ type State struct {
 	silent      bool           // it has several monitors, and responded within silenceGrace
 	Imminent    bool           // the restart begins unless it is blocked
 	paired      bool           // one of two servers may continue alone
-	survivor    bool           // this host does
+	survivor    bool           // this host continues alone
 	verdict
 }
 

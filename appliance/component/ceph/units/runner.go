@@ -19,7 +19,7 @@ type Machine interface {
 	Restarts(ctx context.Context, unit string) (int, error)
 	AwaitsRestart(ctx context.Context, unit string) (bool, error)
 	ResetRestarts(ctx context.Context, unit string) error
-	Memory() (int64, error) // total, in bytes
+	Memory() (int64, error) // total memory, in bytes
 }
 
 // Runner runs the units of Ceph's daemons on this host.
