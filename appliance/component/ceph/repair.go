@@ -15,7 +15,7 @@ import (
 	"roost/appliance/component/ceph/units"
 )
 
-// repairer does the work of [upkeep] that does not concern the OSDs alone: repairs, cache sizes and unused files.
+// repairer runs an operator's repairs, resizes the caches of daemons, and deletes unused files, for [upkeep].
 type repairer struct {
 	plan.Plan
 	units.Runner

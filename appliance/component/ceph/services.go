@@ -16,7 +16,7 @@ import (
 	"roost/appliance/component/ceph/units"
 )
 
-// services runs the manager of this host, and what the metadata server and the gateway have in common with it.
+// services runs the manager of this host. It also has the steps that the metadata server and the gateway share.
 type services struct {
 	plan.Plan
 	units.Runner

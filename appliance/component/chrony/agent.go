@@ -27,7 +27,7 @@ type Machine interface {
 type Agent struct {
 	Root      string // root directory; / outside of tests
 	Machine   Machine
-	ID        string // of this host
+	ID        string // ID of this host
 	Contained bool   // the host is a container
 	Config    func() (*spec.Config, error)
 	Placement func() *api.Placement

@@ -25,7 +25,7 @@ func KeyOf(seed []byte, user string) string {
 	return base64.StdEncoding.EncodeToString(append(b, Derive(seed, user)[:16]...))
 }
 
-// IsDerived reports whether Roost has derived a key. Only the results of keyOf have no creation time.
+// IsDerived reports whether Roost has derived a key. Only the results of [KeyOf] have no creation time.
 func IsDerived(key string) bool { return strings.HasPrefix(key, "AQAAAAAAAAAAA") }
 
 // Keyring returns an entry of a keyring file, with which a program authenticates or a monitor imports a user.

@@ -13,7 +13,7 @@ import (
 // Ceph marks a down OSD out whether or not the others have room for its data (OSDMonitor::tick), and one full OSD stops
 // all writes. The coordinator therefore sets the flag noout on an OSD whose data does not fit.
 
-// nooutKeeper keeps the OSDs in whose data does not fit on the others.
+// nooutKeeper keeps an OSD in the cluster while its data does not fit on the others.
 type nooutKeeper struct {
 	*Term
 	nooutState *string // the OSDs whose flags were last reconciled

@@ -41,6 +41,7 @@ func (k *Keys) All() (map[string]string, error) {
 	return k.OfGeneration(component.CephGeneration(k.Placement.Secrets))
 }
 
+// OfGeneration is like [Keys.All], with the keys that clients have in a generation.
 func (k *Keys) OfGeneration(generation int) (map[string]string, error) {
 	keys := map[string]string{}
 	found, err := durable.ReadJSON(k.Files.Read, KeysFile, &keys)
@@ -74,6 +75,7 @@ func selectKeys(p plan.Plan, keys map[string]string, generation int) {
 	keys[access.CephUserSuffix] = component.CephUser("", generation)
 }
 
+// FSID returns the cluster ID, or "" if the site has not issued the keys yet.
 func (k *Keys) FSID() string {
 	keys, err := k.All()
 	if err != nil {
@@ -131,6 +133,7 @@ func (k *Keys) WithDiskKeys(use func(current []byte, all [][]byte) error) error 
 	return use(current, all)
 }
 
+// Read returns a file in the directory of the keys, or nil if it cannot be read.
 func (k *Keys) Read(name string) []byte {
 	content, err := k.Files.Read(name)
 	if err != nil {
