@@ -16,11 +16,11 @@ import (
 func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) (change string) {
 	next := &api.Accounts{}
 	for _, o := range operatorsByUser(tx) {
-		if f.config.Ceph != nil || f.config.OpenStack != nil {
+		if f.Config.Ceph != nil || f.Config.OpenStack != nil {
 			next.Users = append(next.Users, o.Account())
 		}
-		if f.config.Kubernetes != nil {
-			next.Kubernetes = append(next.Kubernetes, kubernetesAccount(o, f.now))
+		if f.Config.Kubernetes != nil {
+			next.Kubernetes = append(next.Kubernetes, kubernetesAccount(o, f.Now))
 		}
 	}
 	switch have := p.Accounts; {

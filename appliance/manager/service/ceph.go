@@ -1,92 +1,117 @@
 package service
 
 import (
-	"slices"
+	"context"
+	"fmt"
+	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/store"
 )
 
-// stepCeph places the monitors and managers of Ceph.
-func stepCeph(p *api.Placement, f *facts) string {
-	steps := []func(*api.Placement, *facts) string{
-		stepCephSecure, dropCeph, stepRebuild, stepStorage, stepMonitors, stepManagers,
+// RebuildCeph starts the restoration of Ceph's monitors, or returns the one that is in progress.
+func (m *Manager) RebuildCeph(ctx context.Context, by store.Actor, request api.RebuildRequest) (*api.Rebuild, error) {
+	if request.Schema != 1 {
+		return nil, api.Invalid.Errorf("cannot rebuild Ceph's monitors: the request must have schema 1")
 	}
-	for _, next := range steps {
-		if change := next(p, f); change != "" {
-			return change
+	var out *api.Rebuild
+	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		p := store.Placement(tx).Clone()
+		if out = p.Rebuild; out != nil && (out.Force || !request.Force || out.State != api.Collecting) {
+			return nil
 		}
-	}
-	return ""
-}
-
-// stepCephSecure records for Ceph's coordinator whether a release in a slot needs unencrypted connections.
-func stepCephSecure(p *api.Placement, f *facts) string {
-	secure := api.CephMayRequireEncryption(f.hosts)
-	if f.config == nil || f.config.Ceph == nil || secure == p.CephSecure {
-		return ""
-	}
-	p.CephSecure = secure
-	if secure {
-		return "no host needs unencrypted connections to Ceph"
-	}
-	return "a host may need unencrypted connections to Ceph"
-}
-
-// runsCeph reports whether the site has Ceph, and its cluster has been created.
-func (f *facts) runsCeph(p *api.Placement) bool {
-	return f.config != nil && f.config.Ceph != nil && p.Founder == ""
-}
-
-// dropCeph takes the roles from hosts that have no daemons to hand over: forgotten ones, and draining ones while Ceph
-// is off. [stepMonitors] finds their monitors in the monitor map and removes them.
-func dropCeph(p *api.Placement, f *facts) string {
-	off := f.config == nil || f.config.Ceph == nil
-	for _, role := range []struct {
-		name string
-		list *api.Instances
-	}{{"monitor", &p.Monitors}, {"manager", &p.Managers}} {
-		for i, in := range *role.list {
-			if in.Host != "" && (f.host(in.Host) == nil || off && p.Departure(in.Host) != nil) {
-				*role.list = slices.Delete(*role.list, i, i+1)
-				return "host " + in.Name + " has no Ceph " + role.name + " any more"
-			}
+		if err := ceph.BeginRebuild(p, m.facts(tx).Facts, request.Force); err != nil {
+			return err
 		}
-	}
-	return ""
+		out = p.Rebuild
+		store.Placements().Put(tx, p)
+		detail := ""
+		if request.Force {
+			detail = "forced"
+		}
+		tx.Audit(by, "rebuild monitors", "component/ceph", detail)
+		return nil
+	})
+	return out, err
 }
 
-// stepManagers places a manager on every controller. Managers have no quorum and no data, so the order is free.
-func stepManagers(p *api.Placement, f *facts) string {
-	if !f.runsCeph(p) {
-		return ""
+// RepairCeph orders a repair, or returns the same one if it is in progress. The host verifies that it is safe.
+func (m *Manager) RepairCeph(
+	ctx context.Context, by store.Actor, request api.CephRepairRequest,
+) (out *api.CephRepair, err error) {
+	if err := request.Validate(); err != nil {
+		return nil, err
 	}
-	for i := range p.Managers {
-		in := &p.Managers[i]
-		h := f.host(in.Host)
-		others := slices.ContainsFunc(p.Managers.Members(), func(m api.Instance) bool {
-			return m.Host != in.Host && p.Departure(m.Host) == nil && online(f.host(m.Host))
-		})
-		switch {
-		case p.Departure(in.Host) != nil && (others || in.State == api.Joining):
-			change := "host " + in.Name + " has no Ceph manager any more"
-			p.Managers = slices.Delete(p.Managers, i, i+1)
-			return change
-		// A manager waits for the coordinator, which must be a member.
-		case in.State == api.Joining && online(h) && (!others || h.Placement == p.Revision && servesCeph(h)):
-			in.State, in.Since = api.Joined, f.now
-			return "the Ceph manager on host " + in.Name + " is a member"
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		h, err := store.FindHost(tx, request.Host)
+		if err != nil {
+			return err
 		}
-	}
-	for _, c := range f.candidates(p) {
-		if c.Personality.RunsControlPlane() && c.Monitor != nil && !p.Managers.Has(c.ID) {
-			p.Managers, p.Clustered = append(p.Managers, c.instance), true
-			return "host " + c.Name + " starts a Ceph manager"
+		p, f := store.Placement(tx).Clone(), m.facts(tx).Facts
+		if ended := ceph.StepRepair(p, f); ended != "" {
+			tx.Audit(actor(), "change placement", "placement/site", ended)
 		}
-	}
-	return ""
+		if out = p.Repair; out != nil && out.Host == h.ID && out.Action == request.Action && out.OSD == request.OSD {
+			return nil
+		}
+		if reason, hint := ceph.RefuseRepair(p, f, h); reason != "" {
+			return &api.Problem{Kind: api.Conflict, Detail: "cannot repair Ceph: " + reason, Hint: hint}
+		}
+		out = &api.CephRepair{ID: f.Now.UnixMicro(), Action: request.Action, Host: h.ID, OSD: request.OSD,
+			Until: f.Now.Add(api.CephRepairPeriod).UTC().Truncate(time.Second)}
+		p.Repair = out
+		store.Placements().Put(tx, p)
+		tx.Audit(by, "repair Ceph", "component/ceph", ceph.DescribeRepair(out, f))
+		return nil
+	})
+	return out, err
 }
 
-func servesCeph(h *api.Host) bool {
-	c := h.Component("ceph")
-	return c != nil && (c.State == api.Ready || c.Serving)
+// UpgradeCeph lets the series of Ceph that the monitors' and managers' hosts have committed open the data. A repeated
+// request returns the upgrade in progress.
+func (m *Manager) UpgradeCeph(
+	ctx context.Context, by store.Actor, request api.CephUpgradeRequest,
+) (*api.CephVersion, error) {
+	if request.Schema != 1 {
+		return nil, api.Invalid.Errorf("cannot upgrade Ceph: the request must have schema 1")
+	}
+	var out api.CephVersion
+	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		p, f := store.Placement(tx).Clone(), m.facts(tx).Facts
+		if out = p.Ceph; out.Stage != "" {
+			return nil
+		}
+		series, why := ceph.NextSeries(p, f)
+		if why != nil {
+			why.Kind, why.Detail = api.Conflict, "cannot upgrade Ceph: "+why.Detail
+			return why
+		}
+		if out = (api.CephVersion{Series: series}); request.DryRun {
+			return nil
+		}
+		tx.Audit(by, "upgrade Ceph", "component/ceph",
+			fmt.Sprintf("from %s to %s, no way back", p.CephSeries(), series))
+		out.Stage, out.Since = api.CephMonitors, f.Now
+		p.Ceph = out
+		store.Placements().Put(tx, p)
+		return nil
+	})
+	return &out, err
+}
+
+// RaiseFullRatio has Ceph's coordinator raise the full ratio for a period. A repeated request restarts the period.
+func (m *Manager) RaiseFullRatio(ctx context.Context, by store.Actor) (out *api.RaisedFullRatio, err error) {
+	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
+		p := store.Placement(tx).Clone()
+		if p.Revision == 0 || !m.facts(tx).RunsCeph(p) {
+			return api.Conflict.Errorf("cannot raise Ceph's full ratio: the site has no Ceph cluster")
+		}
+		out = &api.RaisedFullRatio{Until: tx.Now().Add(api.FullRatioPeriod).UTC().Truncate(time.Second)}
+		p.FullRatio = out
+		store.Placements().Put(tx, p)
+		tx.Audit(by, "raise full ratio", "component/ceph", "until "+out.Until.Format(time.RFC3339))
+		return nil
+	})
+	return out, err
 }

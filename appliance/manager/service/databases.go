@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/images"
 )
 
@@ -15,15 +16,15 @@ const trialFailureTimeout = time.Minute
 // stepDatabases follows what the control plane reports about its databases, and orders their return to the snapshot
 // when an update is undone.
 func stepDatabases(p *api.Placement, f *facts) string {
-	if d := &p.Databases; f.config.OpenStack == nil && (d.Restore.ID != "" || d.Trial.Host != "") {
+	if d := &p.Databases; f.Config.OpenStack == nil && (d.Restore.ID != "" || d.Trial.Host != "") {
 		d.Restore, d.Trial = api.CloudRestore{}, api.CloudTrial{}
 		return "the orders for OpenStack's databases end with its removal"
 	}
-	if f.config.OpenStack == nil || len(p.OpenStack) == 0 {
+	if f.Config.OpenStack == nil || len(p.OpenStack) == 0 {
 		return ""
 	}
 	var have api.CloudDatabases
-	if owner := f.host(p.OpenStack[0].Host); online(owner) {
+	if owner := f.Host(p.OpenStack[0].Host); site.Online(owner) {
 		have = owner.Cloud().Databases
 	}
 	switch d := &p.Databases; {
@@ -48,19 +49,19 @@ func stepDatabases(p *api.Placement, f *facts) string {
 
 // allOlder reports whether the databases on the volume have a newer series than every controller.
 func (f *facts) allOlder(p *api.Placement) bool {
-	return p.Cloud.FailsOver() && p.Databases.Series != "" && !slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
+	return p.Cloud.FailsOver() && p.Databases.Series != "" && !slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
 		return p.MayRunCloud(h) && h.Software.Running.SeriesOf(images.OpenStack).Compare(p.Databases.Series) >= 0
 	})
 }
 
 // stepTrial has the first controller that installs a release take the control plane during its trial.
 func stepTrial(p *api.Placement, f *facts) string {
-	trial, owner := &p.Databases.Trial, f.host(p.OpenStack[0].Host)
+	trial, owner := &p.Databases.Trial, f.Host(p.OpenStack[0].Host)
 	testable := func(h *api.Host) bool {
 		return h != nil && p.Cloud.FailsOver() && !f.cloudHeld && p.MayRunCloud(h) && h.Lock == nil
 	}
 	if trial.Host != "" {
-		switch h := f.host(trial.Host); {
+		switch h := f.Host(trial.Host); {
 		case !testable(h) || h.Software.Wanted == nil && !h.Software.Updating():
 			*trial = api.CloudTrial{}
 			return "the trial of OpenStack's control plane has ended"
@@ -73,10 +74,10 @@ func stepTrial(p *api.Placement, f *facts) string {
 		}
 		return ""
 	}
-	if !online(owner) || owner.Software.Running == nil || !owner.Component("openstack-controller").Serves() {
+	if !site.Online(owner) || owner.Software.Running == nil || !owner.Component("openstack-controller").Serves() {
 		return ""
 	}
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		want := h.Software.Wanted
 		if want != nil && testable(h) && !h.Software.Trial && want.Digest != owner.Software.Running.Digest &&
 			want.SeriesOf(images.OpenStack).Compare(p.Databases.Series) >= 0 {
@@ -90,6 +91,6 @@ func stepTrial(p *api.Placement, f *facts) string {
 // cloudFailedOn reports whether the control plane, or its service group, has failed in a host's current boot.
 func (f *facts) cloudFailedOn(h *api.Host) bool {
 	c := h.Component("openstack-controller")
-	return c != nil && c.State == api.Failed && !c.Serving && f.now.Sub(c.Since) > trialFailureTimeout ||
+	return c != nil && c.State == api.Failed && !c.Serving && f.Now.Sub(c.Since) > trialFailureTimeout ||
 		slices.ContainsFunc(f.cloudFailures, func(x api.InstanceFailure) bool { return x.BootID == h.BootID })
 }

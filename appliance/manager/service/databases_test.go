@@ -17,10 +17,10 @@ func cloudRelease(series images.Version) *api.Release {
 func databasesSite(t *testing.T) (*api.Placement, *facts, func(api.CloudDatabases)) {
 	p, f := cloudSite()
 	p.Cloud = &api.Cloud{Ceph: true, Volume: api.Moved}
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		h.Software.Running = cloudRelease("2")
 	}
-	f.host("a").OpenStack.Databases.Series = "2"
+	f.Host("a").OpenStack.Databases.Series = "2"
 	return p, f, func(want api.CloudDatabases) {
 		t.Helper()
 		if converge(p, f, stepDatabases); p.Databases != want {
@@ -31,15 +31,15 @@ func databasesSite(t *testing.T) (*api.Placement, *facts, func(api.CloudDatabase
 
 func TestFirstControllerTriesTheControlPlane(t *testing.T) {
 	_, f, expect := databasesSite(t)
-	a, b, c := f.host("a"), f.host("b"), f.host("c")
+	a, b, c := f.Host("a"), f.Host("b"), f.Host("c")
 	b.Software.Wanted, f.cloudHeld = cloudRelease("3"), true
 	expect(api.CloudDatabases{Series: "2"})
 	f.cloudHeld = false
 	expect(api.CloudDatabases{Series: "2", Trial: api.CloudTrial{Host: "b"}})
 	b.Software.Trial = true
-	b.Components = []api.Component{{Name: "openstack-controller", State: api.Failed, Since: f.now}}
+	b.Components = []api.Component{{Name: "openstack-controller", State: api.Failed, Since: f.Now}}
 	expect(api.CloudDatabases{Series: "2", Trial: api.CloudTrial{Host: "b"}})
-	f.now = f.now.Add(2 * time.Minute)
+	f.Now = f.Now.Add(2 * time.Minute)
 	expect(api.CloudDatabases{Series: "2", Trial: api.CloudTrial{Host: "b", Failed: true}})
 	b.Software.Trial, b.Software.Wanted, c.Software.Wanted = false, nil, a.Software.Running
 	expect(api.CloudDatabases{Series: "2"})
@@ -48,13 +48,13 @@ func TestFirstControllerTriesTheControlPlane(t *testing.T) {
 func TestUndoReturnsToTheSnapshot(t *testing.T) {
 	_, f, expect := databasesSite(t)
 	f.undo = "undo"
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		expect(api.CloudDatabases{Series: "2"})
 		h.Software.Running = cloudRelease("1")
 	}
 	order := api.CloudRestore{ID: "undo", From: api.FromSnapshot}
 	expect(api.CloudDatabases{Series: "2", Restore: order})
-	have := &f.host("a").OpenStack.Databases
+	have := &f.Host("a").OpenStack.Databases
 	order.Error = "no snapshot"
 	have.Restore = order
 	expect(api.CloudDatabases{Series: "2", Restore: order})
@@ -66,7 +66,7 @@ func TestRollbackOfLocalDatabasesIsARestore(t *testing.T) {
 	p, f, expect := databasesSite(t)
 	p.Cloud = nil
 	expect(api.CloudDatabases{Series: "2"})
-	f.host("a").OpenStack.Databases.Series = "1"
+	f.Host("a").OpenStack.Databases.Series = "1"
 	if converge(p, f, stepDatabases); p.Databases.Restored == "" {
 		t.Errorf("the hypervisors do not learn of it: %+v", p.Databases)
 	}

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/manager/service/site"
 )
 
 // maxRemoved is the number of completed departures that the placement keeps.
@@ -16,16 +18,16 @@ func stepDepartures(p *api.Placement, f *facts) string {
 	if change := trimAddresses(p, f); change != "" {
 		return change
 	}
-	for _, h := range f.hosts {
-		if drains(h) && p.Departure(h.ID) == nil {
+	for _, h := range f.Hosts {
+		if site.Drains(h) && p.Departure(h.ID) == nil {
 			p.Departures = append(p.Departures,
-				api.Departure{Host: h.ID, Name: h.Name, State: api.Draining, Since: f.now})
+				api.Departure{Host: h.ID, Name: h.Name, State: api.Draining, Since: f.Now})
 			return "draining " + h.Name
 		}
 	}
 	for i := range p.Departures {
 		d := &p.Departures[i]
-		if name := d.Name; d.State == api.Draining && !drains(f.host(d.Host)) {
+		if name := d.Name; d.State == api.Draining && !site.Drains(f.Host(d.Host)) {
 			p.Departures = slices.Delete(p.Departures, i, i+1)
 			return "the drain of " + name + " is canceled"
 		}
@@ -37,17 +39,12 @@ func stepDepartures(p *api.Placement, f *facts) string {
 	return pruneDepartures(p, f)
 }
 
-// drains reports whether an operator has requested to drain and forget a host, which may be nil.
-func drains(h *api.Host) bool {
-	return h != nil && h.Phase == api.InService && h.Lock != nil && h.Lock.Forget
-}
-
 // advance moves a departure to its next stage, if the current one is complete.
 func advance(p *api.Placement, f *facts, d *api.Departure) string {
 	if step, _ := pending(p, f, d); step != "" || d.State == api.Removed {
 		return ""
 	}
-	d.Since = f.now
+	d.Since = f.Now
 	switch d.State {
 	case api.Draining:
 		d.State = api.Blocklisting
@@ -62,23 +59,23 @@ func advance(p *api.Placement, f *facts, d *api.Departure) string {
 
 // pending returns the work that remains in a departure's stage, or "", and the reason if it cannot continue.
 func pending(p *api.Placement, f *facts, d *api.Departure) (step, blocker string) {
-	ceph, data := f.runsCeph(p), f.data(p)
+	hasCeph, data := f.RunsCeph(p), f.Data(p)
 	switch d.State {
 	case api.Draining:
-		return pendingDrain(p, f, f.host(d.Host))
+		return pendingDrain(p, f, f.Host(d.Host))
 	case api.Blocklisting:
-		if ceph && !slices.Contains(data.Blocklisted, d.Host) {
-			return "blocklisting its addresses in Ceph", cephBlocker(p, f)
+		if hasCeph && !slices.Contains(data.Blocklisted, d.Host) {
+			return "blocklisting its addresses in Ceph", ceph.Blocker(p, f.Facts)
 		}
 	case api.Removing:
-		h := f.coordinator(p, p.Servers)
+		h := f.Coordinator(p, p.Servers)
 		switch {
-		case f.config.Kubernetes != nil && h == nil:
+		case f.Config.Kubernetes != nil && h == nil:
 			return "deleting its Kubernetes node", "no host with an API server is online; see roost host list"
-		case f.config.Kubernetes != nil && (h.Kubernetes == nil || !slices.Contains(h.Kubernetes.Removed, d.Host)):
+		case f.Config.Kubernetes != nil && (h.Kubernetes == nil || !slices.Contains(h.Kubernetes.Removed, d.Host)):
 			return "deleting its Kubernetes node", ""
-		case ceph && !d.KeepDisks && !slices.Contains(data.Removed, d.Host):
-			return "purging its OSDs", cephBlocker(p, f)
+		case hasCeph && !d.KeepDisks && !slices.Contains(data.Removed, d.Host):
+			return "purging its OSDs", ceph.Blocker(p, f.Facts)
 		}
 	}
 	return "", ""
@@ -86,7 +83,7 @@ func pending(p *api.Placement, f *facts, d *api.Departure) (step, blocker string
 
 // pendingDrain is [pending] for a host that is still part of the site.
 func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string) {
-	if !drains(h) {
+	if !site.Drains(h) {
 		return "canceling the drain", ""
 	}
 	switch roles := rolesOf(p, f, h.ID); {
@@ -94,16 +91,16 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 		step = "passing it the request to erase its disks"
 	case h.Administrative != api.Locked:
 		step = "evicting its workloads"
-		if left := h.Lock.Left; len(left) > 0 && f.now.Sub(h.Lock.Time) > stepTimeout {
+		if left := h.Lock.Left; len(left) > 0 && f.Now.Sub(h.Lock.Time) > site.StepTimeout {
 			blocker = left[0] + "; roost host lock " + h.Name + " --force deletes its pods"
 		}
-	case f.hasDisks(h) && p.Founder == "" && !slices.Contains(f.data(p).Drained, h.ID):
-		step, blocker = "moving its data to other hosts", cephBlocker(p, f)
-		if f.config.Ceph == nil {
+	case f.HasDisks(h) && p.Founder == "" && !slices.Contains(f.Data(p).Drained, h.ID):
+		step, blocker = "moving its data to other hosts", ceph.Blocker(p, f.Facts)
+		if f.Config.Ceph == nil {
 			blocker = "it has OSDs, and Ceph is turned off; enable Ceph with roost site config --edit, " +
 				"or run roost host forget " + h.Name + " --keep-disks"
 		}
-	case h.ID == f.active:
+	case h.ID == f.Active:
 		step = "handing over to another controller"
 	case len(roles) > 0:
 		step = "moving its " + strings.Join(roles, ", ") + " to other hosts"
@@ -112,7 +109,7 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 	default:
 		return "", ""
 	}
-	if !online(h) {
+	if !site.Online(h) {
 		blocker = fmt.Sprintf("it is offline; power it on, or remove it at once with roost host forget %s", h.Name)
 	}
 	return step, blocker
@@ -128,27 +125,13 @@ func rolesOf(p *api.Placement, f *facts, host string) (names []string) {
 	return names
 }
 
-// cephBlocker returns the reason why no host can change the Ceph cluster, or "".
-func cephBlocker(p *api.Placement, f *facts) string {
-	quorum := slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
-		return online(h) && h.Monitor != nil && h.Monitor.InQuorum
-	})
-	switch {
-	case !quorum:
-		return "Ceph's monitors have no quorum; power their hosts on, or run roost ceph rebuild if they are lost"
-	case f.coordinator(p, p.Managers) == nil:
-		return "the host that coordinates Ceph is offline; see roost host list"
-	}
-	return ""
-}
-
 // forgotten returns a host that still has a record although its drain is over, or nil. A restore can bring one back.
-func (f *facts) forgotten(p *api.Placement) *api.Host {
+func forgotten(p *api.Placement, f *site.Facts) *api.Host {
 	for _, d := range p.Departures {
-		if d.State == api.Draining || d.Host == f.active {
+		if d.State == api.Draining || d.Host == f.Active {
 			continue
 		}
-		if h := f.host(d.Host); h != nil && h.Phase != api.Discovered {
+		if h := f.Host(d.Host); h != nil && h.Phase != api.Discovered {
 			return h
 		}
 	}
@@ -161,12 +144,12 @@ func trimAddresses(p *api.Placement, f *facts) (change string) {
 		return ""
 	}
 	owners := map[string]string{}
-	for _, text := range f.config.SiteAddresses {
+	for _, text := range f.Config.SiteAddresses {
 		address, _, _ := strings.Cut(text, "/")
 		owners[address] = "the site"
 	}
-	for _, h := range f.hosts {
-		if d := p.Departure(h.ID); admitted(h) && (d == nil || d.State == api.Draining) {
+	for _, h := range f.Hosts {
+		if d := p.Departure(h.ID); site.Admitted(h) && (d == nil || d.State == api.Draining) {
 			for _, address := range h.Addresses {
 				owners[address] = h.Name
 			}
@@ -191,7 +174,7 @@ func pruneDepartures(p *api.Placement, f *facts) (change string) {
 		if d.State != api.Removed {
 			continue
 		}
-		if !d.Replaced && f.named(d.Name) != nil {
+		if !d.Replaced && f.Named(d.Name) != nil {
 			d.Replaced, change = true, "another host has the name "+d.Name
 		}
 		if kept++; kept > maxRemoved {

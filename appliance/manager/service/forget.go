@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/store"
 )
 
@@ -16,7 +18,7 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 // Depart records the departure of a host that tx is about to remove.
 func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 	p, f := store.Placement(tx).Clone(), m.facts(tx)
-	if h.Phase != api.InService || f.config.Kubernetes == nil && f.config.Ceph == nil && p.Cloud == nil {
+	if h.Phase != api.InService || f.Config.Kubernetes == nil && f.Config.Ceph == nil && p.Cloud == nil {
 		return
 	}
 	if len(store.Placements().Scan(tx)) == 0 {
@@ -24,7 +26,7 @@ func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
 	}
 	expose(p, f, h)
 	depart(p, api.Departure{
-		Host: h.ID, Name: h.Name, Addresses: m.config.Addresses(tx, h), KeepDisks: keepDisks, Since: f.now,
+		Host: h.ID, Name: h.Name, Addresses: m.config.Addresses(tx, h), KeepDisks: keepDisks, Since: f.Now,
 	})
 	store.Placements().Put(tx, p)
 }
@@ -71,15 +73,15 @@ func blockers(p *api.Placement, f *facts, h *api.Host, want *api.ForgetRequest) 
 	}
 	only := func(role api.Instances) bool {
 		return role.Has(h.ID) && !slices.ContainsFunc(role.Members(), func(in api.Instance) bool {
-			return in.Host != h.ID && f.host(in.Host) != nil
+			return in.Host != h.ID && f.Host(in.Host) != nil
 		})
 	}
-	ceph := f.runsCeph(p)
-	if f.config.OpenStack != nil && p.OpenStack.Has(h.ID) && !p.Cloud.FailsOver() {
+	hasCeph := f.RunsCeph(p)
+	if f.Config.OpenStack != nil && p.OpenStack.Has(h.ID) && !p.Cloud.FailsOver() {
 		add(true, "the control plane of OpenStack runs on it, and cannot move; "+
 			"remove openstack from the site's configuration first, with roost site config")
 	}
-	if online(h) && p.Cloud != nil && h.Cloud().Guests {
+	if site.Online(h) && p.Cloud != nil && h.Cloud().Guests {
 		add(true, "it runs VMs; move them with roost host lock "+h.Name)
 	}
 	if h.LocalVolumes > 0 {
@@ -87,83 +89,22 @@ func blockers(p *api.Placement, f *facts, h *api.Host, want *api.ForgetRequest) 
 			"their claims, which kubectl describe pv shows with the host's ID %s", h.LocalVolumes, h.ID))
 	}
 	if want.Drain {
-		if !online(h) {
+		if !site.Online(h) {
 			add(true, "it is offline; roost host forget without --drain removes a dead host")
 		}
-		if ceph && osdsOf(h) > 0 {
-			add(true, checkSpace(p, f, h))
+		if hasCeph && site.OSDsOf(h) > 0 {
+			add(true, ceph.CheckSpace(p, f.Facts, h))
 		}
 		return list
 	}
-	if ceph && only(p.Monitors) {
+	if hasCeph && only(p.Monitors) {
 		add(false, "it has the only Ceph monitor; move that with --drain, "+
 			"or run roost ceph rebuild afterwards if the host is lost")
-	} else if ceph && needsMonitor(p, f, h) {
+	} else if hasCeph && ceph.NeedsMonitor(p, f.Facts, h) {
 		add(false, "Ceph's monitors would have no quorum without it; repair the others first, see roost site status")
 	}
-	if ceph && f.hasDisks(h) && !want.KeepDisks && !slices.Contains(f.data(p).Drained, h.ID) {
-		add(false, checkCopies(p, f, h))
+	if hasCeph && f.HasDisks(h) && !want.KeepDisks && !slices.Contains(f.Data(p).Drained, h.ID) {
+		add(false, ceph.CheckCopies(p, f.Facts, h))
 	}
 	return list
-}
-
-// needsMonitor reports whether the monitors have a quorum that the loss of a host would end.
-func needsMonitor(p *api.Placement, f *facts, h *api.Host) bool {
-	s := monitorStep{f, p}
-	names := s.monitorMap()
-	return s.status(h.ID).InQuorum && slices.Contains(names, h.Name) && !s.mayRemove(h.Name, names)
-}
-
-// checkCopies returns the reason not to purge a host's OSDs without draining them, or "".
-func checkCopies(p *api.Placement, f *facts, h *api.Host) string {
-	const keep = "--keep-disks keeps them for a reinstallation"
-	if online(h) {
-		return "its OSDs would be purged with their data; --drain moves the data first, and " + keep
-	}
-	data, lost := f.data(p), 1
-	for _, name := range data.Hosts { // also forgotten ones, whose data may not have been recreated yet
-		if name != h.Name && !online(f.named(name)) {
-			lost++
-		}
-	}
-	if data.Inactive || lost*max(data.ReplicasPerHost, 1) >= data.Replicas {
-		return "its OSDs may have the last copies of some data, and would be purged; " + keep
-	}
-	return ""
-}
-
-// fullPercent is the part of their capacity that the remaining hosts may need after a drain.
-const fullPercent = 80
-
-// checkSpace returns the reason why the other hosts cannot take over a host's data, or "".
-func checkSpace(p *api.Placement, f *facts, h *api.Host) string {
-	data, copies := f.data(p), f.config.Ceph.Defaults().Copies
-	if data.Replicas == 0 {
-		return "the state of Ceph is unknown, as just after a failover; try again, or see roost site status"
-	}
-	perHost := copies
-	if data.FailureDomain == "host" {
-		if perHost = 1; copies == 4 && data.ReplicasPerHost == 2 {
-			perHost = 2
-		}
-	}
-	hosts, replicas, space := 0, 0, int64(0)
-	for _, other := range f.hosts {
-		if n := min(osdsOf(other), perHost); other.ID != h.ID && n > 0 && online(other) && !drains(other) {
-			hosts, replicas = hosts+1, replicas+n
-			space += min(other.Data.Capacity/100*fullPercent, int64(n)*data.Stored)
-		}
-	}
-	fit, problem := replicas, fmt.Sprintf("too few hosts and disks would remain online (hosts with OSDs: %d)", hosts)
-	if data.Stored > 0 && int(space/data.Stored) < fit {
-		fit, problem = int(space/data.Stored), fmt.Sprintf("the other hosts would be over %d %% full", fullPercent)
-	}
-	switch {
-	case fit >= copies:
-		return ""
-	case fit == 0:
-		return problem + "; add disks to other hosts first"
-	}
-	return fmt.Sprintf("Ceph keeps %d copies, and %s; add disks to another host, or set copies: %d with roost site config",
-		copies, problem, fit)
 }

@@ -7,25 +7,28 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/manager/service/site"
+	"roost/appliance/manager/service/site/sitetest"
 	"roost/appliance/spec"
 )
 
 // storageSite returns a site whose controller a and storage hosts b, c and d have 100 GB each, and store 50 GB with
 // three copies on different hosts.
 func storageSite() (*api.Placement, *facts) {
-	f := &facts{active: "a", url: "https://10.0.0.1:7443", config: &spec.Config{}}
-	f.config.Ceph = &spec.Ceph{}
+	f := &facts{Facts: &site.Facts{Active: "a", URL: "https://10.0.0.1:7443", Config: &spec.Config{}}}
+	f.Config.Ceph = &spec.Ceph{}
 	for i, name := range []string{"a", "b", "c", "d"} {
 		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "storage"}
 		h.Addresses = []string{fmt.Sprint("10.0.0.", i+1)}
 		h.Data = &api.DataStatus{OSDs: 1, Capacity: 100e9}
-		f.hosts = append(f.hosts, h)
+		f.Hosts = append(f.Hosts, h)
 	}
-	a := f.hosts[0]
+	a := f.Hosts[0]
 	a.Personality, a.Monitor = "controller", &api.MonitorStatus{Exists: true, InQuorum: true}
 	a.Data.FailureDomain, a.Data.Replicas, a.Data.ReplicasPerHost, a.Data.Stored = "host", 3, 1, 50e9
 	a.Data.Hosts = []string{"a", "b", "c", "d"}
-	p := api.FirstPlacement("a", "a", []string{f.url})
+	p := api.FirstPlacement("a", "a", []string{f.URL})
 	p.Revision = 1
 	return p, f
 }
@@ -33,10 +36,10 @@ func storageSite() (*api.Placement, *facts) {
 func TestBlockers(t *testing.T) {
 	off := func(f *facts, ids ...string) {
 		for _, id := range ids {
-			f.host(id).Availability = api.Offline
+			f.Host(id).Availability = api.Offline
 		}
 	}
-	byDisk := func(f *facts) { off(f, "d"); f.hosts[0].Data.ReplicasPerHost = 3 }
+	byDisk := func(f *facts) { off(f, "d"); f.Hosts[0].Data.ReplicasPerHost = 3 }
 	drain, plain, keep := api.ForgetRequest{Drain: true}, api.ForgetRequest{}, api.ForgetRequest{KeepDisks: true}
 	for name, test := range map[string]struct {
 		host    string
@@ -45,9 +48,9 @@ func TestBlockers(t *testing.T) {
 		want    string
 	}{
 		"drain":               {"d", drain, func(*facts) {}, ""},
-		"drain, too few":      {"d", drain, func(f *facts) { f.hosts[2].Data = nil }, "set copies: 2"},
-		"drain, another one":  {"d", drain, func(f *facts) { f.hosts[2].Lock = &api.Lock{Forget: true} }, "copies: 2"},
-		"drain, too small":    {"d", drain, func(f *facts) { f.hosts[2].Data.Capacity = 50e9 }, "80 % full"},
+		"drain, too few":      {"d", drain, func(f *facts) { f.Hosts[2].Data = nil }, "set copies: 2"},
+		"drain, another one":  {"d", drain, func(f *facts) { f.Hosts[2].Lock = &api.Lock{Forget: true} }, "copies: 2"},
+		"drain, too small":    {"d", drain, func(f *facts) { f.Hosts[2].Data.Capacity = 50e9 }, "80 % full"},
 		"drain, dead":         {"d", drain, func(f *facts) { off(f, "d") }, "without --drain"},
 		"dead":                {"d", plain, func(f *facts) { off(f, "d") }, ""},
 		"alive":               {"d", plain, func(*facts) {}, "--drain moves the data"},
@@ -56,12 +59,12 @@ func TestBlockers(t *testing.T) {
 		"state unknown":       {"d", plain, func(f *facts) { off(f, "a", "d") }, "last copies"},
 		"reinstall":           {"d", keep, func(f *facts) { off(f, "b", "c", "d") }, ""},
 		"only monitor":        {"a", keep, func(*facts) {}, "roost ceph rebuild"},
-		"OpenStack":           {"a", drain, func(f *facts) { f.config.OpenStack = &spec.OpenStack{} }, "cannot move"},
-		"without a component": {"a", plain, func(f *facts) { f.config.Ceph = nil }, ""},
+		"OpenStack":           {"a", drain, func(f *facts) { f.Config.OpenStack = &spec.OpenStack{} }, "cannot move"},
+		"without a component": {"a", plain, func(f *facts) { f.Config.Ceph = nil }, ""},
 	} {
 		p, f := storageSite()
 		test.change(f)
-		got := api.Reasons(blockers(p, f, f.host(test.host), &test.request))
+		got := api.Reasons(blockers(p, f, f.Host(test.host), &test.request))
 		if !strings.Contains(got, test.want) || test.want == "" && got != "" {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
@@ -72,8 +75,8 @@ func TestBlockers(t *testing.T) {
 func TestForgetLocalVolumes(t *testing.T) {
 	for _, request := range []api.ForgetRequest{{}, {Drain: true}, {KeepDisks: true}} {
 		p, f := storageSite()
-		f.host("d").LocalVolumes = 2
-		if !slices.ContainsFunc(blockers(p, f, f.host("d"), &request), func(b api.Blocker) bool {
+		f.Host("d").LocalVolumes = 2
+		if !slices.ContainsFunc(blockers(p, f, f.Host("d"), &request), func(b api.Blocker) bool {
 			return !b.Final && strings.Contains(b.Reason, "local volumes (2)")
 		}) {
 			t.Errorf("%+v loses local volumes without --force", request)
@@ -83,14 +86,15 @@ func TestForgetLocalVolumes(t *testing.T) {
 
 // TestForgetNeededMonitor has a monitor fail on a host that still votes in the store.
 func TestForgetNeededMonitor(t *testing.T) {
-	s := newCephSite(t, "a", "b", "c")
+	s := sitetest.New(t, ceph.Step, "a", "b", "c")
 	reasons := func(host string) string {
-		return api.Reasons(blockers(s.p, s.f, s.f.host(host), &api.ForgetRequest{KeepDisks: true}))
+		return api.Reasons(blockers(s.Placement, &facts{Facts: s.Facts}, s.Facts.Host(host),
+			&api.ForgetRequest{KeepDisks: true}))
 	}
 	if got := reasons("c"); got != "" {
 		t.Errorf("with three monitors in the quorum: %s", got)
 	}
-	s.f.host("b").Monitor.InQuorum = false
+	s.Facts.Host("b").Monitor.InQuorum = false
 	if needed, failed := reasons("c"), reasons("b"); !strings.Contains(needed, "no quorum") || failed != "" {
 		t.Errorf("got %q for a needed monitor, and %q for the failed one", needed, failed)
 	}
@@ -109,11 +113,11 @@ func TestSuccessor(t *testing.T) {
 	if d := p.Removing("d"); d == nil || d.Replaced || !slices.Equal(d.Addresses, []string{"10.1.0.4"}) {
 		t.Fatalf("departures %+v", p.Departures)
 	}
-	f.hosts[0].Data.Blocklisted = []string{"old"}
+	f.Hosts[0].Data.Blocklisted = []string{"old"}
 	if converge(p, f, stepDepartures); operations(p, f)[0].Step != "purging its OSDs" {
 		t.Fatalf("operations %+v", operations(p, f))
 	}
-	f.hosts[0].Data.Removed = []string{"old"}
+	f.Hosts[0].Data.Removed = []string{"old"}
 	stepDepartures(p, f)
 	if d := p.Departure("old"); d.State != api.Removed || !d.Replaced {
 		t.Errorf("the successor's node and OSDs are not safe: %+v", d)
@@ -122,7 +126,7 @@ func TestSuccessor(t *testing.T) {
 
 func TestDeparturesAreBounded(t *testing.T) {
 	p, f := storageSite()
-	f.config.Ceph = nil
+	f.Config.Ceph = nil
 	for i := range 100 {
 		depart(p, api.Departure{Host: fmt.Sprint(i), Name: fmt.Sprint("w", i)})
 	}
@@ -134,9 +138,9 @@ func TestDeparturesAreBounded(t *testing.T) {
 // TestDrainOfMissingHost shows that a restore, which can remove a host's record, purges no OSDs.
 func TestDrainOfMissingHost(t *testing.T) {
 	p, f := storageSite()
-	f.hosts[3].Lock = &api.Lock{Forget: true}
+	f.Hosts[3].Lock = &api.Lock{Forget: true}
 	converge(p, f, stepDepartures)
-	f.hosts = f.hosts[:3]
+	f.Hosts = f.Hosts[:3]
 	if converge(p, f, stepDepartures); len(p.Departures) > 0 {
 		t.Errorf("departures %+v", p.Departures)
 	}
@@ -146,8 +150,8 @@ func TestDrainOfMissingHost(t *testing.T) {
 func TestFirstControllerIsReplaced(t *testing.T) {
 	for keys, founder := range map[bool]string{false: "new", true: ""} {
 		p, f := storageSite()
-		p.Founder, f.cephKeys, f.active, f.url = "a", keys, "new", "https://10.0.0.9:7443"
-		f.hosts = []*api.Host{{ID: "new", Name: "new", Phase: api.InService, Personality: "controller"}}
+		p.Founder, f.CephKeys, f.Active, f.URL = "a", keys, "new", "https://10.0.0.9:7443"
+		f.Hosts = []*api.Host{{ID: "new", Name: "new", Phase: api.InService, Personality: "controller"}}
 		converge(p, f, step)
 		for _, role := range p.Roles() {
 			if len(*role) != 1 || (*role)[0].Host != "new" || (*role)[0].Address != "10.0.0.9" {
@@ -162,14 +166,14 @@ func TestFirstControllerIsReplaced(t *testing.T) {
 
 func TestOpenStackStays(t *testing.T) {
 	p, f := storageSite()
-	p.Clustered, f.active, f.config.OpenStack = true, "b", &spec.OpenStack{}
-	f.hosts[1].Personality, f.hosts[1].Later, f.hosts = "all-in-one", true, f.hosts[1:]
+	p.Clustered, f.Active, f.Config.OpenStack = true, "b", &spec.OpenStack{}
+	f.Hosts[1].Personality, f.Hosts[1].Later, f.Hosts = "all-in-one", true, f.Hosts[1:]
 	if converge(p, f, stepOpenStack); p.OpenStack.Has("b") {
 		t.Error("another host starts an empty cloud")
 	}
-	f.config.OpenStack = nil
+	f.Config.OpenStack = nil
 	converge(p, f, stepOpenStack)
-	f.config.OpenStack = &spec.OpenStack{}
+	f.Config.OpenStack = &spec.OpenStack{}
 	if converge(p, f, stepOpenStack); !p.OpenStack.Has("b") {
 		t.Errorf("a new cloud is placed on %+v", p.OpenStack)
 	}
@@ -178,9 +182,9 @@ func TestOpenStackStays(t *testing.T) {
 func BenchmarkStep(b *testing.B) {
 	p, f := storageSite()
 	for i := range 1000 {
-		h := *f.hosts[1]
+		h := *f.Hosts[1]
 		h.ID, h.Name, h.Addresses = fmt.Sprint(i), fmt.Sprint("w", i), []string{fmt.Sprintf("10.1.%d.%d", i/250, i%250)}
-		f.hosts = append(f.hosts, &h)
+		f.Hosts = append(f.Hosts, &h)
 	}
 	for i := range maxRemoved {
 		name := fmt.Sprint("old", i)

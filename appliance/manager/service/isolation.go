@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/store"
 )
 
@@ -39,20 +40,20 @@ func stepIsolations(p *api.Placement, f *facts) string {
 		p.Isolations = slices.DeleteFunc(p.Isolations, func(i api.Isolation) bool { return i.Host == fence.Host })
 		p.Isolations = append(p.Isolations, api.Isolation{
 			Fence: fence.ID, Host: fence.Host, Name: fence.Name, BootID: fence.BootID,
-			Addresses: f.unshared(p, fence.Host, fence.Addresses), State: api.Blocklisting, Since: f.now,
+			Addresses: f.unshared(p, fence.Host, fence.Addresses), State: api.Blocklisting, Since: f.Now,
 		})
 		return "isolating the fenced host " + fence.Name
 	}
 	for at, i := range p.Isolations {
 		if next := nextStage(p, f, i); next != i.State {
-			p.Isolations[at].State, p.Isolations[at].Since = next, f.now
+			p.Isolations[at].State, p.Isolations[at].Since = next, f.Now
 			return "the isolation of " + i.Name + " is in the stage " + string(next)
 		}
 		if own := f.unshared(p, i.Host, i.Addresses); i.InForce() && len(own) < len(i.Addresses) {
 			p.Isolations[at].Addresses = own
 			return "another host has an address of the fenced host " + i.Name
 		}
-		if i.State == api.Undone && f.now.Sub(i.Since) > keepUndone && f.fenceState(p, i) == api.FenceReturning {
+		if i.State == api.Undone && f.Now.Sub(i.Since) > keepUndone && f.fenceState(p, i) == api.FenceReturning {
 			p.Isolations = slices.Delete(p.Isolations, at, at+1)
 			return "the isolation of " + i.Name + " is no longer recorded"
 		}
@@ -64,9 +65,9 @@ func stepIsolations(p *api.Placement, f *facts) string {
 // would refuse that host's clients. No report takes a static address off the blocklist.
 func (f *facts) unshared(p *api.Placement, host string, addresses []string) []string {
 	return slices.DeleteFunc(slices.Clone(addresses), func(a string) bool {
-		static := f.configs[host] != nil && f.configs[host].Has(a)
-		return !static && slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
-			return h.ID != host && online(h) && !p.Isolation(h.ID).InForce() && slices.Contains(h.Addresses, a)
+		static := f.Configs[host] != nil && f.Configs[host].Has(a)
+		return !static && slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
+			return h.ID != host && site.Online(h) && !p.Isolation(h.ID).InForce() && slices.Contains(h.Addresses, a)
 		})
 	})
 }
@@ -78,7 +79,7 @@ func nextStage(p *api.Placement, f *facts, i api.Isolation) api.State {
 			return f.completed[in.Host].Status.Stages[i.Fence] == i.State
 		})
 	}
-	ceph := !f.runsCeph(p) || completedBy(p.Managers)
+	ceph := !f.RunsCeph(p) || completedBy(p.Managers)
 	switch fence := f.fenceState(p, i); {
 	case i.InForce() && fence == api.FenceReturning:
 		return api.Lifting
@@ -88,7 +89,7 @@ func nextStage(p *api.Placement, f *facts, i api.Isolation) api.State {
 		return api.Evicting
 	case i.State == api.Lifting && ceph:
 		return api.Untainting
-	case i.State == api.Untainting && (f.config.Kubernetes == nil || completedBy(p.Servers)):
+	case i.State == api.Untainting && (f.Config.Kubernetes == nil || completedBy(p.Servers)):
 		return api.Undone
 	}
 	return i.State
@@ -100,9 +101,9 @@ func (f *facts) fenceState(p *api.Placement, i api.Isolation) api.State {
 	if at := slices.IndexFunc(f.fences, func(fence *api.Fence) bool { return fence.ID == i.Fence }); at >= 0 {
 		return f.fences[at].State
 	}
-	h := f.host(i.Host)
-	restarted := online(h) && h.BootID != i.BootID && h.LastSeen.After(i.Since)
-	forgotten := h == nil && (p.Departure(i.Host) != nil || !f.runsCeph(p))
+	h := f.Host(i.Host)
+	restarted := site.Online(h) && h.BootID != i.BootID && h.LastSeen.After(i.Since)
+	forgotten := h == nil && (p.Departure(i.Host) != nil || !f.RunsCeph(p))
 	if i.InForce() && !restarted && !forgotten {
 		return api.FenceProven
 	}

@@ -19,7 +19,7 @@ func TestIsolationOrder(t *testing.T) {
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		p, f := storageSite()
-		f.config.Kubernetes, f.completed = &spec.Kubernetes{}, map[string]poll.Received[progress]{}
+		f.Config.Kubernetes, f.completed = &spec.Kubernetes{}, map[string]poll.Received[progress]{}
 		fence := &api.Fence{Host: "d", ID: "first", State: api.FenceProven}
 		f.fences = []*api.Fence{fence}
 		blocklisted, tainted := "", false
@@ -58,7 +58,7 @@ func TestIsolationOrder(t *testing.T) {
 		}
 		fence.State = api.FenceReturning
 		for work(); stepIsolations(p, f) != ""; work() {
-			f.now = f.now.Add(2 * keepUndone)
+			f.Now = f.Now.Add(2 * keepUndone)
 		}
 		if !undone(p, fence) || tainted || blocklisted != "" {
 			t.Fatalf("seed %d: %+v remains", seed, p.Isolations)
@@ -70,10 +70,10 @@ func TestIsolationOrder(t *testing.T) {
 func TestIsolationWithoutRecord(t *testing.T) {
 	p, f := storageSite()
 	fence := &api.Fence{Host: "d", ID: "f", BootID: "old", State: api.FenceProven}
-	f.config.Ceph, f.fences = nil, []*api.Fence{fence}
+	f.Config.Ceph, f.fences = nil, []*api.Fence{fence}
 	for _, boot := range []string{"old", "old", "new"} {
-		for f.host("d").BootID, f.host("d").LastSeen = boot, f.now; stepIsolations(p, f) != ""; {
-			f.now = f.now.Add(2 * keepUndone)
+		for f.Host("d").BootID, f.Host("d").LastSeen = boot, f.Now; stepIsolations(p, f) != ""; {
+			f.Now = f.Now.Add(2 * keepUndone)
 		}
 		if f.fences = nil; applied(p, fence) != (boot == "old") || (len(p.Isolations) == 0) != (boot == "new") {
 			t.Errorf("with the %s boot: %+v", boot, p.Isolations)
@@ -83,9 +83,9 @@ func TestIsolationWithoutRecord(t *testing.T) {
 
 func TestIsolationOutlastsBackup(t *testing.T) {
 	p, f := storageSite()
-	f.host("d").BootID = "earlier"
+	f.Host("d").BootID = "earlier"
 	for _, host := range []string{"d", "approved later"} {
-		p.Isolations = []api.Isolation{{Host: host, BootID: "old", State: api.Evicting, Since: f.now.Add(keepUndone)}}
+		p.Isolations = []api.Isolation{{Host: host, BootID: "old", State: api.Evicting, Since: f.Now.Add(keepUndone)}}
 		if change := stepIsolations(p, f); change != "" {
 			t.Errorf("%s: %s", host, change)
 		}
@@ -94,7 +94,7 @@ func TestIsolationOutlastsBackup(t *testing.T) {
 
 func TestIsolationSparesOtherHosts(t *testing.T) {
 	p, f := storageSite()
-	f.configs = map[string]*spec.Config{"d": {Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.4/24"}}}}}
+	f.Configs = map[string]*spec.Config{"d": {Interfaces: []spec.Interface{{Addresses: []string{"10.0.0.4/24"}}}}}
 	all := []string{"10.0.0.2", "10.0.0.4", "10.0.0.9"}
 	f.fences = []*api.Fence{{Host: "d", ID: "f", State: api.FenceProven, Addresses: all}}
 	for _, want := range []string{"[10.0.0.4 10.0.0.9]", "[10.0.0.4]"} {
@@ -102,7 +102,7 @@ func TestIsolationSparesOtherHosts(t *testing.T) {
 		if got := fmt.Sprint(p.Isolation("d").Addresses); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
-		f.host("c").Addresses = all
+		f.Host("c").Addresses = all
 	}
 }
 

@@ -22,6 +22,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -90,7 +91,7 @@ func (m *Manager) change(ctx context.Context, write func(*store.Tx) bool) error 
 // reconcile makes one change, and reports whether one was due.
 func (m *Manager) reconcile(tx *store.Tx) bool {
 	next, f := store.Placement(tx).Clone(), m.facts(tx)
-	if h := f.forgotten(next); h != nil {
+	if h := forgotten(next, f.Facts); h != nil {
 		m.config.Remove(tx, actor(), h)
 		return true
 	}
@@ -105,7 +106,7 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 	if change == "" {
 		return false
 	}
-	if h := f.forgotten(next); h != nil { // it is drained
+	if h := forgotten(next, f.Facts); h != nil { // it is drained
 		next.Departure(h.ID).Addresses = m.config.Addresses(tx, h)
 		exposeDrained(next, f, h)
 		m.config.Remove(tx, actor(), h)
@@ -147,37 +148,37 @@ func (m *Manager) Operations(tx *store.Tx) []api.Operation {
 }
 
 func (m *Manager) facts(tx *store.Tx) *facts {
-	f := &facts{
-		now: tx.Now(), active: m.config.Host, url: m.config.URL, config: m.config.Site(tx),
-		hosts: store.Hosts().Scan(tx), votes: store.Votes().Scan(tx), configs: map[string]*spec.Config{},
-		fences: store.Fences().Scan(tx), completed: m.polls.Statuses(),
+	f := &facts{fences: store.Fences().Scan(tx), completed: m.polls.Statuses()}
+	f.Facts = &site.Facts{
+		Now: tx.Now(), Active: m.config.Host, URL: m.config.URL, Config: m.config.Site(tx),
+		Hosts: store.Hosts().Scan(tx), Votes: store.Votes().Scan(tx), Configs: map[string]*spec.Config{},
 	}
-	for _, v := range f.votes {
-		f.configs[v.Host] = store.Configs().Peek(tx, v.Host)
+	for _, v := range f.Votes {
+		f.Configs[v.Host] = store.Configs().Peek(tx, v.Host)
 	}
-	f.configs[f.active] = store.Configs().Peek(tx, f.active)
-	if f.address(f.active, spec.RoleManagement) != "" {
-		for _, h := range f.hosts {
-			f.configs[h.ID] = store.Configs().Peek(tx, h.ID)
+	f.Configs[f.Active] = store.Configs().Peek(tx, f.Active)
+	if f.Address(f.Active, spec.RoleManagement) != "" {
+		for _, h := range f.Hosts {
+			f.Configs[h.ID] = store.Configs().Peek(tx, h.ID)
 		}
 	}
 	p := store.Placement(tx)
 	for _, fence := range f.fences {
-		f.configs[fence.Host] = store.Configs().Peek(tx, fence.Host)
+		f.Configs[fence.Host] = store.Configs().Peek(tx, fence.Host)
 	}
 	for _, i := range p.Isolations {
-		f.configs[i.Host] = store.Configs().Peek(tx, i.Host)
+		f.Configs[i.Host] = store.Configs().Peek(tx, i.Host)
 	}
 	if g := store.ServiceGroups().Peek(tx, spec.CloudGroup); g != nil && len(g.Instances) > 0 {
 		f.cloudOwner, f.cloudHeld = g.Instances[0].Host, g.Stopped || g.Paused
 		f.cloudFailures = g.Failures
 	}
 	if p.Revision == 0 || p.Founder != "" {
-		f.cephKeys = m.config.HasCephKeys(tx)
+		f.CephKeys = m.config.HasCephKeys(tx)
 	}
 	u := store.Updates().Last(tx)
-	f.rollout = u != nil && u.State == api.Running
-	if f.rollout && u.Undone.Loses {
+	f.Rollout = u != nil && u.State == api.Running
+	if f.Rollout && u.Undone.Loses {
 		f.undo = u.ID + u.Undone.FailedRestore
 	}
 	m.mu.Lock()

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/spec"
 )
 
@@ -15,10 +16,10 @@ func stepOpenStack(p *api.Placement, f *facts) string {
 		return followGroup(p, f)
 	}
 	if len(p.OpenStack) == 0 {
-		if f.config.OpenStack == nil {
+		if f.Config.OpenStack == nil {
 			return ""
 		}
-		in, found := f.heir(p)
+		in, found := f.Heir(p)
 		if !found {
 			return ""
 		}
@@ -26,13 +27,13 @@ func stepOpenStack(p *api.Placement, f *facts) string {
 		return "OpenStack's control plane is placed on " + in.Name
 	}
 	old := p.OpenStack[0]
-	gone := f.host(old.Host) == nil
-	if f.config.OpenStack == nil && (gone || p.Departure(old.Host) != nil) {
+	gone := f.Host(old.Host) == nil
+	if f.Config.OpenStack == nil && (gone || p.Departure(old.Host) != nil) {
 		p.OpenStack = nil
 		return "OpenStack's control plane is no longer placed on " + old.Name
 	}
-	if h := f.named(old.Name); gone && h != nil && h.Personality.RunsControlPlane() {
-		if in, found := f.instance(h); found {
+	if h := f.Named(old.Name); gone && h != nil && h.Personality.RunsControlPlane() {
+		if in, found := f.Instance(h); found {
 			p.OpenStack = api.Instances{in}
 			return "OpenStack's control plane is placed on the reinstalled " + in.Name
 		}
@@ -42,15 +43,15 @@ func stepOpenStack(p *api.Placement, f *facts) string {
 
 // followGroup records the owner of the control plane's service group. Between two owners the last one remains.
 func followGroup(p *api.Placement, f *facts) string {
-	h := f.host(f.cloudOwner)
+	h := f.Host(f.cloudOwner)
 	if h == nil || p.OpenStack.Has(h.ID) {
 		return ""
 	}
-	in, found := f.instance(h)
+	in, found := f.Instance(h)
 	if !found {
 		return ""
 	}
-	if address := f.address(h.ID, spec.RoleCluster); address != "" {
+	if address := f.Address(h.ID, spec.RoleCluster); address != "" {
 		in.Address = address
 	}
 	p.OpenStack = api.Instances{in}
@@ -60,11 +61,11 @@ func followGroup(p *api.Placement, f *facts) string {
 // stepCloud spreads OpenStack over the hosts: first hypervisors, then disks in Ceph, then the control plane's volume.
 // None of these is ever undone.
 func stepCloud(p *api.Placement, f *facts) string {
-	if f.config.OpenStack == nil || len(p.OpenStack) == 0 {
+	if f.Config.OpenStack == nil || len(p.OpenStack) == 0 {
 		return ""
 	}
-	owner := f.host(p.OpenStack[0].Host)
-	inCeph := f.config.Ceph != nil && owner.Cloud().Ceph
+	owner := f.Host(p.OpenStack[0].Host)
+	inCeph := f.Config.Ceph != nil && owner.Cloud().Ceph
 	switch address := f.siteAddress(); {
 	case p.Cloud == nil:
 		if !f.maySpread(p, inCeph) {
@@ -92,10 +93,10 @@ func stepCloud(p *api.Placement, f *facts) string {
 func stepAbsent(p *api.Placement, f *facts) string {
 	var absent []string
 	present := 0
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		switch {
 		case !h.Cloud().Hypervisor || h.Phase != api.InService:
-		case online(h):
+		case site.Online(h):
 			present++
 		default:
 			absent = append(absent, h.Name)
@@ -115,7 +116,7 @@ func stepAbsent(p *api.Placement, f *facts) string {
 
 // stepKVM records whether a hypervisor has KVM.
 func stepKVM(p *api.Placement, f *facts) string {
-	kvm := slices.ContainsFunc(f.hosts, func(h *api.Host) bool { return h.Cloud().KVM })
+	kvm := slices.ContainsFunc(f.Hosts, func(h *api.Host) bool { return h.Cloud().KVM })
 	if p.Cloud == nil || p.Cloud.KVM == kvm {
 		return ""
 	}
@@ -127,7 +128,7 @@ func stepKVM(p *api.Placement, f *facts) string {
 
 // siteAddress returns the site's first virtual IP, or "".
 func (f *facts) siteAddress() string {
-	if c := f.configs[f.active]; c != nil && len(c.SiteAddresses) > 0 {
+	if c := f.Configs[f.Active]; c != nil && len(c.SiteAddresses) > 0 {
 		address, _, _ := strings.Cut(c.SiteAddresses[0], "/")
 		return address
 	}
@@ -137,7 +138,7 @@ func (f *facts) siteAddress() string {
 // maySpread reports whether a second host has a use for OpenStack, and all hosts have committed their releases.
 func (f *facts) maySpread(p *api.Placement, inCeph bool) bool {
 	second := false
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		if h.Phase != api.InService {
 			continue
 		}
@@ -152,13 +153,13 @@ func (f *facts) maySpread(p *api.Placement, inCeph bool) bool {
 
 // mayMoveDatabases reports whether the volume would make the control plane survive the loss of its host.
 func (f *facts) mayMoveDatabases(p *api.Placement, owner *api.Host) bool {
-	data := f.data(p)
-	if !p.Cloud.Ceph || !online(owner) || !owner.IsCommitted() || owner.Lock != nil || !owner.Cloud().Movable ||
+	data := f.Data(p)
+	if !p.Cloud.Ceph || !site.Online(owner) || !owner.IsCommitted() || owner.Lock != nil || !owner.Cloud().Movable ||
 		data.FailureDomain != "host" || data.Replicas < 2 || data.Inactive {
 		return false
 	}
 	c := owner.Component("openstack-controller")
-	return c.Serves() && slices.ContainsFunc(f.candidates(p), func(other candidate) bool {
+	return c.Serves() && slices.ContainsFunc(f.Candidates(p), func(other site.Candidate) bool {
 		return other.ID != owner.ID && other.Cloud().Ceph
 	})
 }
@@ -168,7 +169,7 @@ func (f *facts) mayMoveDatabases(p *api.Placement, owner *api.Host) bool {
 func stepEvacuations(p *api.Placement, f *facts, owner *api.Host) string {
 	due := f.lostHypervisors(p)
 	for i, e := range p.Cloud.Evacuations {
-		switch finished := online(owner) && slices.Contains(owner.Cloud().Finished, e); {
+		switch finished := site.Online(owner) && slices.Contains(owner.Cloud().Finished, e); {
 		case e.State == api.Lifting && finished:
 			p.Cloud.Evacuations = slices.Delete(p.Cloud.Evacuations, i, i+1)
 			return "the evacuation of " + e.Name + " has ended"
@@ -189,12 +190,12 @@ func stepEvacuations(p *api.Placement, f *facts, owner *api.Host) string {
 // lostHypervisors returns an evacuation for each host that can no longer run VMs or write to their disks.
 func (f *facts) lostHypervisors(p *api.Placement) (list []api.Evacuation) {
 	for _, i := range p.Isolations {
-		if i.State == api.Evicting && p.Cloud.Ceph && f.host(i.Host).Cloud().Hypervisor {
+		if i.State == api.Evicting && p.Cloud.Ceph && f.Host(i.Host).Cloud().Hypervisor {
 			list = append(list, api.Evacuation{ID: i.Fence, Name: i.Name, State: api.Evicting})
 		}
 	}
 	for _, d := range p.Departures {
-		if (d.State == api.Removing || d.State == api.Removed) && !d.Replaced && f.named(d.Name) == nil {
+		if (d.State == api.Removing || d.State == api.Removed) && !d.Replaced && f.Named(d.Name) == nil {
 			list = append(list, api.Evacuation{ID: d.Host, Name: d.Name, State: api.Removing})
 		}
 	}

@@ -6,21 +6,22 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site/sitetest"
 	"roost/appliance/spec"
 )
 
 // cloudSite returns a site whose hosts can all run OpenStack. The host a has its control plane.
 func cloudSite() (*api.Placement, *facts) {
 	p, f := storageSite()
-	f.configs = map[string]*spec.Config{}
-	f.config.OpenStack, p.OpenStack = &spec.OpenStack{}, api.Instances{{Host: "a", Name: "a", State: api.Joined}}
-	for _, h := range f.hosts {
+	f.Configs = map[string]*spec.Config{}
+	f.Config.OpenStack, p.OpenStack = &spec.OpenStack{}, api.Instances{{Host: "a", Name: "a", State: api.Joined}}
+	for _, h := range f.Hosts {
 		h.Personality = "all-in-one"
 		h.OpenStack = &api.OpenStackStatus{Hypervisor: true, Ceph: true, Movable: true}
-		f.configs[h.ID], h.Later = &spec.Config{}, h.ID != "a"
-		f.votes = append(f.votes, &api.Member{Host: h.ID, Peer: "https://" + h.Addresses[0], State: api.Voter})
+		f.Configs[h.ID], h.Later = &spec.Config{}, h.ID != "a"
+		f.Votes = append(f.Votes, &api.Member{Host: h.ID, Peer: "https://" + h.Addresses[0], State: api.Voter})
 	}
-	f.host("a").Components = []api.Component{{Name: "openstack-controller", State: api.Ready}}
+	f.Host("a").Components = []api.Component{{Name: "openstack-controller", State: api.Ready}}
 	return p, f
 }
 
@@ -28,17 +29,18 @@ func TestCloudSpreads(t *testing.T) {
 	p, f := cloudSite()
 	expect := func(want *api.Cloud, owner string) {
 		t.Helper()
-		if converge(p, f, stepOpenStack, stepCloud); encode(p.Cloud) != encode(want) || !p.OpenStack.Has(owner) {
-			t.Fatalf("%s on %v, want %s on %s", encode(p.Cloud), p.OpenStack, encode(want), owner)
+		if converge(p, f, stepOpenStack, stepCloud); sitetest.Encode(p.Cloud) != sitetest.Encode(want) ||
+			!p.OpenStack.Has(owner) {
+			t.Fatalf("%s on %v, want %s on %s", sitetest.Encode(p.Cloud), p.OpenStack, sitetest.Encode(want), owner)
 		}
 	}
-	f.host("b").Software.Rollback = "requested"
+	f.Host("b").Software.Rollback = "requested"
 	expect(nil, "a")
-	f.host("b").Software.Rollback, f.cloudOwner = "", "b"
+	f.Host("b").Software.Rollback, f.cloudOwner = "", "b"
 	expect(&api.Cloud{Ceph: true}, "a")
-	f.configs[f.active].SiteAddresses = []string{"10.0.0.10/24"}
+	f.Configs[f.Active].SiteAddresses = []string{"10.0.0.10/24"}
 	expect(&api.Cloud{Ceph: true, Volume: api.Moving, Address: "10.0.0.10"}, "a")
-	f.host("a").OpenStack.Moved = true
+	f.Host("a").OpenStack.Moved = true
 	expect(&api.Cloud{Ceph: true, Volume: api.Moved, Address: "10.0.0.10"}, "b")
 }
 
@@ -46,7 +48,7 @@ func TestNewSiteStartsWithMemoryOverhead(t *testing.T) {
 	for _, isNew := range []bool{false, true} {
 		p, f := cloudSite()
 		if p.Revision = 0; isNew {
-			f.host("a").Components = nil
+			f.Host("a").Components = nil
 		}
 		if step(p, f); p.AutoMemoryOverhead != isNew {
 			t.Errorf("a new site: %v, but the overhead is automatic: %v", isNew, p.AutoMemoryOverhead)
@@ -58,7 +60,7 @@ func TestKVM(t *testing.T) {
 	p, f := cloudSite()
 	p.Cloud = &api.Cloud{}
 	for _, kvm := range []bool{true, false} {
-		f.host("b").OpenStack.KVM = kvm
+		f.Host("b").OpenStack.KVM = kvm
 		if converge(p, f, stepKVM); p.Cloud.KVM != kvm {
 			t.Errorf("a host has KVM: %v, but the placement has %v", kvm, p.Cloud.KVM)
 		}
@@ -68,7 +70,7 @@ func TestKVM(t *testing.T) {
 func TestAbsentHypervisors(t *testing.T) {
 	p, f := cloudSite()
 	p.Cloud = &api.Cloud{}
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		h.OpenStack.Hypervisor = h.ID <= "c"
 	}
 	for _, c := range []struct {
@@ -76,7 +78,7 @@ func TestAbsentHypervisors(t *testing.T) {
 		is   api.State
 		want []string
 	}{{"c", api.Offline, nil}, {"b", api.Offline, []string{"b", "c"}}, {"c", api.Starting, nil}} {
-		f.host(c.host).Availability = c.is
+		f.Host(c.host).Availability = c.is
 		if converge(p, f, stepAbsent); !slices.Equal(p.Cloud.Absent, c.want) {
 			t.Errorf("%s is %s: got %v, want %v", c.host, c.is, p.Cloud.Absent, c.want)
 		}
@@ -90,7 +92,7 @@ func TestEvacuationOutlastsTheControlPlanesView(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		p, f := cloudSite()
 		p.Cloud = &api.Cloud{Ceph: true}
-		view, owner := p.Clone(), f.host("a").OpenStack
+		view, owner := p.Clone(), f.Host("a").OpenStack
 		for n := range 200 {
 			switch random.IntN(8) {
 			case 0:
@@ -102,14 +104,14 @@ func TestEvacuationOutlastsTheControlPlanesView(t *testing.T) {
 			case 3:
 				owner.Finished = slices.Clone(view.Cloud.Evacuations)
 			default:
-				stepEvacuations(p, f, f.host("a"))
+				stepEvacuations(p, f, f.Host("a"))
 			}
 			if e := view.Cloud.Evacuation("d"); e != nil && e.State != api.Lifting && p.Cloud.Evacuation("d") == nil {
 				t.Fatalf("seed %d: the host is admitted during %+v", seed, e)
 			}
 		}
 		for p.Isolations = nil; len(p.Cloud.Evacuations) > 0; {
-			if owner.Finished = slices.Clone(p.Cloud.Evacuations); stepEvacuations(p, f, f.host("a")) == "" {
+			if owner.Finished = slices.Clone(p.Cloud.Evacuations); stepEvacuations(p, f, f.Host("a")) == "" {
 				t.Fatalf("seed %d: %+v remains", seed, p.Cloud.Evacuations)
 			}
 		}

@@ -2,16 +2,14 @@ package service
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/manager/service/site"
 )
-
-// stepTimeout is the time after which a step that moves no data counts as blocked.
-const stepTimeout = 5 * time.Minute
 
 // namedRole is a role with its name for operators.
 type namedRole struct {
@@ -22,19 +20,19 @@ type namedRole struct {
 
 func namedRoles(p *api.Placement, f *facts) []namedRole {
 	return []namedRole{
-		{p.Servers, "Kubernetes API server", f.config.Kubernetes != nil},
-		{p.Monitors, "Ceph monitor", f.config.Ceph != nil},
-		{p.Managers, "Ceph manager", f.config.Ceph != nil},
-		{p.OpenStack, "OpenStack control plane", f.config.OpenStack != nil},
+		{p.Servers, "Kubernetes API server", f.Config.Kubernetes != nil},
+		{p.Monitors, "Ceph monitor", f.Config.Ceph != nil},
+		{p.Managers, "Ceph manager", f.Config.Ceph != nil},
+		{p.OpenStack, "OpenStack control plane", f.Config.OpenStack != nil},
 	}
 }
 
 // operations returns those that follow from the placement, and those that hosts report. A host's report of the same
 // operation is more precise, and replaces the step.
 func operations(p *api.Placement, f *facts) []api.Operation {
-	list := slices.Concat(joins(p, f), removals(p, f), moves(p, f), upgrades(p, f), rotations(p, f))
-	for _, h := range f.hosts {
-		if !online(h) {
+	list := slices.Concat(joins(p, f), removals(p, f), moves(p, f), ceph.Upgrades(p, f.Facts), rotations(p, f))
+	for _, h := range f.Hosts {
+		if !site.Online(h) {
 			continue
 		}
 		for _, o := range h.Operations {
@@ -53,8 +51,8 @@ func operations(p *api.Placement, f *facts) []api.Operation {
 
 // joins returns an operation for each host that is taking a role.
 func joins(p *api.Placement, f *facts) (list []api.Operation) {
-	for _, v := range f.members() {
-		h := f.host(v.Host)
+	for _, v := range f.Members() {
+		h := f.Host(v.Host)
 		if h == nil || !h.Personality.RunsControlPlane() {
 			continue
 		}
@@ -63,14 +61,14 @@ func joins(p *api.Placement, f *facts) (list []api.Operation) {
 		for _, r := range namedRoles(p, f) {
 			if in := r.On(h.ID); in != nil && in.State == api.Joining {
 				names = append(names, r.name)
-				o.Blocker = cmp.Or(o.Blocker, f.overdue(in.Since, "roost host health "+h.Name))
+				o.Blocker = cmp.Or(o.Blocker, f.Overdue(in.Since, "roost host health "+h.Name))
 			}
 		}
 		if len(names) == 0 {
 			continue
 		}
 		o.Step = "starting its " + strings.Join(names, ", ")
-		if !online(h) {
+		if !site.Online(h) {
 			o.Blocker = "it is offline; power it on, or remove it with roost host forget " + h.Name
 		}
 		list = append(list, o)
@@ -85,8 +83,8 @@ func removals(p *api.Placement, f *facts) (list []api.Operation) {
 			continue
 		}
 		step, blocker := pending(p, f, &d)
-		if d.State != api.Draining || slices.Contains(f.data(p).Drained, d.Host) || f.config.Ceph == nil {
-			blocker = cmp.Or(blocker, f.overdue(lastProgress(p, &d), "roost alarm list"))
+		if d.State != api.Draining || slices.Contains(f.Data(p).Drained, d.Host) || f.Config.Ceph == nil {
+			blocker = cmp.Or(blocker, f.Overdue(lastProgress(p, &d), "roost alarm list"))
 		}
 		list = append(list, api.Operation{
 			Kind: api.RemoveHost, Subject: d.Name, Step: cmp.Or(step, string(d.State)), Blocker: blocker,
@@ -104,12 +102,4 @@ func lastProgress(p *api.Placement, d *api.Departure) time.Time {
 		}
 	}
 	return last
-}
-
-// overdue returns a blocker if a step that began at since has exceeded stepTimeout, and otherwise "".
-func (f *facts) overdue(since time.Time, command string) string {
-	if f.now.Sub(since) <= stepTimeout {
-		return ""
-	}
-	return fmt.Sprintf("it has not finished since %s; see %s", since.UTC().Format(time.RFC3339), command)
 }

@@ -16,7 +16,7 @@ func reconcilePeers(tx *store.Tx, p *api.Placement, f *facts) (change string) {
 	}
 	former := slices.Collect(maps.Values(tx.FormerNames()))
 	peers := []api.CloudPeer{} // not nil, which would admit every host
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		if h.Phase == api.Discovered || !h.Personality.RunsWorkloads() {
 			continue
 		}

@@ -20,7 +20,7 @@ func (m *Manager) Restore(tx *store.Tx, self *api.Host, stored *api.Placement, d
 		}
 	}
 	p = p.Clone()
-	if m.config.HasCephKeys(tx) || m.facts(tx).reportsCeph() {
+	if m.config.HasCephKeys(tx) || m.facts(tx).ReportsCeph() {
 		p.Founder = ""
 	}
 	store.Placements().Put(tx, p)

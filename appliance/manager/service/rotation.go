@@ -100,7 +100,7 @@ func (r *Rotations) start(tx *store.Tx, by store.Actor, want *api.SecretRotation
 	}
 	p.Secrets.Generations, p.Secrets.Rotation = generations, api.SecretRotation{
 		ID: tx.NextID(), Components: components, Stage: api.SecretsDistributing, By: by.Name,
-		Started: f.now, Since: f.now,
+		Started: f.Now, Since: f.Now,
 	}
 	store.Placements().Put(tx, p)
 	tx.Audit(by, "rotate secrets", "site", strings.Join(components, ", "))

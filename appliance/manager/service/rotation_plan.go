@@ -29,13 +29,13 @@ func planRotation(f *facts, components []string) *api.SecretsStatus {
 			causes("Ceph's monitors restart together, and a backup of data that is running may fail",
 				"clients of Ceph outside the site lose access until they have new keys from roost ceph access")
 			leaves("Ceph users that Roost did not create", "review ceph auth ls, and replace or remove them")
-			if f.config.Ceph.Objects {
+			if f.Config.Ceph.Objects {
 				replaces("Ceph: the S3 keys of operators")
 				leaves("S3 keys that Roost did not create", "replace them with radosgw-admin key create and key rm")
 			}
 			encrypted := func(h *api.Host) bool { return h.Encryption != nil && h.Encryption.State != api.Unencrypted }
-			if slices.ContainsFunc(f.config.Ceph.Disks, func(d spec.CephDisk) bool { return d.Encrypt }) ||
-				slices.ContainsFunc(f.hosts, encrypted) {
+			if slices.ContainsFunc(f.Config.Ceph.Disks, func(d spec.CephDisk) bool { return d.Encrypt }) ||
+				slices.ContainsFunc(f.Hosts, encrypted) {
 				replaces("Ceph: the passphrases of encrypted disks")
 			}
 		case name == images.Kubernetes:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/images"
 )
 
@@ -18,8 +19,8 @@ const rotationTimeout = 45 * time.Minute
 // components returns the names of the site's components, sorted.
 func (f *facts) components() (names []string) {
 	for name, configured := range map[string]bool{
-		images.Ceph: f.config.Ceph != nil, images.Kubernetes: f.config.Kubernetes != nil,
-		images.OpenStack: f.config.OpenStack != nil,
+		images.Ceph: f.Config.Ceph != nil, images.Kubernetes: f.Config.Kubernetes != nil,
+		images.OpenStack: f.Config.OpenStack != nil,
 	} {
 		if configured {
 			names = append(names, name)
@@ -32,9 +33,9 @@ func (f *facts) components() (names []string) {
 // restartOrder returns the hosts in service. Controllers follow the others, and the active one is last.
 func (f *facts) restartOrder() []*api.Host {
 	rank := func(h *api.Host) int {
-		return slices.Index([]bool{!h.Personality.RunsControlPlane(), h.ID != f.active, true}, true)
+		return slices.Index([]bool{!h.Personality.RunsControlPlane(), h.ID != f.Active, true}, true)
 	}
-	hosts := slices.DeleteFunc(slices.Clone(f.hosts), func(h *api.Host) bool { return h.Phase != api.InService })
+	hosts := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *api.Host) bool { return h.Phase != api.InService })
 	slices.SortFunc(hosts, func(a, b *api.Host) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) })
 	return hosts
 }
@@ -46,7 +47,7 @@ func expose(p *api.Placement, f *facts, h *api.Host) {
 	})
 	if len(components) > 0 {
 		p.Secrets.Exposures = append(slices.Clone(p.Secrets.Exposures), api.SecretExposure{
-			Name: h.Name, Components: components, Time: f.now, DuringRotation: p.Secrets.Rotation.Active(),
+			Name: h.Name, Components: components, Time: f.Now, DuringRotation: p.Secrets.Rotation.Active(),
 		})
 	}
 }
@@ -67,7 +68,7 @@ func stillExposed(s api.Secrets) (list []api.SecretExposure) {
 // notReady returns why a host cannot take part in a rotation now, or "".
 func notReady(h *api.Host) string {
 	switch {
-	case !online(h):
+	case !site.Online(h):
 		return fmt.Sprintf("%s is offline; power it on, or remove it with roost host forget %[1]s", h.Name)
 	case h.IsOutdated():
 		return h.Name + " runs a release before Roost 0.4; update it with roost update start"
@@ -85,7 +86,7 @@ func notReady(h *api.Host) string {
 // cloudWait returns a reason while no host has OpenStack's control plane, which each stage needs.
 func cloudWait(f *facts) string {
 	runs := func(h *api.Host) bool { return h.Component("openstack-controller") != nil }
-	if f.config.OpenStack == nil || slices.ContainsFunc(f.hosts, runs) {
+	if f.Config.OpenStack == nil || slices.ContainsFunc(f.Hosts, runs) {
 		return ""
 	}
 	return "the control plane of OpenStack is not running; see roost site status"
@@ -96,12 +97,12 @@ func rotationBlockers(p *api.Placement, f *facts) (list []string) {
 	if len(f.components()) == 0 {
 		return []string{"the site runs neither Kubernetes, Ceph nor OpenStack"}
 	}
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		switch {
-		case !admitted(h):
+		case !site.Admitted(h):
 		case h.Phase != api.InService:
 			list = append(list, h.Name+" is not in service yet; wait for it, or forget it")
-		case online(h) && !h.IsCommitted():
+		case site.Online(h) && !h.IsCommitted():
 			list = append(list, h.Name+" is changing its release; wait for that, see roost update status")
 		default:
 			list = append(list, notReady(h))
@@ -117,12 +118,12 @@ func rotationBlockers(p *api.Placement, f *facts) (list []string) {
 
 // stepWait returns why not all hosts have completed the current step, or "".
 func stepWait(p *api.Placement, f *facts) (reason string) {
-	if f.rollout {
+	if f.Rollout {
 		return "an update is running; see roost update status"
 	}
 	behind := ""
 	for _, h := range f.restartOrder() {
-		if !online(h) {
+		if !site.Online(h) {
 			return notReady(h)
 		}
 		reason = cmp.Or(reason, notReady(h))
@@ -135,14 +136,14 @@ func stepWait(p *api.Placement, f *facts) (reason string) {
 
 // rotationWait returns what a rotation is waiting for, or "".
 func rotationWait(p *api.Placement, f *facts) string {
-	h := f.named(p.Secrets.Rotation.Restarting)
+	h := f.Named(p.Secrets.Rotation.Restarting)
 	if h == nil {
 		return stepWait(p, f)
 	}
 	if h.Restart != nil {
 		return h.Name + " is restarting; see roost host show " + h.Name
 	}
-	if risk := cmp.Or(h.QuorumRisk(f.hosts, f.votes), h.DataRisk(f.hosts)); risk != "" {
+	if risk := cmp.Or(h.QuorumRisk(f.Hosts, f.Votes), h.DataRisk(f.Hosts)); risk != "" {
 		return cmp.Or(stepWait(p, f), risk+"; roost host restart "+h.Name+" --force accepts that")
 	}
 	return stepWait(p, f)
@@ -150,7 +151,7 @@ func rotationWait(p *api.Placement, f *facts) string {
 
 // dueRestart returns the ID of the host whose restart must be requested now, or "".
 func dueRestart(p *api.Placement, f *facts) string {
-	if h := f.named(p.Secrets.Rotation.Restarting); h != nil && rotationWait(p, f) == "" {
+	if h := f.Named(p.Secrets.Rotation.Restarting); h != nil && rotationWait(p, f) == "" {
 		return h.ID
 	}
 	return ""
@@ -160,7 +161,7 @@ func dueRestart(p *api.Placement, f *facts) string {
 func stepRotation(p *api.Placement, f *facts) (change string) {
 	r, stages := &p.Secrets.Rotation, api.SecretStages()
 	left := slices.DeleteFunc(f.restartOrder(), func(h *api.Host) bool { return slices.Contains(r.Restarted, h.Name) })
-	switch h := f.named(r.Restarting); {
+	switch h := f.Named(r.Restarting); {
 	case r.Restarting != "" && (h == nil || h.BootID != r.BootID):
 		change = r.Restarting + " has restarted or left the site"
 		r.Restarted, r.Restarting, r.BootID = append(slices.Clone(r.Restarted), r.Restarting), "", ""
@@ -174,7 +175,7 @@ func stepRotation(p *api.Placement, f *facts) (change string) {
 		}
 		change = "stage " + string(r.Stage)
 	}
-	r.Since = f.now
+	r.Since = f.Now
 	return change
 }
 
@@ -186,11 +187,11 @@ func rotations(p *api.Placement, f *facts) []api.Operation {
 	}
 	o := api.Operation{Kind: "rotate-secrets", Subject: "secrets"}
 	o.Step = strings.TrimSpace(string(r.Stage) + " " + r.Restarting)
-	if f.now.Sub(r.Since) > rotationTimeout {
+	if f.Now.Sub(r.Since) > rotationTimeout {
 		o.Blocker = rotationWait(p, f)
 	}
 	for _, h := range f.restartOrder() {
-		if !online(h) && h.Name != r.Restarting {
+		if !site.Online(h) && h.Name != r.Restarting {
 			o.Blocker = notReady(h)
 		}
 	}

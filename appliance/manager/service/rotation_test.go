@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/spec"
 	"roost/images"
 )
@@ -15,14 +16,14 @@ import (
 // TestRotationOrder lets hosts fail, return and report in random order.
 func TestRotationOrder(t *testing.T) {
 	for seed := range uint64(200) {
-		random, f := rand.New(rand.NewPCG(seed, 0)), &facts{config: &spec.Config{}, active: "a"}
+		random, f := rand.New(rand.NewPCG(seed, 0)), &facts{Facts: &site.Facts{Config: &spec.Config{}, Active: "a"}}
 		for _, name := range []string{"a", "b", "c"} {
-			f.hosts = append(f.hosts, &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "controller"})
+			f.Hosts = append(f.Hosts, &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "controller"})
 		}
 		p, restarts := &api.Placement{}, ""
 		r := &p.Secrets.Rotation
 		for r.Stage = api.SecretsDistributing; r.Active(); {
-			switch h := f.hosts[random.IntN(3)]; {
+			switch h := f.Hosts[random.IntN(3)]; {
 			case random.IntN(8) == 0:
 				h.Availability = api.Offline
 			case h.Restart != nil:
@@ -30,14 +31,14 @@ func TestRotationOrder(t *testing.T) {
 			default:
 				h.Availability, h.SecretsStep, h.Placement = api.Available, r.Step(), p.Revision
 			}
-			stage, behind := r.Stage, slices.ContainsFunc(f.hosts, func(h *api.Host) bool {
-				return !online(h) || h.Restart != nil || h.SecretsStep != r.Step()
+			stage, behind := r.Stage, slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
+				return !site.Online(h) || h.Restart != nil || h.SecretsStep != r.Step()
 			})
 			restart := ""
 			if stepRotation(p, f) != "" {
 				p.Revision++
 			} else if restart = dueRestart(p, f); restart != "" {
-				f.host(restart).Restart, restarts = &api.Restart{}, restarts+restart
+				f.Host(restart).Restart, restarts = &api.Restart{}, restarts+restart
 			}
 			if behind && (restart != "" || r.Stage != stage) {
 				t.Fatalf("seed %d: %+v continues without a host", seed, r)
@@ -52,8 +53,8 @@ func TestRotationOrder(t *testing.T) {
 func TestRotationWaitsForOutdatedHost(t *testing.T) {
 	h := &api.Host{ID: "a", Name: "a", Phase: api.InService, Personality: "controller"}
 	h.Availability, h.Software.Running = api.Available, &api.Release{}
-	p, f := &api.Placement{}, &facts{config: &spec.Config{}, hosts: []*api.Host{h}}
-	f.config.Kubernetes = &spec.Kubernetes{}
+	p, f := &api.Placement{}, &facts{Facts: &site.Facts{Config: &spec.Config{}, Hosts: []*api.Host{h}}}
+	f.Config.Kubernetes = &spec.Kubernetes{}
 	const want = "a runs a release before Roost 0.4"
 	if got := fmt.Sprint(rotationBlockers(p, f)); !strings.Contains(got, want) {
 		t.Errorf("the blockers are %s", got)
@@ -70,8 +71,8 @@ func TestRotationWaitsForOutdatedHost(t *testing.T) {
 }
 
 func TestExposuresAfterRotation(t *testing.T) {
-	p, f := &api.Placement{}, &facts{config: &spec.Config{}}
-	f.config.Ceph, f.config.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
+	p, f := &api.Placement{}, &facts{Facts: &site.Facts{Config: &spec.Config{}}}
+	f.Config.Ceph, f.Config.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
 	expose(p, f, &api.Host{Name: "disks", Personality: "storage"})
 	expose(p, f, &api.Host{Name: "vms", Personality: "worker"})
 	p.Secrets.Rotation = api.SecretRotation{Components: []string{"ceph"}, Stage: api.SecretsRevoking}

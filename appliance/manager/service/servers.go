@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 )
 
 // stepServers places the control plane of Kubernetes on every voting controller that has it.
@@ -17,9 +18,9 @@ func stepServers(p *api.Placement, f *facts) string {
 			return change
 		}
 	}
-	for _, c := range f.candidates(p) {
+	for _, c := range f.Candidates(p) {
 		if !p.Servers.Has(c.ID) && c.Kubernetes != nil && unfitServer(p, f, c.Host) == "" {
-			p.Servers, p.Clustered = append(p.Servers, c.instance), true
+			p.Servers, p.Clustered = append(p.Servers, c.Instance), true
 			return fmt.Sprintf("%s starts a Kubernetes API server", c.Name)
 		}
 	}
@@ -29,28 +30,30 @@ func stepServers(p *api.Placement, f *facts) string {
 // stepServer advances the state of the server with index i.
 func stepServer(p *api.Placement, f *facts, i int) string {
 	in := p.Servers[i]
-	h := f.host(in.Host)
+	h := f.Host(in.Host)
 	if h == nil || in.State == api.Leaving && !servesAPI(h) {
 		p.Servers = slices.Delete(p.Servers, i, i+1)
 		return fmt.Sprintf("%s is no longer a Kubernetes server", in.Name)
 	}
 	switch why := unfitServer(p, f, h); {
 	case why != "" && in.State != api.Leaving && mayLeaveServers(p, f, h):
-		p.Servers[i].State, p.Servers[i].Since = api.Leaving, f.now
+		p.Servers[i].State, p.Servers[i].Since = api.Leaving, f.Now
 		return fmt.Sprintf("%s stops its Kubernetes control plane, because it %s", in.Name, why)
 	case why == "" && in.State == api.Joining && servesAPI(h) && allElect(p, f):
-		p.Servers[i].State, p.Servers[i].Since = api.Joined, f.now
+		p.Servers[i].State, p.Servers[i].Since = api.Joined, f.Now
 		return fmt.Sprintf("%s starts the Kubernetes controller manager and scheduler", in.Name)
 	}
 	return ""
 }
 
-func servesAPI(h *api.Host) bool { return online(h) && h.Kubernetes != nil && h.Kubernetes.APIServer }
+func servesAPI(h *api.Host) bool {
+	return site.Online(h) && h.Kubernetes != nil && h.Kubernetes.APIServer
+}
 
 // withoutKubernetes reports whether a controller is known not to run Kubernetes.
 func withoutKubernetes(f *facts, h *api.Host) bool {
-	c := f.configs[h.ID]
-	return c != nil && c.Kubernetes == nil || online(h) && h.Kubernetes == nil
+	c := f.Configs[h.ID]
+	return c != nil && c.Kubernetes == nil || site.Online(h) && h.Kubernetes == nil
 }
 
 // unfitServer returns why a host should not be a server, or "". A missing record of its vote is no reason, because the
@@ -61,7 +64,7 @@ func unfitServer(p *api.Placement, f *facts, h *api.Host) string {
 		return "leaves the site"
 	case withoutKubernetes(f, h):
 		return "has no Kubernetes"
-	case slices.ContainsFunc(f.votes, func(v *api.Member) bool { return v.Host == h.ID && v.State != api.Voter }):
+	case slices.ContainsFunc(f.Votes, func(v *api.Member) bool { return v.Host == h.ID && v.State != api.Voter }):
 		return "has no vote"
 	}
 	return ""
@@ -74,7 +77,7 @@ func mayLeaveServers(p *api.Placement, f *facts, h *api.Host) bool {
 		return true
 	}
 	return slices.ContainsFunc(p.Servers.Members(), func(in api.Instance) bool {
-		other := f.host(in.Host)
+		other := f.Host(in.Host)
 		return servesAPI(other) && unfitServer(p, f, other) == ""
 	})
 }
@@ -84,11 +87,11 @@ func mayLeaveServers(p *api.Placement, f *facts, h *api.Host) bool {
 func allElect(p *api.Placement, f *facts) bool {
 	members := p.Servers.Members()
 	return !slices.ContainsFunc(members, func(in api.Instance) bool {
-		h := f.host(in.Host)
+		h := f.Host(in.Host)
 		switch {
 		case h == nil || h.Kubernetes != nil && h.Kubernetes.LeaderElection:
 			return false
-		case online(h):
+		case site.Online(h):
 			return h.Kubernetes != nil
 		}
 		return len(members) == 1

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/spec"
 )
 
@@ -20,26 +21,26 @@ type serverSite struct {
 // newServerSite returns a site of voting controllers a, b and so on. The first is the only server.
 func newServerSite(controllers int) *serverSite {
 	s := &serverSite{
-		facts:     facts{active: "a", configs: map[string]*spec.Config{}},
+		facts:     facts{Facts: &site.Facts{Active: "a", Configs: map[string]*spec.Config{}}},
 		placement: api.FirstPlacement("a", "a", []string{"https://a:7443"}), stored: map[string]*api.Placement{},
 	}
 	for i := range controllers {
 		id := string(rune('a' + i))
 		h := &api.Host{ID: id, Name: id, Phase: api.InService, Personality: "controller"}
-		s.hosts = append(s.hosts, h)
-		s.votes = append(s.votes, &api.Member{Host: id, Name: id, Peer: "https://" + id + ":2380", State: api.Voter})
-		s.configs[id] = &spec.Config{}
-		s.configs[id].Kubernetes = &spec.Kubernetes{}
+		s.Hosts = append(s.Hosts, h)
+		s.Votes = append(s.Votes, &api.Member{Host: id, Name: id, Peer: "https://" + id + ":2380", State: api.Voter})
+		s.Configs[id] = &spec.Config{}
+		s.Configs[id].Kubernetes = &spec.Kubernetes{}
 		s.heartbeat(h)
 	}
-	s.config = s.configs["a"]
+	s.Config = s.Configs["a"]
 	return s
 }
 
 func (s *serverSite) heartbeat(h *api.Host) {
 	p := s.placement.Clone()
 	s.stored[h.ID], h.Availability, h.Kubernetes = p, api.Available, nil
-	if s.configs[h.ID].Kubernetes != nil {
+	if s.Configs[h.ID].Kubernetes != nil {
 		own := p.Servers.On(h.ID)
 		h.Kubernetes = &api.KubernetesStatus{APIServer: own != nil && own.State != api.Leaving,
 			LeaderElection: p.Clustered}
@@ -49,8 +50,8 @@ func (s *serverSite) heartbeat(h *api.Host) {
 // converge runs the manager and the hosts that are online until nothing changes, and returns the servers.
 func (s *serverSite) converge() (text string) {
 	for changed := true; changed; changed = stepServers(s.placement, &s.facts) != "" {
-		for _, h := range s.hosts {
-			if online(h) {
+		for _, h := range s.Hosts {
+			if site.Online(h) {
 				s.heartbeat(h)
 			}
 		}
@@ -62,23 +63,23 @@ func (s *serverSite) converge() (text string) {
 }
 
 func (s *serverSite) forget(id string) {
-	s.hosts = slices.DeleteFunc(s.hosts, func(h *api.Host) bool { return h.ID == id })
-	s.votes = slices.DeleteFunc(s.votes, func(v *api.Member) bool { return v.Host == id })
+	s.Hosts = slices.DeleteFunc(s.Hosts, func(h *api.Host) bool { return h.ID == id })
+	s.Votes = slices.DeleteFunc(s.Votes, func(v *api.Member) bool { return v.Host == id })
 }
 
 func TestServers(t *testing.T) {
 	const all = "a:member b:member c:member "
 	drain := func(s *serverSite) { s.placement.Departures = []api.Departure{{Host: "a", State: api.Draining}} }
-	learners := func(s *serverSite) { s.votes[1].State, s.votes[2].State = api.Learner, api.Learner }
+	learners := func(s *serverSite) { s.Votes[1].State, s.Votes[2].State = api.Learner, api.Learner }
 	disable := func(s *serverSite) {
-		for _, c := range s.configs {
+		for _, c := range s.Configs {
 			c.Kubernetes = nil
 		}
 	}
-	disableFirst := func(s *serverSite) { s.configs["a"].Kubernetes = nil }
-	offline := func(s *serverSite) { s.hosts[0].Availability = api.Offline }
+	disableFirst := func(s *serverSite) { s.Configs["a"].Kubernetes = nil }
+	offline := func(s *serverSite) { s.Hosts[0].Availability = api.Offline }
 	forget := func(s *serverSite) { s.placement.Clustered = true; s.forget("a") }
-	trial := func(s *serverSite) { s.hosts[2].Software.Trial = true }
+	trial := func(s *serverSite) { s.Hosts[2].Software.Trial = true }
 	grow := func(s *serverSite) { s.converge() }
 	type events = []func(*serverSite)
 	for name, test := range map[string]struct {
@@ -96,7 +97,7 @@ func TestServers(t *testing.T) {
 		"forgotten before growth":   {events{forget}, "b:member c:member "},
 		"a server is down":          {events{grow, offline}, all},
 		"votes are lost":            {events{grow, learners}, "a:member "},
-		"votes are unknown":         {events{grow, func(s *serverSite) { s.votes = nil }}, all},
+		"votes are unknown":         {events{grow, func(s *serverSite) { s.Votes = nil }}, all},
 		"drain":                     {events{grow, drain}, "b:member c:member "},
 		"drain without a successor": {events{learners, drain}, "a:member "},
 		"drain without Kubernetes":  {events{disable, drain}, ""},
@@ -116,14 +117,14 @@ func TestServersInAnyOrder(t *testing.T) {
 	for seed := range uint64(500) {
 		random, s := rand.New(rand.NewPCG(seed, 0)), newServerSite(3)
 		for range 100 {
-			i := random.IntN(len(s.hosts))
+			i := random.IntN(len(s.Hosts))
 			switch random.IntN(8) {
 			case 0:
-				s.hosts[i].Availability = api.Offline // it may still be running
+				s.Hosts[i].Availability = api.Offline // it may still be running
 			case 1:
-				s.votes[i].State = []api.State{api.Learner, api.Voter, api.Voter}[random.IntN(3)]
+				s.Votes[i].State = []api.State{api.Learner, api.Voter, api.Voter}[random.IntN(3)]
 			case 2, 3, 4:
-				s.heartbeat(s.hosts[i])
+				s.heartbeat(s.Hosts[i])
 			default:
 				stepServers(s.placement, &s.facts)
 			}
@@ -137,8 +138,8 @@ func TestServersInAnyOrder(t *testing.T) {
 				t.Fatalf("seed %d: %d schedulers with %+v", seed, schedulers, s.placement.Servers)
 			}
 		}
-		for i, h := range s.hosts {
-			s.votes[i].State = api.Voter
+		for i, h := range s.Hosts {
+			s.Votes[i].State = api.Voter
 			s.heartbeat(h)
 		}
 		if got := s.converge(); len(s.placement.Servers.Members()) != 3 {

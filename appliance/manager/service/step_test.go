@@ -1,7 +1,6 @@
 package service
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -9,58 +8,60 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/manager/service/site"
+	"roost/appliance/manager/service/site/sitetest"
 	"roost/appliance/spec"
 )
 
 // fullSite extends the model of Ceph's monitors to a new site with Kubernetes, and runs all steps.
 type fullSite struct {
-	*cephSite
+	*sitetest.Cluster
 	random   *rand.Rand
 	created  bool // the Ceph cluster
 	approved int
 }
 
 func newFullSite(t *testing.T, seed uint64) *fullSite {
-	s := &fullSite{cephSite: newCephSite(t, "a"), random: rand.New(rand.NewPCG(seed, 0)), approved: 1}
-	s.f.config.Kubernetes, s.names, s.log = &spec.Kubernetes{}, nil, []string{fmt.Sprint("seed ", seed)}
-	s.p = api.FirstPlacement("a", "a", []string{"https://10.0.0.97:7443"})
-	s.nodes["a"], s.f.hosts[0].Monitor = &cephNode{up: true, placement: s.p}, nil
+	s := &fullSite{Cluster: sitetest.New(t, ceph.Step, "a"), random: rand.New(rand.NewPCG(seed, 0)), approved: 1}
+	s.Facts.Config.Kubernetes, s.MonitorMap, s.Log = &spec.Kubernetes{}, nil, []string{fmt.Sprint("seed ", seed)}
+	s.Placement = api.FirstPlacement("a", "a", []string{"https://10.0.0.97:7443"})
+	s.Nodes["a"], s.Facts.Hosts[0].Monitor = &sitetest.Node{Up: true, Placement: s.Placement}, nil
 	s.reconcile(true)
 	return s
 }
 
 func (s *fullSite) fail(format string, args ...any) {
-	s.t.Helper()
-	s.t.Fatalf("%s\n%s\nafter:\n%s", fmt.Sprintf(format, args...), encode(s.p), strings.Join(s.log, "\n"))
+	s.T.Helper()
+	s.T.Fatalf("%s\n%s\nafter:\n%s", fmt.Sprintf(format, args...), sitetest.Encode(s.Placement),
+		strings.Join(s.Log, "\n"))
 }
-
-func encode(v any) string { b, _ := json.Marshal(v); return string(b) }
 
 func (s *fullSite) add() {
 	name := string(rune('a' + s.approved))
 	s.approved++
-	s.approve(name, "controller")
-	s.f.host(name).Later = true
-	s.log = append(s.log, "approve "+name)
+	s.Approve(name, "controller")
+	s.Facts.Host(name).Later = true
+	s.Log = append(s.Log, "approve "+name)
 }
 
 // work lets a host act on the placement that it has.
 func (s *fullSite) work(id string) {
-	n := s.nodes[id]
-	if n.up && n.placement.Founder == id && !n.database {
+	n := s.Nodes[id]
+	if n.Up && n.Placement.Founder == id && !n.Database {
 		if s.created {
 			s.fail("%s creates a second cluster", id)
 		}
-		s.created, s.f.cephKeys, n.database, n.joined, s.names = true, true, true, true, []string{id}
-		s.log = append(s.log, id+" creates the cluster")
+		s.created, s.Facts.CephKeys, n.Database, n.Joined, s.MonitorMap = true, true, true, true, []string{id}
+		s.Log = append(s.Log, id+" creates the cluster")
 	}
-	s.act(id)
+	s.Act(id)
 }
 
 // report sends a heartbeat with the state that follows from the host's placement.
 func (s *fullSite) report(id string) {
-	h, p := s.f.host(id), s.nodes[id].placement
-	if s.heartbeat(id); !online(h) {
+	h, p := s.Facts.Host(id), s.Nodes[id].Placement
+	if s.Heartbeat(id); !site.Online(h) {
 		return
 	}
 	own := p.Servers.On(id)
@@ -70,7 +71,7 @@ func (s *fullSite) report(id string) {
 		if d.State != api.Draining {
 			h.Kubernetes.Removed = append(h.Kubernetes.Removed, d.Host)
 		}
-		if d.State != api.Draining && s.quorum() != nil {
+		if d.State != api.Draining && s.Quorum() != nil {
 			h.Data.Blocklisted, h.Data.Removed = append(h.Data.Blocklisted, d.Host), append(h.Data.Removed, d.Host)
 		}
 	}
@@ -81,62 +82,63 @@ func (s *fullSite) report(id string) {
 
 // reconcile runs the manager once. Without commit, its transaction is lost.
 func (s *fullSite) reconcile(commit bool) {
-	s.f.now = s.f.now.Add(stepTimeout / 60)
-	for _, name := range s.quorum() {
-		s.nodes[name].lastQuorum = s.f.now
+	s.Facts.Now = s.Facts.Now.Add(site.StepTimeout / 60)
+	for _, name := range s.Quorum() {
+		s.Nodes[name].LastQuorum = s.Facts.Now
 	}
-	before, next := encode(s.p), s.p.Clone()
-	change := step(next, s.f)
-	if encode(s.p) != before || (change == "") != (encode(next) == before) && s.p.Revision != 0 {
-		s.fail("the change %q does not match %s", change, encode(next))
+	before, next := sitetest.Encode(s.Placement), s.Placement.Clone()
+	change := step(next, &facts{Facts: s.Facts})
+	if sitetest.Encode(s.Placement) != before ||
+		(change == "") != (sitetest.Encode(next) == before) && s.Placement.Revision != 0 {
+		s.fail("the change %q does not match %s", change, sitetest.Encode(next))
 	}
 	if change == "" || !commit {
 		return
 	}
 	s.check(next)
 	next.Revision++
-	s.p, s.log = next, append(s.log, change)
-	if h := s.f.forgotten(next); h != nil {
-		if slices.Contains(s.names, h.ID) && s.nodes[h.ID].database {
+	s.Placement, s.Log = next, append(s.Log, change)
+	if h := forgotten(next, s.Facts); h != nil {
+		if slices.Contains(s.MonitorMap, h.ID) && s.Nodes[h.ID].Database {
 			s.fail("%s is forgotten with its monitor", h.ID)
 		}
-		s.forget(h.ID)
+		s.Forget(h.ID)
 	}
 }
 
 func (s *fullSite) check(next *api.Placement) {
-	if s.p.Revision != 0 && s.p.Founder == "" && next.Founder != "" {
+	if s.Placement.Revision != 0 && s.Placement.Founder == "" && next.Founder != "" {
 		s.fail("%s becomes a founder again", next.Founder)
 	}
 	for i, role := range next.Roles() {
 		added := slices.DeleteFunc(slices.Clone(*role), func(in api.Instance) bool {
-			return slices.Contains(*s.p.Roles()[i], in)
+			return slices.Contains(*s.Placement.Roles()[i], in)
 		})
 		if len(added) > 1 || !next.Clustered && slices.ContainsFunc(*role, func(in api.Instance) bool {
 			return in.Host != "a"
 		}) {
-			s.fail("the next placement is %s", encode(next))
+			s.fail("the next placement is %s", sitetest.Encode(next))
 		}
 	}
-	if s.p.Clustered && !next.Clustered {
+	if s.Placement.Clustered && !next.Clustered {
 		s.fail("the site is no longer clustered")
 	}
 }
 
 // disturb makes one random change, of those that an operator would make or that a site survives.
 func (s *fullSite) disturb() {
-	h := s.f.hosts[s.random.IntN(len(s.f.hosts))]
-	n, note := s.nodes[h.ID], func(text string) { s.log = append(s.log, text+" "+h.ID) }
-	spare := !n.database || len(s.names) == 3 && len(s.quorum()) == 3 && len(s.p.Monitors.Members()) == 3
+	h := s.Facts.Hosts[s.random.IntN(len(s.Facts.Hosts))]
+	n, note := s.Nodes[h.ID], func(text string) { s.Log = append(s.Log, text+" "+h.ID) }
+	spare := !n.Database || len(s.MonitorMap) == 3 && len(s.Quorum()) == 3 && len(s.Placement.Monitors.Members()) == 3
 	switch choice := s.random.IntN(6); {
-	case choice == 0 && len(s.f.hosts) < 4 && s.approved < 20:
+	case choice == 0 && len(s.Facts.Hosts) < 4 && s.approved < 20:
 		s.add()
-	case choice == 1 && n.up && len(s.f.votes) >= 3 && !drains(h):
-		s.f.active = h.ID
+	case choice == 1 && n.Up && len(s.Facts.Votes) >= 3 && !site.Drains(h):
+		s.Facts.Active = h.ID
 		note("failover to")
-	case h.ID == s.f.active:
+	case h.ID == s.Facts.Active:
 	case choice == 2:
-		n.up = !n.up
+		n.Up = !n.Up
 		note("switch the power of")
 	case choice == 3 && h.Lock == nil:
 		h.Lock = &api.Lock{Forget: true}
@@ -144,18 +146,18 @@ func (s *fullSite) disturb() {
 	case choice == 4:
 		h.Lock = nil
 		note("unlock")
-	case choice == 5 && spare && !slices.Contains(s.names, h.ID) == !n.database:
-		s.p = s.p.Clone()
-		s.p.Revision++
-		depart(s.p, api.Departure{Host: h.ID, Name: h.Name, Since: s.f.now})
-		s.forget(h.ID)
+	case choice == 5 && spare && !slices.Contains(s.MonitorMap, h.ID) == !n.Database:
+		s.Placement = s.Placement.Clone()
+		s.Placement.Revision++
+		depart(s.Placement, api.Departure{Host: h.ID, Name: h.Name, Since: s.Facts.Now})
+		s.Forget(h.ID)
 		note("forget")
 	}
 }
 
 func (s *fullSite) run(rounds int) {
 	for range rounds {
-		for _, h := range s.f.hosts {
+		for _, h := range s.Facts.Hosts {
 			s.report(h.ID)
 			s.work(h.ID)
 		}
@@ -171,10 +173,10 @@ func TestStepConverges(t *testing.T) {
 		if seed%4 == 0 { // the founder fails before it starts
 			s.add()
 			s.add()
-			s.f.active, s.f.cephKeys, s.nodes["a"].up = "b", seed%8 == 0, false
+			s.Facts.Active, s.Facts.CephKeys, s.Nodes["a"].Up = "b", seed%8 == 0, false
 		}
 		for range 600 {
-			id := s.f.hosts[s.random.IntN(len(s.f.hosts))].ID
+			id := s.Facts.Hosts[s.random.IntN(len(s.Facts.Hosts))].ID
 			switch choice := s.random.IntN(20); {
 			case choice < 7:
 				s.report(id)
@@ -186,21 +188,37 @@ func TestStepConverges(t *testing.T) {
 				s.disturb()
 			}
 		}
-		for _, n := range s.nodes {
-			n.up = true
+		for _, n := range s.Nodes {
+			n.Up = true
 		}
 		s.run(200)
-		for len(s.f.hosts) < 3 {
+		for len(s.Facts.Hosts) < 3 {
 			s.add()
 		}
 		s.run(200)
-		for _, role := range []api.Instances{s.p.Servers, s.p.Monitors, s.p.Managers[:min(3, len(s.p.Managers))]} {
+		for _, role := range []api.Instances{s.Placement.Servers, s.Placement.Monitors,
+			s.Placement.Managers[:min(3, len(s.Placement.Managers))]} {
 			if len(role) != 3 || len(role.Members()) != 3 {
 				s.fail("a role has the instances %v", role)
 			}
 		}
-		if left := operations(s.p, s.f); len(left) > 0 || s.p.Founder != "" || len(s.quorum()) != 3 {
-			s.fail("quorum %v, operations %v", s.quorum(), left)
+		if left := operations(s.Placement, &facts{Facts: s.Facts}); len(left) > 0 || s.Placement.Founder != "" ||
+			len(s.Quorum()) != 3 {
+			s.fail("quorum %v, operations %v", s.Quorum(), left)
 		}
+	}
+}
+
+// TestStepIncludesCeph checks that the version of Ceph is recorded, and that its upgrade is among the operations.
+func TestStepIncludesCeph(t *testing.T) {
+	s := sitetest.New(t, ceph.Step, "a")
+	a := s.Facts.Host("a")
+	a.Software.Running = sitetest.WithCeph("20")
+	a.CephInherited = "19"
+	f := &facts{Facts: s.Facts}
+	converge(s.Placement, f, step)
+	pending := func(o api.Operation) bool { return o.Kind == api.PendingUpgrade }
+	if list := operations(s.Placement, f); s.Placement.Ceph.Series != "19" || !slices.ContainsFunc(list, pending) {
+		t.Errorf("version %+v, operations %+v", s.Placement.Ceph, list)
 	}
 }

@@ -1,17 +1,18 @@
-package service
+package ceph
 
 import (
 	"testing"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/spec"
 )
 
 func TestCephStopping(t *testing.T) {
 	a, b, witness := &api.Host{Name: "a"}, &api.Host{Name: "b"}, &api.Host{Name: "witness"}
-	p, f := &api.Placement{}, &facts{config: &spec.Config{}, hosts: []*api.Host{a, b, witness}}
-	f.config.Ceph = &spec.Ceph{SingleCopyWrites: true}
+	p, f := &api.Placement{}, &site.Facts{Config: &spec.Config{}, Hosts: []*api.Host{a, b, witness}}
+	f.Config.Ceph = &spec.Ceph{SingleCopyWrites: true}
 	a.Data, b.Data = &api.DataStatus{OSDs: 1}, &api.DataStatus{OSDs: 1}
 	for _, step := range []struct {
 		name   string
@@ -25,10 +26,10 @@ func TestCephStopping(t *testing.T) {
 		{"b restarts too", func() { b.Restart = &api.Restart{} }, "a"},
 		{"a commits", func() { a.Software.Phase, a.Lock = "", nil }, "b"},
 		{"the site shuts down", func() { b.Restart.Site = true }, ""},
-		{"the setting is removed", func() { b.Restart.Site, f.config.Ceph.SingleCopyWrites = false, false }, ""},
+		{"the setting is removed", func() { b.Restart.Site, f.Config.Ceph.SingleCopyWrites = false, false }, ""},
 	} {
 		step.change()
-		if stepCephStopping(p, f); p.CephStopping != step.want || stepCephStopping(p, f) != "" {
+		if stepStopping(p, f); p.CephStopping != step.want || stepStopping(p, f) != "" {
 			t.Errorf("%s: got %q, want %q", step.name, p.CephStopping, step.want)
 		}
 	}

@@ -1,45 +1,18 @@
-package service
+package ceph
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 	"roost/appliance/spec"
-	"roost/appliance/store"
 )
 
-// RebuildCeph starts the restoration of Ceph's monitors, or returns the one that is in progress.
-func (m *Manager) RebuildCeph(ctx context.Context, by store.Actor, request api.RebuildRequest) (*api.Rebuild, error) {
-	if request.Schema != 1 {
-		return nil, api.Invalid.Errorf("cannot rebuild Ceph's monitors: the request must have schema 1")
-	}
-	var out *api.Rebuild
-	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		p := store.Placement(tx).Clone()
-		if out = p.Rebuild; out != nil && (out.Force || !request.Force || out.State != api.Collecting) {
-			return nil
-		}
-		if err := beginRebuild(p, m.facts(tx), request.Force); err != nil {
-			return err
-		}
-		out = p.Rebuild
-		store.Placements().Put(tx, p)
-		detail := ""
-		if request.Force {
-			detail = "forced"
-		}
-		tx.Audit(by, "rebuild monitors", "component/ceph", detail)
-		return nil
-	})
-	return out, err
-}
-
-// beginRebuild records a rebuild, unless the monitors might recover by themselves or a host might have newer maps.
-func beginRebuild(p *api.Placement, f *facts, force bool) error {
+// BeginRebuild records a rebuild, unless the monitors might recover by themselves or a host might have newer maps.
+func BeginRebuild(p *api.Placement, f *site.Facts, force bool) error {
 	if p.Rebuild != nil {
 		next := *p.Rebuild
 		next.Force, p.Rebuild = force, &next
@@ -48,8 +21,8 @@ func beginRebuild(p *api.Placement, f *facts, force bool) error {
 	if reason, hint := refuseRebuild(p, f, force); reason != "" {
 		return &api.Problem{Kind: api.Conflict, Detail: "cannot rebuild Ceph's monitors: " + reason, Hint: hint}
 	}
-	p.Founder, p.Rebuild = "", &api.Rebuild{ID: f.now.UnixMilli(), State: api.Collecting, Since: f.now, Force: force}
-	for _, h := range f.cephHosts(p) {
+	p.Founder, p.Rebuild = "", &api.Rebuild{ID: f.Now.UnixMilli(), State: api.Collecting, Since: f.Now, Force: force}
+	for _, h := range daemonHosts(p, f) {
 		if h.Monitor.Running {
 			p.Rebuild.Survivors = append(p.Rebuild.Survivors, h.ID)
 		}
@@ -57,32 +30,32 @@ func beginRebuild(p *api.Placement, f *facts, force bool) error {
 	return nil
 }
 
-// cephHosts returns the hosts that have, or should have, a daemon of Ceph.
-func (f *facts) cephHosts(p *api.Placement) []*api.Host {
-	return slices.DeleteFunc(slices.Clone(f.hosts), func(h *api.Host) bool {
+// daemonHosts returns the hosts that have, or should have, a daemon of Ceph.
+func daemonHosts(p *api.Placement, f *site.Facts) []*api.Host {
+	return slices.DeleteFunc(slices.Clone(f.Hosts), func(h *api.Host) bool {
 		switch {
-		case h.Phase == api.Discovered || online(h) && h.Monitor == nil: // the latter cannot run Ceph
+		case h.Phase == api.Discovered || site.Online(h) && h.Monitor == nil: // the latter cannot run Ceph
 			return true
 		case h.Monitor != nil && h.Monitor.Exists:
 			return false
 		}
-		return !p.Monitors.Has(h.ID) && !p.Managers.Has(h.ID) && len(f.config.Ceph.On(h.Name)) == 0
+		return !p.Monitors.Has(h.ID) && !p.Managers.Has(h.ID) && len(f.Config.Ceph.On(h.Name)) == 0
 	})
 }
 
 // refuseRebuild returns why a rebuild is unsafe or unnecessary, and what helps instead.
-func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string) {
-	if f.config == nil || f.config.Ceph == nil {
+func refuseRebuild(p *api.Placement, f *site.Facts, force bool) (reason, hint string) {
+	if f.Config == nil || f.Config.Ceph == nil {
 		return "the site has no Ceph", "enable it with roost site config --edit"
 	}
 	if p.Revision == 0 {
 		return "the site has not placed its components yet", "try again"
 	}
-	if h := f.heldHost(p); h != nil {
+	if h := heldHost(p, f); h != nil {
 		return "host " + h.Name + " keeps a new major version of Ceph stopped",
 			"start it with roost update finish, or go back with roost update undo"
 	}
-	hosts := f.cephHosts(p)
+	hosts := daemonHosts(p, f)
 	names := func(has func(*api.Host) bool) string {
 		var list []string
 		for _, h := range hosts {
@@ -92,16 +65,16 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 		}
 		return strings.Join(list, ", ")
 	}
-	if list := names(func(h *api.Host) bool { return online(h) && h.Monitor.InQuorum }); list != "" {
+	if list := names(func(h *api.Host) bool { return site.Online(h) && h.Monitor.InQuorum }); list != "" {
 		return "they have a quorum (" + list + ")",
 			"a missing monitor is replaced without a rebuild; see roost site status"
 	}
-	if list := names(func(h *api.Host) bool { return !online(h) }); list != "" {
+	if list := names(func(h *api.Host) bool { return !site.Online(h) }); list != "" {
 		return "hosts that may have a monitor or newer maps are not online: " + list,
 			"start them; remove those that are lost with roost host forget HOST --force"
 	}
 	for _, d := range p.Departures {
-		if d.KeepDisks && !d.Replaced && len(f.config.Ceph.On(d.Name)) > 0 &&
+		if d.KeepDisks && !d.Replaced && len(f.Config.Ceph.On(d.Name)) > 0 &&
 			!slices.ContainsFunc(hosts, func(h *api.Host) bool { return h.Name == d.Name }) {
 			return "the disks of host " + d.Name + ", which has left the site, may have newer maps",
 				"reinstall it first, or give up its disks with roost host forget " + d.Name + " --force"
@@ -119,7 +92,7 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 			"see why with roost host health HOST; if the database is damaged, --force gives it up"
 	}
 	survives := names(func(h *api.Host) bool { return h.Monitor.HasOSDs || h.Monitor.Running }) != ""
-	if reason, hint := refuseUnreadable(f.config.Ceph, hosts, survives); reason != "" {
+	if reason, hint := refuseUnreadable(f.Config.Ceph, hosts, survives); reason != "" {
 		return reason, hint
 	}
 	if !survives && !force {
@@ -131,9 +104,9 @@ func refuseRebuild(p *api.Placement, f *facts, force bool) (reason, hint string)
 
 // refuseUnreadable returns the listed disks that their hosts cannot read, and the command that corrects their entries.
 // A rebuild would wait for them, because each may have the newest map. survives is true if a part of the cluster does.
-func refuseUnreadable(ceph *spec.Ceph, hosts []*api.Host, survives bool) (reason, hint string) {
+func refuseUnreadable(c *spec.Ceph, hosts []*api.Host, survives bool) (reason, hint string) {
 	var disks, settings []string
-	for i, d := range ceph.Disks {
+	for i, d := range c.Disks {
 		for _, h := range hosts {
 			if d.Gone || cmp.Or(d.Host, h.Name) != h.Name || !slices.Contains(h.Monitor.UnreadableDisks, d.Path) {
 				continue
@@ -157,13 +130,13 @@ func refuseUnreadable(ceph *spec.Ceph, hosts []*api.Host, survives bool) (reason
 }
 
 // stepRebuild advances a rebuild. Each stage waits for all hosts.
-func stepRebuild(p *api.Placement, f *facts) string {
-	if p.Rebuild == nil || f.config == nil || f.config.Ceph == nil {
+func stepRebuild(p *api.Placement, f *site.Facts) string {
+	if p.Rebuild == nil || f.Config == nil || f.Config.Ceph == nil {
 		return ""
 	}
-	r, hosts := *p.Rebuild, f.cephHosts(p)
+	r, hosts := *p.Rebuild, daemonHosts(p, f)
 	if r.State == api.Restoring && len(p.Monitors) == 0 {
-		r.ID, r.State, r.Since, r.Source = r.ID+1, api.Collecting, f.now, ""
+		r.ID, r.State, r.Since, r.Source = r.ID+1, api.Collecting, f.Now, ""
 		p.Rebuild = &r
 		return "the rebuild of Ceph's monitors starts over, because its host was forgotten"
 	}
@@ -185,7 +158,7 @@ func stepRebuild(p *api.Placement, f *facts) string {
 
 // chooseSource makes the host with the newest OSD map the only monitor: a monitor with an older map would issue epochs
 // that OSDs already have. So no database has to travel. If that host may not keep a monitor, [stepMonitors] moves it.
-func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
+func chooseSource(p *api.Placement, f *site.Facts, hosts []*api.Host) string {
 	r := *p.Rebuild
 	type source struct {
 		*api.Host
@@ -195,7 +168,7 @@ func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
 	var sources []source
 	for _, h := range hosts {
 		found, preference := h.Monitor.Rebuild, 0
-		for _, has := range []bool{h.Personality.RunsControlPlane(), p.Managers.Has(h.ID), h.ID == f.active} {
+		for _, has := range []bool{h.Personality.RunsControlPlane(), p.Managers.Has(h.ID), h.ID == f.Active} {
 			if has {
 				preference++
 			}
@@ -213,15 +186,15 @@ func chooseSource(p *api.Placement, f *facts, hosts []*api.Host) string {
 	if empty && !r.Force {
 		return ""
 	}
-	in := api.Instance{Host: best.ID, Name: best.Name, State: api.Joined, Since: f.now}
+	in := api.Instance{Host: best.ID, Name: best.Name, State: api.Joined, Since: f.Now}
 	in.Address = best.Monitor.Rebuild.Address
 	if former := cmp.Or(p.Managers.On(best.ID), p.Monitors.On(best.ID)); former != nil {
 		in.Address = former.Address // the host binds to that of its manager, which follows a move
 	}
-	in = f.monitor(p, in)
+	in = f.Monitor(p, in)
 	p.Clustered = p.Clustered || !p.Monitors.Has(best.ID)
 	p.Monitors, p.Generation = api.Instances{in}, r.ID
-	r.State, r.Since, r.Source = api.Restoring, f.now, best.kind
+	r.State, r.Since, r.Source = api.Restoring, f.Now, best.kind
 	if p.Rebuild = &r; empty {
 		r.Source, p.Emptied = api.FromNothing, r.ID
 		return "host " + best.Name + " starts an empty Ceph cluster"

@@ -1,4 +1,4 @@
-package service
+package ceph
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 )
 
 // A site has one monitor or three. Two have no majority without either, so that state is only passed through.
@@ -19,13 +20,13 @@ const monitorTimeout = 10 * time.Minute
 
 // monitorStep chooses the next change of the monitors.
 type monitorStep struct {
-	*facts
+	*site.Facts
 	p *api.Placement
 }
 
 // stepMonitors places the monitors of Ceph.
-func stepMonitors(p *api.Placement, f *facts) string {
-	if !f.runsCeph(p) || p.Rebuild != nil {
+func stepMonitors(p *api.Placement, f *site.Facts) string {
+	if !f.RunsCeph(p) || p.Rebuild != nil {
 		return ""
 	}
 	s := monitorStep{f, p}
@@ -44,7 +45,7 @@ func stepMonitors(p *api.Placement, f *facts) string {
 
 // status returns the state of a host's monitor, which is empty if the host is not online.
 func (s monitorStep) status(host string) api.MonitorStatus {
-	if h := s.host(host); online(h) && h.Monitor != nil {
+	if h := s.Host(host); site.Online(h) && h.Monitor != nil {
 		return *h.Monitor
 	}
 	return api.MonitorStatus{}
@@ -53,11 +54,11 @@ func (s monitorStep) status(host string) api.MonitorStatus {
 // monitorMap returns the newest map that a monitor in the quorum reports, or nil. Controllers without an instance count
 // only if no instance has a database: a restored site learns its monitors from them.
 func (s monitorStep) monitorMap() []string {
-	known := slices.ContainsFunc(s.hosts, func(h *api.Host) bool {
+	known := slices.ContainsFunc(s.Hosts, func(h *api.Host) bool {
 		return s.p.Monitors.Has(h.ID) && (h.Monitor == nil || h.Monitor.Exists)
 	})
 	var newest api.MonitorStatus
-	for _, h := range s.hosts {
+	for _, h := range s.Hosts {
 		counts := s.p.Monitors.Has(h.ID) || !known && h.Personality.RunsControlPlane()
 		if m := s.status(h.ID); counts && m.InQuorum && m.Epoch > newest.Epoch {
 			newest = m
@@ -88,10 +89,10 @@ func (s monitorStep) abandon() string {
 		if second.State == api.Leaving {
 			return ""
 		}
-		if online(s.host(second.Host)) {
-			s.p.MonitorsAfter = s.now.Add(monitorTimeout) // it would probably break the quorum again
+		if site.Online(s.Host(second.Host)) {
+			s.p.MonitorsAfter = s.Now.Add(monitorTimeout) // it would probably break the quorum again
 		}
-		second.State, second.Since = api.Leaving, s.now
+		second.State, second.Since = api.Leaving, s.Now
 		s.p.Monitors = api.Instances{first, second}
 		return "the Ceph monitor on host " + second.Name + " leaves, because it does not respond"
 	}
@@ -105,13 +106,13 @@ func (s monitorStep) follow(names []string) string {
 		inMap := slices.Contains(names, in.Name)
 		switch {
 		case in.State == api.Joining && inMap && s.status(in.Host).InQuorum:
-			in.State, in.Since = api.Joined, s.now
+			in.State, in.Since = api.Joined, s.Now
 			return "the Ceph monitor on host " + in.Name + " is a member"
-		case in.State == api.Joining && inMap && !online(s.host(in.Host)) && len(names) == 3:
-			in.State, in.Since = api.Joined, s.now // it joined before its host failed
+		case in.State == api.Joining && inMap && !site.Online(s.Host(in.Host)) && len(names) == 3:
+			in.State, in.Since = api.Joined, s.Now // it joined before its host failed
 			return "the Ceph monitor on host " + in.Name + " is a member"
-		case in.State == api.Joining && (!online(s.host(in.Host)) || s.p.Departure(in.Host) != nil):
-			in.State, in.Since = api.Leaving, s.now
+		case in.State == api.Joining && (!site.Online(s.Host(in.Host)) || s.p.Departure(in.Host) != nil):
+			in.State, in.Since = api.Leaving, s.Now
 			return "the Ceph monitor on host " + in.Name + " stops joining"
 		case in.State != api.Joining && !inMap:
 			change := "host " + in.Name + " has no Ceph monitor any more"
@@ -128,7 +129,7 @@ func (s monitorStep) follow(names []string) string {
 			return "host " + name + " has a Ceph monitor"
 		}
 		if s.mayRemove(name, names) && !s.unreported(name) {
-			s.p.Monitors = append(s.p.Monitors, api.Instance{Name: name, State: api.Leaving, Since: s.now})
+			s.p.Monitors = append(s.p.Monitors, api.Instance{Name: name, State: api.Leaving, Since: s.Now})
 			return "the Ceph monitor " + name + " leaves, because no host of the site has it"
 		}
 	}
@@ -139,8 +140,8 @@ func (s monitorStep) follow(names []string) string {
 func (s monitorStep) owner(name string) *api.Instance {
 	for _, c := range s.eligible() {
 		if c.Name == name && c.Monitor.Exists {
-			c.instance.State = api.Joined
-			return new(s.monitor(s.p, c.instance))
+			c.Instance.State = api.Joined
+			return new(s.Monitor(s.p, c.Instance))
 		}
 	}
 	return nil
@@ -149,14 +150,14 @@ func (s monitorStep) owner(name string) *api.Instance {
 // unreported reports whether a controller or witness of that name may own a monitor although it is no candidate now,
 // as after a restore of the site.
 func (s monitorStep) unreported(name string) bool {
-	return slices.ContainsFunc(s.hosts, func(h *api.Host) bool {
+	return slices.ContainsFunc(s.Hosts, func(h *api.Host) bool {
 		return h.Name == name && h.Monitor != nil && h.Monitor.Exists && h.Monitor.Eligible &&
-			s.p.Departure(h.ID) == nil && online(h) && !s.isCandidate(h.ID)
+			s.p.Departure(h.ID) == nil && site.Online(h) && !s.isCandidate(h.ID)
 	})
 }
 
 func (s monitorStep) isCandidate(host string) bool {
-	return slices.ContainsFunc(s.candidates(s.p), func(c candidate) bool { return c.ID == host })
+	return slices.ContainsFunc(s.Candidates(s.p), func(c site.Candidate) bool { return c.ID == host })
 }
 
 // mayRemove reports whether the other monitors of a map have a quorum by themselves.
@@ -172,29 +173,29 @@ func (s monitorStep) mayRemove(name string, names []string) bool {
 
 // eligible returns the candidates that may have a monitor, voters first. A monitor has all keys of Ceph, so a witness
 // needs a setting.
-func (s monitorStep) eligible() []candidate {
-	list := slices.DeleteFunc(s.candidates(s.p), func(c candidate) bool {
-		return c.Monitor == nil || c.config.Ceph == nil || !c.Personality.RunsControlPlane() && !c.config.Ceph.Monitor
+func (s monitorStep) eligible() []site.Candidate {
+	list := slices.DeleteFunc(s.Candidates(s.p), func(c site.Candidate) bool {
+		return c.Monitor == nil || c.Config.Ceph == nil || !c.Personality.RunsControlPlane() && !c.Config.Ceph.Monitor
 	})
-	rank := func(c candidate) int { return slices.Index([]bool{true, false}, c.vote.State == api.Voter) }
-	slices.SortStableFunc(list, func(a, b candidate) int { return cmp.Compare(rank(a), rank(b)) })
+	rank := func(c site.Candidate) int { return slices.Index([]bool{true, false}, c.Vote.State == api.Voter) }
+	slices.SortStableFunc(list, func(a, b site.Candidate) int { return cmp.Compare(rank(a), rank(b)) })
 	return list
 }
 
 // resize starts the next change, while all monitors are members.
 func (s monitorStep) resize(names []string) string {
 	var voters []string
-	var ready, readyVoters []candidate
+	var ready, readyVoters []site.Candidate
 	for _, c := range s.eligible() {
 		// A host first sets aside the database of its former monitor.
 		isReady := !s.p.Monitors.Has(c.ID) && !c.Monitor.Exists && c.Placement == s.p.Revision
 		if isReady {
 			ready = append(ready, c)
 		}
-		if c.vote.State == api.Voter && (isReady || s.p.Monitors.Has(c.ID)) {
+		if c.Vote.State == api.Voter && (isReady || s.p.Monitors.Has(c.ID)) {
 			voters = append(voters, c.ID)
 		}
-		if c.vote.State == api.Voter && isReady {
+		if c.Vote.State == api.Voter && isReady {
 			readyVoters = append(readyVoters, c)
 		}
 	}
@@ -224,30 +225,31 @@ func (s monitorStep) resize(names []string) string {
 // mustLeave reports whether a host can no longer have a monitor. A draining host keeps its own as long as it has data,
 // because the quorum is weaker without it.
 func (s monitorStep) mustLeave(in *api.Instance) bool {
-	h := s.host(in.Host)
+	h := s.Host(in.Host)
 	switch {
 	case h == nil || h.Monitor == nil:
 		return s.p.Departure(in.Host) != nil
 	case s.p.Departure(in.Host) == nil:
-		moved := online(h) && !h.Monitor.InQuorum && len(h.Addresses) > 0 && !slices.Contains(h.Addresses, in.Address)
+		moved := site.Online(h) && !h.Monitor.InQuorum && len(h.Addresses) > 0 &&
+			!slices.Contains(h.Addresses, in.Address)
 		if own := s.p.Storage.On(in.Host); own != nil {
 			moved = own.Address != in.Address && len(s.p.Monitors) >= 3
 		}
 		return !h.Monitor.Eligible || moved // the map has its former address, so it must join again
 	}
-	return !h.Monitor.HasOSDs || slices.ContainsFunc(s.hosts, func(other *api.Host) bool {
+	return !h.Monitor.HasOSDs || slices.ContainsFunc(s.Hosts, func(other *api.Host) bool {
 		return other.Data != nil && slices.Contains(other.Data.Drained, h.ID)
 	})
 }
 
 // expectsThird reports whether two monitors should wait, because a further host is about to become ready.
 func (s monitorStep) expectsThird() bool {
-	recent := func(t time.Time) bool { return s.now.Sub(t) < monitorTimeout }
+	recent := func(t time.Time) bool { return s.Now.Sub(t) < monitorTimeout }
 	instances := slices.Concat(s.p.Monitors, s.p.Storage)
 	changed := slices.ContainsFunc(instances, func(in api.Instance) bool { return recent(in.Since) }) ||
 		slices.ContainsFunc(s.p.Departures, func(d api.Departure) bool { return recent(d.Since) })
-	return changed && slices.ContainsFunc(s.hosts, func(h *api.Host) bool {
-		return online(h) && h.Monitor != nil && h.Monitor.Eligible && !s.p.Monitors.Has(h.ID) &&
+	return changed && slices.ContainsFunc(s.Hosts, func(h *api.Host) bool {
+		return site.Online(h) && h.Monitor != nil && h.Monitor.Eligible && !s.p.Monitors.Has(h.ID) &&
 			s.p.Departure(h.ID) == nil
 	})
 }
@@ -257,7 +259,7 @@ func (s monitorStep) expectsThird() bool {
 func (s monitorStep) spare() *api.Instance {
 	keeps := func(host string) bool {
 		return s.p.Departure(host) == nil &&
-			slices.ContainsFunc(s.votes, func(v *api.Member) bool { return v.Host == host && v.State == api.Voter })
+			slices.ContainsFunc(s.Votes, func(v *api.Member) bool { return v.Host == host && v.State == api.Voter })
 	}
 	if !keeps(s.p.Monitors[0].Host) && keeps(s.p.Monitors[1].Host) {
 		return &s.p.Monitors[0]
@@ -267,21 +269,21 @@ func (s monitorStep) spare() *api.Instance {
 
 // add orders a host to join. All monitors must be in the quorum and have the current placement: one with an older
 // placement might remove the newcomer for an earlier reason.
-func (s monitorStep) add(c candidate) string {
+func (s monitorStep) add(c site.Candidate) string {
 	for _, in := range s.p.Monitors {
-		if !s.status(in.Host).InQuorum || s.host(in.Host).Placement != s.p.Revision {
+		if !s.status(in.Host).InQuorum || s.Host(in.Host).Placement != s.p.Revision {
 			return ""
 		}
 	}
-	if s.now.Before(s.p.MonitorsAfter) {
+	if s.Now.Before(s.p.MonitorsAfter) {
 		return ""
 	}
-	s.p.Monitors = append(s.p.Monitors, s.monitor(s.p, c.instance))
+	s.p.Monitors = append(s.p.Monitors, s.Monitor(s.p, c.Instance))
 	s.p.Clustered, s.p.MonitorsAfter = true, time.Time{}
 	return "host " + c.Name + " starts a Ceph monitor"
 }
 
 func (s monitorStep) remove(in *api.Instance) string {
-	in.State, in.Since = api.Leaving, s.now
+	in.State, in.Since = api.Leaving, s.Now
 	return "the Ceph monitor on host " + in.Name + " leaves"
 }

@@ -10,14 +10,16 @@ import (
 	"testing"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/ceph"
+	"roost/appliance/manager/service/site/sitetest"
 	"roost/appliance/spec"
 )
 
 // movingSite is a site whose hosts have addresses in the subnets 10.0.0.0/24 and 10.1.0.0/24.
-type movingSite struct{ *cephSite }
+type movingSite struct{ *sitetest.Cluster }
 
 func newMovingSite(t *testing.T, hosts ...string) movingSite {
-	s := movingSite{newCephSite(t, hosts...)}
+	s := movingSite{sitetest.New(t, ceph.Step, hosts...)}
 	s.setRoles(0, 0)
 	s.converge()
 	return s
@@ -29,12 +31,12 @@ func (s movingSite) setRoles(management, storage int) {
 	var subnets [2]spec.Subnet
 	subnets[management].Roles = []string{spec.RoleManagement}
 	subnets[storage].Roles = append(subnets[storage].Roles, spec.RoleStorage)
-	for i, h := range s.f.hosts {
-		c := *s.f.config
+	for i, h := range s.Facts.Hosts {
+		c := *s.Facts.Config
 		h.Addresses = []string{addressIn(0, h.ID), addressIn(1, h.ID)}
 		c.Network = &spec.Network{Subnets: map[string]spec.Subnet{"old": subnets[0], "new": subnets[1]}}
 		c.SubnetAddresses = map[string]string{"old": h.Addresses[0], "new": h.Addresses[1]}
-		s.f.configs[h.ID], s.f.votes[i].Peer = &c, "https://"+h.Addresses[management]+":7444"
+		s.Facts.Configs[h.ID], s.Facts.Votes[i].Peer = &c, "https://"+h.Addresses[management]+":7444"
 	}
 }
 
@@ -48,12 +50,12 @@ func ordered(p *api.Placement, host string) map[string]string {
 
 // restart completes the restart of a host's daemons.
 func (s movingSite) restart(host string) {
-	s.f.host(host).Bound = ordered(s.nodes[host].placement, host)
+	s.Facts.Host(host).Bound = ordered(s.Nodes[host].Placement, host)
 }
 
 func (s movingSite) converge() {
-	s.until(func() bool {
-		for _, h := range s.f.hosts {
+	s.Until(func() bool {
+		for _, h := range s.Facts.Hosts {
 			s.restart(h.ID)
 		}
 		return false
@@ -61,12 +63,12 @@ func (s movingSite) converge() {
 }
 
 func (s movingSite) wantAt(management, storage, monitors int) {
-	s.t.Helper()
+	s.T.Helper()
 	s.converge()
-	for _, h := range s.f.hosts {
-		if h.Bound[spec.RoleStorage] != addressIn(storage, h.ID) || len(s.quorum()) != monitors ||
+	for _, h := range s.Facts.Hosts {
+		if h.Bound[spec.RoleStorage] != addressIn(storage, h.ID) || len(s.Quorum()) != monitors ||
 			h.Bound[spec.RoleManagement] != addressIn(management, h.ID) {
-			s.t.Fatalf("%s is at %v, the quorum %v, after:\n%s", h.ID, h.Bound, s.quorum(), strings.Join(s.log, "\n"))
+			s.T.Fatalf("%s is at %v, the quorum %v, after:\n%s", h.ID, h.Bound, s.Quorum(), strings.Join(s.Log, "\n"))
 		}
 	}
 }
@@ -83,41 +85,43 @@ func TestStorageMoves(t *testing.T) {
 				management, storage = 0, 0
 				s.setRoles(0, 0)
 			}
-			decide := func(string) { s.decide() }
-			[]func(string){s.heartbeat, s.act, s.restart, decide}[random.IntN(4)](hosts[random.IntN(len(hosts))])
+			decide := func(string) { s.Decide() }
+			[]func(string){s.Heartbeat, s.Act, s.restart, decide}[random.IntN(4)](hosts[random.IntN(len(hosts))])
 			down := slices.DeleteFunc(slices.Clone(hosts),
-				func(id string) bool { return maps.Equal(s.f.host(id).Bound, ordered(s.p, id)) })
-			if len(down) > 1 || len(s.quorum()) < 2 {
-				t.Fatalf("seed %d: %v restart, quorum %v:\n%s", seed, down, s.quorum(), strings.Join(s.log, "\n"))
+				func(id string) bool { return maps.Equal(s.Facts.Host(id).Bound, ordered(s.Placement, id)) })
+			if len(down) > 1 || len(s.Quorum()) < 2 {
+				t.Fatalf("seed %d: %v restart, quorum %v:\n%s", seed, down, s.Quorum(), strings.Join(s.Log, "\n"))
 			}
 		}
-		if s.wantAt(management, storage, 3); len(moves(s.p, s.f)) > 0 {
-			t.Fatalf("seed %d: in progress: %v", seed, moves(s.p, s.f))
+		if s.wantAt(management, storage, 3); len(moves(s.Placement, &facts{Facts: s.Facts})) > 0 {
+			t.Fatalf("seed %d: in progress: %v", seed, moves(s.Placement, &facts{Facts: s.Facts}))
 		}
 	}
 }
 
 func TestStorageWaits(t *testing.T) {
 	for want, fault := range map[string]func(movingSite){
-		"it is offline":      func(s movingSite) { s.nodes["c"].up = false },
-		"restore all copies": func(s movingSite) { s.f.host("a").Data = &api.DataStatus{Degraded: true} },
+		"it is offline":      func(s movingSite) { s.Nodes["c"].Up = false },
+		"restore all copies": func(s movingSite) { s.Facts.Host("a").Data = &api.DataStatus{Degraded: true} },
 	} {
 		s := newMovingSite(t, "a", "b", "c")
 		fault(s)
 		s.setRoles(1, 1)
-		if s.wantAt(0, 0, len(s.quorum())); !strings.Contains(fmt.Sprint(moves(s.p, s.f)), want) {
-			t.Errorf("in progress: %v; want %q", moves(s.p, s.f), want)
+		if s.wantAt(0, 0, len(s.Quorum())); !strings.Contains(fmt.Sprint(moves(s.Placement, &facts{Facts: s.Facts})),
+			want) {
+			t.Errorf("in progress: %v; want %q", moves(s.Placement, &facts{Facts: s.Facts}), want)
 		}
 	}
 }
 
 func TestOnlyMonitorMoves(t *testing.T) {
 	s := newMovingSite(t, "a", "b")
-	b := s.f.host("b")
+	b := s.Facts.Host("b")
 	b.Components = append(b.Components, api.Component{Name: "kubernetes"})
 	s.setRoles(1, 1)
-	if s.wantAt(0, 0, 1); !strings.Contains(moves(s.p, s.f)[0].Blocker, "roost host lock b") {
-		t.Errorf("in progress: %v", moves(s.p, s.f))
+	if s.wantAt(0, 0, 1); !strings.Contains(moves(s.Placement, &facts{Facts: s.Facts})[0].Blocker,
+		"roost host lock b") {
+		t.Errorf("in progress: %v", moves(s.Placement, &facts{Facts: s.Facts}))
 	}
 	b.Administrative = api.Locked
 	s.wantAt(1, 1, 1)
@@ -126,12 +130,13 @@ func TestOnlyMonitorMoves(t *testing.T) {
 // TestMonitorFollowsAfterTrial replaces the address of one host.
 func TestMonitorFollowsAfterTrial(t *testing.T) {
 	s := newMovingSite(t, "a", "b", "c")
-	b := s.f.host("b")
-	s.f.configs["b"].SubnetAddresses["old"], b.Addresses, b.NetworkTrial = "10.0.0.5", []string{"10.0.0.5"}, true
+	b := s.Facts.Host("b")
+	s.Facts.Configs["b"].SubnetAddresses["old"], b.Addresses, b.NetworkTrial = "10.0.0.5", []string{"10.0.0.5"}, true
 	s.wantAt(0, 0, 3)
 	b.NetworkTrial = false
-	if s.want("a b c"); s.p.Monitors.On("b").Address != "10.0.0.5" || s.p.Managers.On("b").Address != "10.0.0.5" {
-		t.Errorf("the placement is %s", encode(s.p))
+	if s.Want("a b c"); s.Placement.Monitors.On("b").Address != "10.0.0.5" ||
+		s.Placement.Managers.On("b").Address != "10.0.0.5" {
+		t.Errorf("the placement is %s", sitetest.Encode(s.Placement))
 	}
 }
 
@@ -139,11 +144,11 @@ func TestMonitorsJoinInStorageSubnet(t *testing.T) {
 	s := newMovingSite(t, "a")
 	s.setRoles(0, 1)
 	s.wantAt(0, 1, 1)
-	s.approve("b", "controller")
-	s.approve("c", "controller")
+	s.Approve("b", "controller")
+	s.Approve("c", "controller")
 	s.setRoles(0, 1)
-	s.want("a b c")
-	if s.wantAt(0, 1, 3); strings.Contains(fmt.Sprint(s.log), "leaves") {
-		t.Errorf("a monitor had to move: %q", s.log)
+	s.Want("a b c")
+	if s.wantAt(0, 1, 3); strings.Contains(fmt.Sprint(s.Log), "leaves") {
+		t.Errorf("a monitor had to move: %q", s.Log)
 	}
 }

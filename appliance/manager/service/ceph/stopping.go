@@ -1,13 +1,14 @@
-package service
+package ceph
 
 import (
 	"cmp"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/service/site"
 )
 
-// stepCephStopping names the server that Ceph should do without, because it stops by plan.
-func stepCephStopping(p *api.Placement, f *facts) string {
+// stepStopping names the server that Ceph should do without, because it stops by plan.
+func stepStopping(p *api.Placement, f *site.Facts) string {
 	name := ""
 	if h := stoppingServer(p, f); h != nil {
 		name = h.Name
@@ -22,11 +23,11 @@ func stepCephStopping(p *api.Placement, f *facts) string {
 }
 
 // stoppingServer returns the server whose restart came first, or else the one that was locked last, or nil.
-func stoppingServer(p *api.Placement, f *facts) *api.Host {
+func stoppingServer(p *api.Placement, f *site.Facts) *api.Host {
 	var restarting, locked *api.Host
-	for _, h := range f.hosts {
+	for _, h := range f.Hosts {
 		switch {
-		case !f.config.Ceph.AllowsSingleCopy() || osdsOf(h) == 0 || h.Restart != nil && h.Restart.Site:
+		case !f.Config.Ceph.AllowsSingleCopy() || site.OSDsOf(h) == 0 || h.Restart != nil && h.Restart.Site:
 		case h.Restart != nil || h.Software.Switching():
 			if restarting == nil || h.Name == p.CephStopping {
 				restarting = h
