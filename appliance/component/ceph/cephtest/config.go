@@ -8,8 +8,10 @@ import (
 	"roost/appliance/spec"
 )
 
+// FSID is the ID of the simulated cluster.
 const FSID = "6f7c1c1e-52a0-4a3e-9d29-3a1d5a7d7f10"
 
+// SomeKeys returns the keys that the site issues to the host "one".
 func SomeKeys() map[string]string {
 	keys := map[string]string{cephx.SecretFSID: FSID}
 	for _, user := range append(cephx.PoolUsers(), cephx.UserMonitor, cephx.UserAdmin, cephx.UserReader,
@@ -45,10 +47,12 @@ func MonitorsOn(monitors ...string) *api.Placement {
 	return p
 }
 
+// WithDisks returns a configuration of Ceph with these disks.
 func WithDisks(disks ...spec.CephDisk) *spec.Config {
 	return &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Disks: disks}}}}
 }
 
+// ThreeDisks returns a configuration of Ceph with the disks /dev/a to /dev/c.
 func ThreeDisks() *spec.Config {
 	return WithDisks(spec.CephDisk{Path: "/dev/a"}, spec.CephDisk{Path: "/dev/b"}, spec.CephDisk{Path: "/dev/c"})
 }
@@ -60,6 +64,7 @@ func AllServices() *spec.Config {
 	return c
 }
 
+// WithLeavingDisk is like [ThreeDisks], with leave set on /dev/a, and with further disks.
 func WithLeavingDisk(disks ...spec.CephDisk) *spec.Config {
 	return WithDisks(append([]spec.CephDisk{{Path: "/dev/a", Leave: true}, {Path: "/dev/b"}, {Path: "/dev/c"}},
 		disks...)...)

@@ -60,6 +60,7 @@ type clusterMaps struct {
 	Missing  map[int]bool // OSDs that have not recovered all objects
 }
 
+// Weight is the default CRUSH weight of an OSD.
 const Weight = 1 << 16 // 1 TiB
 
 // AddOSDs adds running OSDs of another host.
@@ -74,6 +75,7 @@ func (w *World) AddOSDs(host, address string, n int) {
 	}
 }
 
+// Place moves an OSD to the bucket of a host.
 func (w *World) Place(id int, host string) {
 	if w.Maps.hosts == nil {
 		w.Maps.hosts = map[int]string{}
@@ -81,8 +83,10 @@ func (w *World) Place(id int, host string) {
 	w.Maps.hosts[id] = host
 }
 
+// HostOf returns the host of an OSD.
 func (w *World) HostOf(id int) string { return cmp.Or(w.Maps.hosts[id], "one") }
 
+// WeightOf returns the CRUSH weight of an OSD.
 func (w *World) WeightOf(id int) int {
 	if weight, ok := w.Maps.weights[id]; ok {
 		return weight
@@ -90,6 +94,7 @@ func (w *World) WeightOf(id int) int {
 	return Weight
 }
 
+// SetWeight sets the CRUSH weight of an OSD.
 func (w *World) SetWeight(id, weight int) {
 	if w.Maps.weights == nil {
 		w.Maps.weights = map[int]int{}
@@ -115,6 +120,7 @@ func (w *World) MarkDown(unit string) {
 	}
 }
 
+// Crush returns the CRUSH map.
 func (w *World) Crush() client.CrushMap {
 	out := client.CrushMap{Rules: append([]client.Rule{{ID: 0, Name: "replicated_rule"}}, w.Maps.Rules...)}
 	items := map[string][]client.Item{}
@@ -335,6 +341,7 @@ func (w *World) purgeOSD(text string, force bool) error {
 	return nil
 }
 
+// ChangeRange adds a range to the blocklist, or with the verb rm removes it.
 func (w *World) ChangeRange(verb, cidr string) error {
 	prefix, err := netip.ParsePrefix(cidr)
 	entry := fmt.Sprintf("cidr:%s/%d", netip.AddrPortFrom(prefix.Addr(), 0), prefix.Bits())
@@ -349,6 +356,7 @@ func (w *World) ChangeRange(verb, cidr string) error {
 	return err
 }
 
+// SetClass sets the device class of an OSD.
 func (w *World) SetClass(id int, class string) {
 	if w.Maps.Classes == nil {
 		w.Maps.Classes = map[int]string{}
@@ -356,4 +364,5 @@ func (w *World) SetClass(id int, class string) {
 	w.Maps.Classes[id] = class
 }
 
+// TiB is a tebibyte in bytes.
 const TiB = 1 << 40

@@ -38,6 +38,7 @@ func (w *World) OwnMap() []string {
 	return strings.Fields(string(text))
 }
 
+// WriteMap gives the host a monitor's database with these names in its map.
 func (w *World) WriteMap(names ...string) error {
 	return errors.Join(os.MkdirAll(w.Database(""), 0o700),
 		os.WriteFile(w.Database("store.db"), []byte(strings.Join(names, " ")), 0o600))

@@ -74,6 +74,7 @@ func (s *Site) Depart(list ...api.Departure) {
 	s.Placement.Departures = list
 }
 
+// Alarms returns the alarms of the cluster and of the disks, one in each line.
 func (s *Site) Alarms() string {
 	f := &component.Faults{Host: "host/1", Node: "one", Now: time.Now()}
 	s.RunCheck(s.Agent, "ceph", s.Config, f)
@@ -81,6 +82,7 @@ func (s *Site) Alarms() string {
 	return componenttest.Lines(s.T, f.Conditions())
 }
 
+// WantAlarm requires alarms with all of these texts, or no alarm if there is no text.
 func (s *Site) WantAlarm(parts ...string) {
 	s.T.Helper()
 	got := s.Alarms()
@@ -128,6 +130,7 @@ func (s *Site) Starts(unit string) int {
 	return strings.Count(fmt.Sprint(s.Acts[before:]), "start "+unit)
 }
 
+// WantRules converges, and requires these rules for the pools. The last one applies to all further pools.
 func (s *Site) WantRules(want ...string) {
 	s.T.Helper()
 	s.Converge()
@@ -138,6 +141,7 @@ func (s *Site) WantRules(want ...string) {
 	}
 }
 
+// Order publishes a placement with a repair.
 func (s *Site) Order(action, osd string) {
 	s.Depart()
 	s.Placement.Repair = &api.CephRepair{ID: s.Placement.Revision, Action: action, Host: "id-one", OSD: osd,

@@ -65,10 +65,13 @@ type World struct {
 	Left           int // acts before the daemon dies; negative: it lives
 }
 
+// GatewayUnit is the service of the host's object gateway.
 const GatewayUnit = "ceph-radosgw@one.service"
 
+// ErrDied is the result of every action once the daemon has died.
 var ErrDied = errors.New("the daemon died")
 
+// NewWorld returns a host with the blank disks /dev/a to /dev/d, and no cluster.
 func NewWorld(t *testing.T) *World {
 	w := &World{T: t, Root: t.TempDir(), Disks: map[string][]byte{}, Units: map[string]string{},
 		started: map[string]time.Time{}, objects: map[string]bool{}, Left: -1,
@@ -90,6 +93,7 @@ func (w *World) act(format string, args ...any) error {
 	return nil
 }
 
+// Did reports whether an action contains a text.
 func (w *World) Did(act string) bool {
 	return slices.ContainsFunc(w.Acts, func(have string) bool { return strings.Contains(have, act) })
 }
