@@ -5,6 +5,7 @@
 //   - controlplane runs the APIs and their databases on a controller.
 //   - hypervisor runs VMs.
 //   - deployment has what both of them need: the plan, units, secrets on a host, and the common steps.
+//   - oslo writes the settings of the services.
 //   - tlsproxy has the proxies in front of the APIs and between the hosts.
 //   - forecast predicts the restarts that a change of the configuration causes.
 //   - session logs in to the APIs, and nova is the hosts' client for VMs.

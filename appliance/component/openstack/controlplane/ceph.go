@@ -14,6 +14,7 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/oslo"
 )
 
 // Images and volumes are stored in Ceph if the site runs Ceph and the release has the clients (component
@@ -72,44 +73,42 @@ func (l layout) useCeph(u deployment.Service, user string) deployment.Service {
 // imageStores returns glance's stores. Images in the file store stay there when Ceph is added; new ones go to Ceph.
 // Glance cannot make a store read-only, and this one may share a small volume with the databases, so it is removed once
 // it is empty.
-func (l layout) imageStores() []deployment.Section {
+func (l layout) imageStores() []oslo.Section {
 	backends, first := "local:file", "local"
-	list := []deployment.Section{{Name: "local", Values: []string{"filesystem_store_datadir", deployment.ImagesDir,
-		"filesystem_thin_provisioning", "true"}}}
+	list := []oslo.Section{oslo.NewSection("local", "filesystem_store_datadir", deployment.ImagesDir,
+		"filesystem_thin_provisioning", "true")}
 	if l.Ceph != nil {
 		backends, first = backends+","+cephBackend+":rbd", cephBackend
 		if l.Ceph.OnlyStore {
 			backends, list = cephBackend+":rbd", nil
 		}
-		list = append(list, deployment.Section{Name: cephBackend, Values: []string{"rbd_store_pool", "glance",
+		list = append(list, oslo.NewSection(cephBackend, "rbd_store_pool", "glance",
 			"rbd_store_user", l.CephUser("glance"),
-			"rbd_store_ceph_conf", "/" + deployment.CephConf,
-			"rbd_thin_provisioning", "true"}},
+			"rbd_store_ceph_conf", "/"+deployment.CephConf,
+			"rbd_thin_provisioning", "true"),
 			// Cinder clones an image from its location. Nova sets that of a snapshot, or suspends the VM for a copy.
-			deployment.Section{Name: "DEFAULT",
-				Values: []string{"show_image_direct_url", "true", "show_multiple_locations", "true"}},
-			deployment.Section{Name: "oslo_policy", Values: []string{"policy_file", "/" + imagePolicy}})
+			oslo.NewSection("DEFAULT", "show_image_direct_url", "true", "show_multiple_locations", "true"),
+			oslo.NewSection("oslo_policy", "policy_file", "/"+imagePolicy))
 	}
-	return append(list, deployment.Section{Name: "DEFAULT",
-		Values: []string{"enabled_backends", backends, "bind_host", "127.0.0.1"}},
-		deployment.Section{Name: "glance_store", Values: []string{"default_backend", first}})
+	return append(list, oslo.NewSection("DEFAULT", "enabled_backends", backends, "bind_host", "127.0.0.1"),
+		oslo.NewSection("glance_store", "default_backend", first))
 }
 
 // volumeBackend returns cinder's backend configuration.
-func (l layout) volumeBackend() []deployment.Section {
+func (l layout) volumeBackend() []oslo.Section {
 	if l.Ceph == nil { // make the scheduler fail at once instead of waiting for a backend
-		return []deployment.Section{{Name: "DEFAULT", Values: []string{"scheduler_driver_init_wait_time", "1"}}}
+		return []oslo.Section{oslo.NewSection("DEFAULT", "scheduler_driver_init_wait_time", "1")}
 	}
-	return []deployment.Section{
-		{Name: "DEFAULT", Values: []string{"enabled_backends", cephBackend, "default_volume_type", cephBackend}},
-		{Name: cephBackend, Values: []string{"volume_driver", "cinder.volume.drivers.rbd.RBDDriver",
+	return []oslo.Section{
+		oslo.NewSection("DEFAULT", "enabled_backends", cephBackend, "default_volume_type", cephBackend),
+		oslo.NewSection(cephBackend, "volume_driver", "cinder.volume.drivers.rbd.RBDDriver",
 			"volume_backend_name",
 			cephBackend, "backend_host", volumeHost,
-			"rbd_pool", "cinder", "rbd_user", l.CephUser("cinder"), "rbd_ceph_conf", "/" + deployment.CephConf,
+			"rbd_pool", "cinder", "rbd_user", l.CephUser("cinder"), "rbd_ceph_conf", "/"+deployment.CephConf,
 			"rbd_secret_uuid",
-			l.Ceph.FSID, "report_discard_supported", "true"}},
+			l.Ceph.FSID, "report_discard_supported", "true"),
 		// the privsep helper has no capabilities (see volumeUnit)
-		{Name: "cinder_sys_admin", Values: []string{"capabilities", ""}},
+		oslo.NewSection("cinder_sys_admin", "capabilities", ""),
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/oslo"
 )
 
 // declaredSpec is the extra spec that lists the declared ones, so that a removed declaration is noticed.
@@ -45,13 +45,13 @@ func hasExtraSpecs(have, want map[string]string) bool {
 }
 
 // scheduling returns the settings of nova's scheduler for devices and NUMA nodes.
-func (l layout) scheduling() (filters, workarounds deployment.Section) {
+func (l layout) scheduling() (filters, workarounds oslo.Section) {
 	if !l.Spec.SRIOV && !l.Spec.HasPinnedFlavors() {
-		return deployment.Section{}, deployment.Section{}
+		return oslo.Section{}, oslo.Section{}
 	}
 	const list = "ComputeFilter,ComputeCapabilitiesFilter,ImagePropertiesFilter,ServerGroupAntiAffinityFilter," +
 		"ServerGroupAffinityFilter,PciPassthroughFilter,NUMATopologyFilter" // nova's defaults, and the last two
-	filters = deployment.Section{Name: "filter_scheduler", Values: []string{"enabled_filters", list}}
+	filters = oslo.NewSection("filter_scheduler", "enabled_filters", list)
 	// It would otherwise pin VMs to the shared CPUs of a host that has no dedicated ones.
-	return filters, deployment.Section{Name: "workarounds", Values: []string{"disable_fallback_pcpu_query", "true"}}
+	return filters, oslo.NewSection("workarounds", "disable_fallback_pcpu_query", "true")
 }

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/oslo"
 	"roost/appliance/component/openstack/tlsproxy"
 	"roost/appliance/spec"
 )
@@ -44,7 +45,7 @@ func connection(user, name string) []string {
 }
 
 // tokens returns the keystonemiddleware section with which a service validates tokens.
-func (l layout) tokens(user, kind string) deployment.Section {
+func (l layout) tokens(user, kind string) oslo.Section {
 	return l.Access("keystone_authtoken", user, "www_authenticate_uri", l.Keystone(), "service_type", kind,
 		"service_token_roles_required", "true",
 		"token_cache_time", "30", // a removed operator's token works this much longer
@@ -54,71 +55,59 @@ func (l layout) tokens(user, kind string) deployment.Section {
 
 // policies enforces the current default policies, under which the reader role cannot change anything. Otherwise cinder
 // would also apply its legacy rules, which give readers the permissions of members.
-func policies() deployment.Section {
-	return deployment.Section{Name: "oslo_policy",
-		Values: []string{"enforce_new_defaults", "true", "enforce_scope", "true"}}
+func policies() oslo.Section {
+	return oslo.NewSection("oslo_policy", "enforce_new_defaults", "true", "enforce_scope", "true")
 }
 
 func (l layout) projectFiles() []component.File {
-	proxied := deployment.Section{Name: "oslo_middleware", Values: []string{"enable_proxy_headers_parsing", "true"}}
-	noNotifications := deployment.Section{Name: "oslo_messaging_notifications", Values: []string{"driver", "noop"}}
+	proxied := oslo.NewSection("oslo_middleware", "enable_proxy_headers_parsing", "true")
+	noNotifications := oslo.NewSection("oslo_messaging_notifications", "driver", "noop")
 	queue := []string{"transport_url", l.QueueURL(deployment.LocalQueue)}
-	locks := func(user string) deployment.Section {
-		return deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/" + user + "/tmp"}}
+	locks := func(user string) oslo.Section {
+		return oslo.NewSection("oslo_concurrency", "lock_path", "/var/lib/"+user+"/tmp")
 	}
 	filters, workarounds := l.scheduling()
 	neutron, ml2 := l.neutron()
 	list := []component.File{
 		deployment.SettingsFile("keystone.conf",
-			deployment.Section{Name: "DEFAULT", Values: []string{"public_endpoint", l.URL(5000, "")}},
-			deployment.Section{Name: "database", Values: connection("keystone", "keystone")},
-			deployment.Section{Name: "cache",
-				Values: []string{"enabled", "true", "backend", "oslo_cache.memcache_pool", "memcache_servers",
-					"unix:/" + cacheSocket}},
-			deployment.Section{Name: "fernet_tokens",
-				Values: []string{"key_repository", "/run/openstack-keystone/fernet-keys"}},
-			deployment.Section{Name: "fernet_receipts",
-				Values: []string{"key_repository", "/run/openstack-keystone/fernet-keys"}},
-			deployment.Section{Name: "identity", Values: []string{"max_password_length", "72"}}, // bcrypt's limit
-			deployment.Section{Name: "credential",
-				Values: []string{"key_repository", "/run/openstack-keystone/credential-keys"}},
+			oslo.NewSection("DEFAULT", "public_endpoint", l.URL(5000, "")),
+			oslo.NewSection("database", connection("keystone", "keystone")...),
+			oslo.NewSection("cache", "enabled", "true", "backend", "oslo_cache.memcache_pool", "memcache_servers",
+				"unix:/"+cacheSocket),
+			oslo.NewSection("fernet_tokens", "key_repository", "/run/openstack-keystone/fernet-keys"),
+			oslo.NewSection("fernet_receipts", "key_repository", "/run/openstack-keystone/fernet-keys"),
+			oslo.NewSection("identity", "max_password_length", "72"), // bcrypt's limit
+			oslo.NewSection("credential", "key_repository", "/run/openstack-keystone/credential-keys"),
 			policies(), proxied, noNotifications),
 		deployment.SettingsFile("placement.conf",
-			deployment.Section{Name: "api", Values: []string{"auth_strategy", "keystone"}},
-			deployment.Section{Name: "placement_database", Values: connection("placement", "placement")},
+			oslo.NewSection("api", "auth_strategy", "keystone"),
+			oslo.NewSection("placement_database", connection("placement", "placement")...),
 			l.tokens("placement", "placement"), policies(), proxied),
 		deployment.SettingsFile("glance-api.conf", append(l.imageStores(),
-			deployment.Section{Name: "os_glance_staging_store",
-				Values: []string{"filesystem_store_datadir", "/var/lib/glance/staging"}},
-			deployment.Section{Name: "os_glance_tasks_store",
-				Values: []string{"filesystem_store_datadir", "/var/lib/glance/tasks"}},
+			oslo.NewSection("os_glance_staging_store", "filesystem_store_datadir", "/var/lib/glance/staging"),
+			oslo.NewSection("os_glance_tasks_store", "filesystem_store_datadir", "/var/lib/glance/tasks"),
 			// Some systems have a hybrid MBR, which glance would refuse in a raw image but not in a qcow2 one.
-			deployment.Section{Name: "image_format", Values: []string{"gpt_safety_checks_nonfatal", "mbr"}},
-			deployment.Section{Name: "database", Values: connection("glance", "glance")},
-			deployment.Section{Name: "paste_deploy",
-				Values: []string{"flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"}},
+			oslo.NewSection("image_format", "gpt_safety_checks_nonfatal", "mbr"),
+			oslo.NewSection("database", connection("glance", "glance")...),
+			oslo.NewSection("paste_deploy", "flavor", "keystone", "config_file", "/etc/glance/glance-api-paste.ini"),
 			l.tokens("glance", "image"), locks("glance"), policies(), proxied, noNotifications)...),
 		deployment.SettingsFile("nova.conf",
-			deployment.Section{Name: "DEFAULT",
-				Values: append(queue, "my_ip", l.Address, "host", l.serviceHost(), "state_path", "/var/lib/nova",
+			oslo.NewSection("DEFAULT",
+				append(queue, "my_ip", l.Address, "host", l.serviceHost(), "state_path", "/var/lib/nova",
 					"periodic_fuzzy_delay", "0", "service_down_time",
 					strconv.Itoa(int(deployment.ServiceDownTime.Seconds())),
 					"max_local_block_devices", "26", // without Ceph, each volume of a restored VM becomes a local disk
-					"allow_resize_to_same_host", "true")}, // it may be the only one
-			deployment.Section{Name: "api_database", Values: connection("nova", "nova_api")},
-			deployment.Section{Name: "database", Values: connection("nova", "nova")},
+					"allow_resize_to_same_host", "true")...), // it may be the only one
+			oslo.NewSection("api_database", connection("nova", "nova_api")...),
+			oslo.NewSection("database", connection("nova", "nova")...),
 			// By default, a list omits the VMs and migrations of a cell whose database fails, and still succeeds.
-			deployment.Section{Name: "api",
-				Values: []string{"auth_strategy", "keystone", "list_records_by_skipping_down_cells", "false"}},
-			deployment.Section{Name: "wsgi",
-				Values: []string{"api_paste_config", "/etc/nova/api-paste.ini", "secure_proxy_ssl_header",
-					"HTTP_X_FORWARDED_PROTO"}},
-			deployment.Section{Name: "conductor", Values: []string{"workers", "1"}},
-			deployment.Section{Name: "scheduler",
-				Values: []string{"workers", "1", "discover_hosts_in_cells_interval", "10"}},
+			oslo.NewSection("api", "auth_strategy", "keystone", "list_records_by_skipping_down_cells", "false"),
+			oslo.NewSection("wsgi", "api_paste_config", "/etc/nova/api-paste.ini", "secure_proxy_ssl_header",
+				"HTTP_X_FORWARDED_PROTO"),
+			oslo.NewSection("conductor", "workers", "1"),
+			oslo.NewSection("scheduler", "workers", "1", "discover_hosts_in_cells_interval", "10"),
 			filters, workarounds, l.PCI(nil), l.consoleProxy(), deployment.Reconnects(),
-			deployment.Section{Name: "glance",
-				Values: []string{"region_name", l.Spec.Region, "cafile", "/" + deployment.CAFile}},
+			oslo.NewSection("glance", "region_name", l.Spec.Region, "cafile", "/"+deployment.CAFile),
 			l.tokens("nova", "compute"), l.Access("service_user", "nova", "send_service_user_token", "true"),
 			l.Access("placement", "placement"),
 			l.Access("neutron", "neutron", "service_metadata_proxy", "true", "metadata_proxy_shared_secret",
@@ -126,23 +115,21 @@ func (l layout) projectFiles() []component.File {
 			l.Access("cinder", "cinder", "catalog_info", "volumev3::internalURL", "os_region_name", l.Spec.Region),
 			locks("nova"), policies(), proxied, noNotifications),
 		deployment.SettingsFile("neutron.conf", neutron, ml2,
-			deployment.Section{Name: "ml2_type_geneve",
-				Values: []string{"vni_ranges", "1:65536", "max_header_size", "38"}},
-			deployment.Section{Name: "ml2_type_flat", Values: []string{"flat_networks", "*"}},
-			deployment.Section{Name: "ml2_type_vlan",
-				Values: []string{"network_vlan_ranges", strings.Join(l.physical(), ",")}},
-			deployment.Section{Name: "securitygroup", Values: []string{"enable_security_group", "true"}}, l.ovn(),
-			deployment.Section{Name: "database", Values: connection("neutron", "neutron")},
+			oslo.NewSection("ml2_type_geneve", "vni_ranges", "1:65536", "max_header_size", "38"),
+			oslo.NewSection("ml2_type_flat", "flat_networks", "*"),
+			oslo.NewSection("ml2_type_vlan", "network_vlan_ranges", strings.Join(l.physical(), ",")),
+			oslo.NewSection("securitygroup", "enable_security_group", "true"), l.ovn(),
+			oslo.NewSection("database", connection("neutron", "neutron")...),
 			l.tokens("neutron", "network"),
 			l.Access("nova", "nova"), l.Access("placement", "placement"),
 			locks("neutron"), policies(), proxied, noNotifications),
 		deployment.SettingsFile("cinder.conf", append(l.volumeBackend(),
-			deployment.Section{Name: "DEFAULT",
-				Values: append(queue, "auth_strategy", "keystone", "my_ip", l.Address, "host", l.serviceHost(),
+			oslo.NewSection("DEFAULT",
+				append(queue, "auth_strategy", "keystone", "my_ip", l.Address, "host", l.serviceHost(),
 					"state_path", "/var/lib/cinder",
 					"api_paste_config", "/etc/cinder/api-paste.ini", "glance_api_servers", l.URL(9292, ""),
-					"glance_ca_certificates_file", "/"+deployment.CAFile)},
-			deployment.Section{Name: "database", Values: connection("cinder", "cinder")},
+					"glance_ca_certificates_file", "/"+deployment.CAFile)...),
+			oslo.NewSection("database", connection("cinder", "cinder")...),
 			l.tokens("cinder", "block-storage"),
 			l.Access("service_user", "cinder", "send_service_user_token", "true"), l.Access("nova", "nova"),
 			locks("cinder"), policies(), proxied,
@@ -157,16 +144,15 @@ func (l layout) projectFiles() []component.File {
 }
 
 // neutron returns its general settings, and those of its core plugin.
-func (l layout) neutron() (general, ml2 deployment.Section) {
-	general = deployment.Section{Name: "DEFAULT",
-		Values: []string{"transport_url", l.QueueURL(deployment.LocalQueue), "core_plugin", "ml2",
-			// Nova accepts a port without addresses only by its field ip_allocation, which the segments plugin adds.
-			"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
-			"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
-			"notify_nova_on_port_data_changes", "true", "host", l.serviceHost(),
-			// OVN needs no such agent, and neutron would look for one at each change
-			"dhcp_agent_notification", "false",
-			"base_mac", spec.GuestMACPrefix + ":00:00:00"}}
+func (l layout) neutron() (general, ml2 oslo.Section) {
+	general = oslo.NewSection("DEFAULT", "transport_url", l.QueueURL(deployment.LocalQueue), "core_plugin", "ml2",
+		// Nova accepts a port without addresses only by its field ip_allocation, which the segments plugin adds.
+		"service_plugins", "ovn-router,segments", "auth_strategy", "keystone", "state_path", "/var/lib/neutron",
+		"api_paste_config", "/etc/neutron/api-paste.ini", "notify_nova_on_port_status_changes", "true",
+		"notify_nova_on_port_data_changes", "true", "host", l.serviceHost(),
+		// OVN needs no such agent, and neutron would look for one at each change
+		"dhcp_agent_notification", "false",
+		"base_mac", spec.GuestMACPrefix+":00:00:00")
 	largest, links := l.MTUs.Settings(l.Spec.Physical)
 	general.Values = append(general.Values, largest...)
 	drivers := "ovn"
@@ -174,19 +160,18 @@ func (l layout) neutron() (general, ml2 deployment.Section) {
 		drivers += ",sriovnicswitch"
 		general.Values = append(general.Values, "rpc_workers", "1", "rpc_state_report_workers", "0")
 	}
-	return general, deployment.Section{Name: "ml2", Values: append([]string{"mechanism_drivers", drivers,
+	return general, oslo.NewSection("ml2", append([]string{"mechanism_drivers", drivers,
 		"type_drivers", "local,flat,vlan,geneve", "tenant_network_types", "geneve",
-		"extension_drivers", "port_security"}, links...)}
+		"extension_drivers", "port_security"}, links...)...)
 }
 
 // ovn returns the settings of neutron's OVN driver.
-func (l layout) ovn() deployment.Section {
-	s := deployment.Section{Name: "ovn",
-		Values: []string{"ovn_nb_connection", "unix:/" + deployment.OVNSocket("nb"), "ovn_sb_connection", "unix:/" +
-			deployment.OVNSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(l.guestDNS(), ","),
-			// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
-			// send the VM's packets from the router's address, and the peers would reset their connections.
-			"enable_distributed_floating_ip", strconv.FormatBool(l.Cloud == nil)}}
+func (l layout) ovn() oslo.Section {
+	s := oslo.NewSection("ovn", "ovn_nb_connection", "unix:/"+deployment.OVNSocket("nb"), "ovn_sb_connection", "unix:/"+
+		deployment.OVNSocket("sb"), "ovn_metadata_enabled", "true", "dns_servers", strings.Join(l.guestDNS(), ","),
+		// At the end of a live migration, a distributed address is not active on the target yet. The gateway would
+		// send the VM's packets from the router's address, and the peers would reset their connections.
+		"enable_distributed_floating_ip", strconv.FormatBool(l.Cloud == nil))
 	if l.Spec.HasExternalDHCP() { // or every port without port security gets the other VMs' frames to the LAN
 		s.Values = append(s.Values, "localnet_learn_fdb", "true", "fdb_age_threshold", "300")
 	}
@@ -212,9 +197,8 @@ func (l layout) guestDNS() (servers []string) {
 }
 
 // consoleProxy returns the settings of nova-novncproxy.
-func (l layout) consoleProxy() deployment.Section {
-	s := deployment.Section{Name: "vnc",
-		Values: []string{"novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal)}}
+func (l layout) consoleProxy() oslo.Section {
+	s := oslo.NewSection("vnc", "novncproxy_host", "127.0.0.1", "novncproxy_port", strconv.Itoa(portConsoleLocal))
 	if files := openstack.PeerPaths("/run/credentials/"+unitConsole, openstack.CertQEMU); l.Cloud != nil {
 		s.Values = append(s.Values, "auth_schemes", "vencrypt", "vencrypt_client_cert", files[0],
 			"vencrypt_client_key", files[1], "vencrypt_ca_certs", files[2])

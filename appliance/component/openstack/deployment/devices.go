@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"roost/appliance/component/openstack/oslo"
 	"roost/appliance/spec"
 )
 
@@ -22,10 +23,10 @@ const deviceTag = "roost_device"
 // PCI returns an alias for each device that a flavor names, and the functions that nova may give to VMs. Functions are
 // listed one by one, because the address of a device would offer that too. Those of a physical network have no name, so
 // that no flavor bypasses neutron.
-func (p Plan) PCI(functions []Function) (s Section) {
+func (p Plan) PCI(functions []Function) (s oslo.Section) {
 	add := func(key string, value map[string]string) {
 		text, _ := json.Marshal(value) // only strings
-		s = Section{"pci", append(s.Values, key, string(text))}
+		s = oslo.NewSection("pci", append(s.Values, key, string(text))...)
 	}
 	names := map[string]int{}
 	for _, f := range p.Spec.Flavors {

@@ -10,6 +10,7 @@ import (
 	amqp "github.com/rabbitmq/amqp091-go"
 
 	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/oslo"
 )
 
 // Backlog is the state of one queue of the message broker.
@@ -26,8 +27,8 @@ type Backlog struct {
 const ServiceDownTime = 2 * time.Minute
 
 // Reconnects makes a service retry its connection to the broker every few seconds, instead of backing off to 30.
-func Reconnects() Section {
-	return Section{"oslo_messaging_rabbit", []string{"rabbit_interval_max", "1"}}
+func Reconnects() oslo.Section {
+	return oslo.NewSection("oslo_messaging_rabbit", "rabbit_interval_max", "1")
 }
 
 // TakeRequests returns nil if the nova-compute of each host is connected to the broker. Nova's own state lags by

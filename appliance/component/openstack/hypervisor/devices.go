@@ -9,6 +9,7 @@ import (
 
 	"roost/appliance/component"
 	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/oslo"
 	"roost/appliance/spec"
 )
 
@@ -50,15 +51,13 @@ func (l layout) sriovAgent() component.File {
 		}
 	}
 	return deployment.SettingsFile("neutron-sriov.conf",
-		deployment.Section{Name: "DEFAULT",
-			Values: []string{"transport_url", l.transportURL(), "state_path", "/var/lib/neutron",
-				"host", l.NodeName}},
-		deployment.Section{Name: "sriov_nic",
-			Values: []string{"physical_device_mappings", strings.Join(slices.Compact(mappings), ",")}},
+		oslo.NewSection("DEFAULT", "transport_url", l.transportURL(), "state_path", "/var/lib/neutron",
+			"host", l.NodeName),
+		oslo.NewSection("sriov_nic", "physical_device_mappings", strings.Join(slices.Compact(mappings), ",")),
 		// The privsep helper inherits the unit's capability, instead of using sudo.
-		deployment.Section{Name: "agent", Values: []string{"root_helper", "/usr/bin/env"}},
-		deployment.Section{Name: "privsep_link", Values: []string{"capabilities", "CAP_NET_ADMIN"}},
-		deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/neutron/tmp"}})
+		oslo.NewSection("agent", "root_helper", "/usr/bin/env"),
+		oslo.NewSection("privsep_link", "capabilities", "CAP_NET_ADMIN"),
+		oslo.NewSection("oslo_concurrency", "lock_path", "/var/lib/neutron/tmp"))
 }
 
 func sriovUnit() deployment.Service {

@@ -10,6 +10,7 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/deployment"
+	"roost/appliance/component/openstack/oslo"
 	"roost/appliance/component/openstack/tlsproxy"
 	"roost/appliance/spec"
 )
@@ -69,9 +70,9 @@ func (l layout) libvirtFiles() (list []component.File) {
 }
 
 // driver returns the settings of nova's libvirt driver.
-func (l layout) driver() deployment.Section {
+func (l layout) driver() oslo.Section {
 	// Each disk or NIC of a q35 VM needs a PCIe port. libvirt would leave only one free for hot-plugging.
-	s := deployment.Section{Name: "libvirt", Values: []string{"virt_type", "qemu", "num_pcie_ports", "14"}}
+	s := oslo.NewSection("libvirt", "virt_type", "qemu", "num_pcie_ports", "14")
 	if l.kvm {
 		s.Values[1] = "kvm"
 	}
@@ -117,55 +118,52 @@ func (l layout) compute() component.File {
 	}
 	helper := []string{"helper_command", "/usr/bin/privsep-helper"}
 	return deployment.SettingsFile("nova-compute.conf",
-		deployment.Section{Name: "DEFAULT",
-			Values: append([]string{"transport_url", l.transportURL(), "my_ip", l.Address, "host", l.NodeName,
-				"state_path", "/var/lib/nova", "instances_path", instancesDir, "compute_driver",
-				"libvirt.LibvirtDriver",
-				"resume_guests_state_on_host_boot", "true", "periodic_fuzzy_delay", "0",
-				"reserved_host_memory_mb", strconv.Itoa(l.reserved), "reserved_host_disk_mb", strconv.Itoa(reserved),
-				"allow_resize_to_same_host", "true"}, l.dpdk.reservedPages()...)},
-		deployment.Section{Name: "compute", Values: cpus}, l.driver(), l.PCI(l.functionsFor(spec.ForVMs)),
+		oslo.NewSection("DEFAULT", append([]string{"transport_url", l.transportURL(), "my_ip", l.Address, "host",
+			l.NodeName,
+			"state_path", "/var/lib/nova", "instances_path", instancesDir, "compute_driver",
+			"libvirt.LibvirtDriver",
+			"resume_guests_state_on_host_boot", "true", "periodic_fuzzy_delay", "0",
+			"reserved_host_memory_mb", strconv.Itoa(l.reserved), "reserved_host_disk_mb", strconv.Itoa(reserved),
+			"allow_resize_to_same_host", "true"}, l.dpdk.reservedPages()...)...),
+		oslo.NewSection("compute", cpus...), l.driver(), l.PCI(l.functionsFor(spec.ForVMs)),
 		// Debian's QEMU has no SPICE, and consoles are reachable only through the site's console proxy.
-		deployment.Section{Name: "vnc",
-			Values: []string{"enabled", "true", "server_listen", listen, "server_proxyclient_address", console,
-				"novncproxy_base_url", l.URL(deployment.PortConsole, "/vnc_lite.html")}},
-		deployment.Section{Name: "spice", Values: []string{"enabled", "false"}},
+		oslo.NewSection("vnc", "enabled", "true", "server_listen", listen, "server_proxyclient_address", console,
+			"novncproxy_base_url", l.URL(deployment.PortConsole, "/vnc_lite.html")),
+		oslo.NewSection("spice", "enabled", "false"),
 		// Nova's comparison can refuse a migration between equal hosts (bug 2039803). libvirt makes its own.
-		deployment.Section{Name: "workarounds", Values: []string{"skip_cpu_compare_on_dest", "true"}},
+		oslo.NewSection("workarounds", "skip_cpu_compare_on_dest", "true"),
 		deployment.Reconnects(),
 		// Wait an hour instead of 3 minutes for a boot volume, because cinder copies an image that is not raw.
-		deployment.Section{Name: "DEFAULT", Values: []string{"block_device_allocate_retries", "1200"}},
-		deployment.Section{Name: "os_vif_ovs", Values: []string{"ovsdb_connection", "unix:/" + switchSocket}},
-		deployment.Section{Name: "vif_plug_ovs_privileged", Values: helper},
-		deployment.Section{Name: "vif_plug_linux_bridge_privileged", Values: helper},
-		deployment.Section{Name: "nova_sys_admin", Values: helper},
-		deployment.Section{Name: "privsep_osbrick", Values: helper},
-		deployment.Section{Name: "glance",
-			Values: []string{"region_name", l.Spec.Region, "cafile", "/" + deployment.CAFile}},
+		oslo.NewSection("DEFAULT", "block_device_allocate_retries", "1200"),
+		oslo.NewSection("os_vif_ovs", "ovsdb_connection", "unix:/"+switchSocket),
+		oslo.NewSection("vif_plug_ovs_privileged", helper...),
+		oslo.NewSection("vif_plug_linux_bridge_privileged", helper...),
+		oslo.NewSection("nova_sys_admin", helper...),
+		oslo.NewSection("privsep_osbrick", helper...),
+		oslo.NewSection("glance", "region_name", l.Spec.Region, "cafile", "/"+deployment.CAFile),
 		l.Access("service_user", "nova", "send_service_user_token", "true"), l.Access("placement", "nova"),
 		l.Access("neutron", "nova"),
 		l.Access("cinder", "nova", "catalog_info", "volumev3::internalURL", "os_region_name", l.Spec.Region),
-		deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/nova/tmp"}},
-		deployment.Section{Name: "oslo_messaging_notifications", Values: []string{"driver", "noop"}})
+		oslo.NewSection("oslo_concurrency", "lock_path", "/var/lib/nova/tmp"),
+		oslo.NewSection("oslo_messaging_notifications", "driver", "noop"))
 }
 
 // metadata returns the configuration of the agent that proxies the metadata requests of VMs to nova.
 func (l layout) metadata() component.File {
 	return deployment.SettingsFile("neutron-metadata.conf",
-		deployment.Section{Name: "DEFAULT",
-			Values: []string{"state_path", "/var/lib/neutron", "host", l.NodeName, "nova_metadata_protocol",
-				"https", "nova_metadata_host", l.Endpoint(), "nova_metadata_port", "8775", "auth_ca_cert",
-				"/" + deployment.CAFile,
-				"metadata_proxy_shared_secret", l.Secrets[openstack.SecretMetadata],
-				"metadata_proxy_user", "neutron", "metadata_proxy_group", "neutron"}},
+		oslo.NewSection("DEFAULT", "state_path", "/var/lib/neutron", "host", l.NodeName, "nova_metadata_protocol",
+			"https", "nova_metadata_host", l.Endpoint(), "nova_metadata_port", "8775", "auth_ca_cert",
+			"/"+deployment.CAFile,
+			"metadata_proxy_shared_secret", l.Secrets[openstack.SecretMetadata],
+			"metadata_proxy_user", "neutron", "metadata_proxy_group", "neutron"),
 		// it already runs as root with the capabilities that it needs
-		deployment.Section{Name: "agent", Values: []string{"root_helper", "/usr/bin/env"}},
+		oslo.NewSection("agent", "root_helper", "/usr/bin/env"),
 		// neutron's own, and that to stop the proxy of a network whose last VM has left
-		deployment.Section{Name: "privsep", Values: []string{"capabilities",
-			"CAP_SYS_ADMIN,CAP_NET_ADMIN,CAP_DAC_OVERRIDE,CAP_DAC_READ_SEARCH,CAP_SYS_PTRACE,CAP_KILL"}},
-		deployment.Section{Name: "ovn", Values: []string{"ovn_sb_connection", l.south()}},
-		deployment.Section{Name: "ovs", Values: []string{"ovsdb_connection", "unix:/" + switchSocket}},
-		deployment.Section{Name: "oslo_concurrency", Values: []string{"lock_path", "/var/lib/neutron/tmp"}})
+		oslo.NewSection("privsep", "capabilities",
+			"CAP_SYS_ADMIN,CAP_NET_ADMIN,CAP_DAC_OVERRIDE,CAP_DAC_READ_SEARCH,CAP_SYS_PTRACE,CAP_KILL"),
+		oslo.NewSection("ovn", "ovn_sb_connection", l.south()),
+		oslo.NewSection("ovs", "ovsdb_connection", "unix:/"+switchSocket),
+		oslo.NewSection("oslo_concurrency", "lock_path", "/var/lib/neutron/tmp"))
 }
 
 // allowedNames returns the line of libvirtd.conf with the peers, or "".
