@@ -83,6 +83,16 @@ var forbidden = []struct {
 		"a lease must not depend on the control plane",
 	},
 	{
+		"appliance/component/openstack/controlplane",
+		[]string{"appliance/component/openstack/hypervisor"},
+		"what both parts of OpenStack need belongs in package deployment",
+	},
+	{
+		"appliance/component/openstack/hypervisor",
+		[]string{"appliance/component/openstack/controlplane"},
+		"what both parts of OpenStack need belongs in package deployment",
+	},
+	{
 		"builder/...",
 		[]string{"appliance/spec", "pxe/...", "updater/..."},
 		"the builder and a site share only the format of a release",
