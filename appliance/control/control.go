@@ -139,7 +139,9 @@ type Control struct {
 // Open opens the store of an installed controller, and builds the managers and the server. In a cluster, it waits for
 // quorum.
 func Open(ctx context.Context, config Config) (*Control, error) {
-	c := &Control{core: core{config: config}, restoreDone: make(chan struct{}, 1), joinRequested: make(chan struct{}, 1)}
+	c := &Control{
+		core: core{config: config}, restoreDone: make(chan struct{}, 1), joinRequested: make(chan struct{}, 1),
+	}
 	err := c.openSite(ctx, c.bootstrap)
 	if err == nil {
 		err = c.assemble(ctx)

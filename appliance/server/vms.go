@@ -36,7 +36,8 @@ func VMRoutes(m *vm.Manager, usage *usage.Manager) Routes {
 		onStream(get, one+"/screen", operator, "openScreenOfVM", a.vmScreen).
 			auditedByHandler(vm.ActionConsole).producing(rest.WebSocket).activeOnly(),
 
-		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).maxBody(2 * rest.BodyLimit),
+		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).
+			maxBody(2 * rest.BodyLimit),
 		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
 		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart).anySession(),
 		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop).anySession(),
