@@ -81,7 +81,9 @@ func TestCephAccess(t *testing.T) {
 			t.Errorf("%s: %v", step.Name, err)
 		}
 	}
-	if strings.Contains(string(keys[deployment.CephFile]), "administrator") {
+	const stored = `{"address":"[v2:10.0.0.2:3300/0,v1:10.0.0.2:6789/0]","fsid":"6f7c",` +
+		`"keys":{"cinder":"cinder's","glance":"glance's"}}`
+	if string(keys[deployment.CephFile]) != stored {
 		t.Errorf("keeps %s", keys[deployment.CephFile])
 	}
 	for path, want := range map[string]string{

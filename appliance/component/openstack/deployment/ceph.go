@@ -28,7 +28,7 @@ type CephAccess struct {
 	FSID    string            `json:"fsid"`
 	Keys    map[string]string `json:"keys"` // by user
 
-	OnlyStore bool // glance has no images in files
+	OnlyStore bool `json:"-"` // glance has no images in files; it is observed, not stored
 }
 
 // PoolUsers returns the services that have a Ceph pool and user with their name.
