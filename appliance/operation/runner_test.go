@@ -212,7 +212,9 @@ func TestFailoverDuringCleanup(t *testing.T) {
 	}
 	s.stop()
 	s.kind.Work = func(context.Context, *Handle) error { panic("the work runs again") }
-	s.kind.CleanUp = func(_ context.Context, _ *Handle, failure error) error { return fmt.Errorf("%w; undone", failure) }
+	s.kind.CleanUp = func(_ context.Context, _ *Handle, failure error) error {
+		return fmt.Errorf("%w; undone", failure)
+	}
 	s.failOver()
 	if op := s.awaitEnd(id); op.Error != "it was canceled; undone" || op.Code != api.CodeCanceled {
 		t.Errorf("%+v", op)
@@ -362,7 +364,7 @@ func TestRandomCancellations(t *testing.T) {
 			t.Errorf("seed %d: %+v after the refusal %v", seed, op, err)
 		case err != nil:
 		case slices.Index(begun, canceled.Step) != len(begun)-1 || !cancelable[len(begun)-1]:
-			t.Errorf("seed %d: the steps %v of %v began, but it was canceled in %q", seed, begun, cancelable, canceled.Step)
+			t.Errorf("seed %d: %v of %v began, but it was canceled in %q", seed, begun, cancelable, canceled.Step)
 		case op.Code != api.CodeCanceled && !(races && isComplete):
 			t.Errorf("seed %d: %+v after its cancellation", seed, op)
 		}

@@ -30,9 +30,10 @@ func (s *site) awaitOperation(id string) *api.Operation {
 func TestCancelReplacement(t *testing.T) {
 	s := withBackups(t)
 	s.with(func() {
+		disks := []api.DataBackupDisk{{Name: "sda"}}
 		s.backups = append(s.backups,
-			api.DataBackup{ID: "vm-today", Kind: "vm", Item: "1", Name: "web", Disks: []api.DataBackupDisk{{Name: "sda"}}},
-			api.DataBackup{ID: "volume-today", Kind: "volume", Item: "5", Disks: []api.DataBackupDisk{{Name: "disk"}}})
+			api.DataBackup{ID: "vm-today", Kind: "vm", Item: "1", Name: "web", Disks: disks},
+			api.DataBackup{ID: "volume-today", Kind: "volume", Item: "5", Disks: disks})
 	})
 	for _, backup := range []string{"vm-today", "volume-today", "claim-today"} {
 		canceledWhileCopying := false
@@ -89,7 +90,8 @@ func TestCanceledJobKeepsItsTurn(t *testing.T) {
 			}
 		})
 		request := func(backup string) string {
-			return must(s.Manager.Restore(t.Context(), alice, &api.DataRestoreRequest{Backup: backup, Replace: true})).ID
+			in := &api.DataRestoreRequest{Backup: backup, Replace: true}
+			return must(s.Manager.Restore(t.Context(), alice, in)).ID
 		}
 		first, second, third := request("claim-today"), request("claim-earlier"), request("rbd-failed")
 		<-copying

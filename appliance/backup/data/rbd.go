@@ -118,7 +118,8 @@ func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Im
 	if err := r.addSettings(b, images); err != nil {
 		return err
 	}
-	_, err := r.worker.Call(worker.Request{Restore: &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}})
+	in := &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}
+	_, err := r.worker.Call(worker.Request{Restore: in})
 	return err
 }
 

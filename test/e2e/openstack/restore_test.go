@@ -53,7 +53,7 @@ func TestRestore(t *testing.T) {
 
 // cancelRestore cancels a restore of "web" through roost operation, once it creates its VM.
 func (s *site) cancelRestore(ctx context.Context) error {
-	const listImages = `rbd ls cinder | grep -v roost-restore | sort` // the next backup removes those with temporary names
+	const listImages = `rbd ls cinder | grep -v roost-restore | sort` // the next backup removes the staged ones
 	before, err := s.Exec(ctx, s.Controller, listImages)
 	if err != nil {
 		return err
@@ -64,7 +64,8 @@ func (s *site) cancelRestore(ctx context.Context) error {
 	go func() { restored <- s.Run(s.Command(ctx, words("backup restore vm/web abandoned")...)) }()
 
 	var vm api.VM
-	if err := s.Poll(ctx, time.Second, func() error { return s.Query(ctx, &vm, "vm", "show", "abandoned") }); err != nil {
+	isListed := func() error { return s.Query(ctx, &vm, "vm", "show", "abandoned") }
+	if err := s.Poll(ctx, time.Second, isListed); err != nil {
 		return err
 	}
 	var all []api.Operation
