@@ -142,23 +142,33 @@ type Place struct {
 	Directory string // name of a new one in the root
 }
 
-// Restore calls write with a temporary directory, and then moves that to its place. If it has replaced the files of the
-// root, it returns the directory that has them now.
-func (f *FileSystem) Restore(to Place, write func(repository.Destination) error) (aside string, err error) {
+// Stage calls write with a temporary directory, for [FileSystem.Commit].
+func (f *FileSystem) Stage(to Place, write func(repository.Destination) error) error {
 	if d := to.Directory; strings.ContainsAny(d, "/\x00") || strings.HasPrefix(d, ".") || d == "volumes" {
-		return "", fmt.Errorf("want the name of a new directory in the root of CephFS, not %.80q", d)
+		return fmt.Errorf("want the name of a new directory in the root of CephFS, not %.80q", d)
 	}
-	args := arguments{"volume": to.Volume, "directory": to.Directory}
-	if err = f.call("stage", args, nil); err == nil {
+	err := f.call("stage", arguments{"volume": to.Volume, "directory": to.Directory}, nil)
+	if err == nil {
 		err = write(staging{f, make([]byte, repository.ChunkSize)})
 	}
-	if args["quota"] = to.Quota; err == nil {
-		err = f.call("commit", args, &aside)
-	}
 	if err != nil {
-		_ = f.call("discard", arguments{"volume": to.Volume}, nil) // otherwise the next sweep does
+		f.discard(to)
+	}
+	return err
+}
+
+// Commit moves the directory that was staged last to its place. If it has replaced the files of the root, it returns
+// the directory that has them now.
+func (f *FileSystem) Commit(to Place) (aside string, err error) {
+	err = f.call("commit", arguments{"volume": to.Volume, "directory": to.Directory, "quota": to.Quota}, &aside)
+	if err != nil {
+		f.discard(to)
 	}
 	return aside, err
+}
+
+func (f *FileSystem) discard(staged Place) {
+	_ = f.call("discard", arguments{"volume": staged.Volume}, nil) // otherwise the next sweep does
 }
 
 // staging is the temporary directory of a restore.

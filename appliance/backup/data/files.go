@@ -26,12 +26,37 @@ func (r *run) callFiles(request worker.Tree) (*worker.Response, error) {
 	return r.worker.Call(worker.Request{Files: &request})
 }
 
+// replaceFiles replaces or creates a subvolume, or the other files. Like [run.replaceImages], it switches to the copy
+// in a step that cannot be canceled.
+func (r *run) replaceFiles(ctx context.Context, request worker.Tree) (aside string, err error) {
+	request.Action = worker.Stage
+	if _, err := r.callFiles(request); err != nil {
+		return "", err
+	}
+	if err := r.op.Step(ctx, stepCommit); err != nil {
+		return "", err // the next sweep removes the copy
+	}
+	request.Action = worker.Commit
+	response, err := r.callFiles(request)
+	return response.Aside, err
+}
+
+func subvolumeOf(c *kubernetes.Claim) (string, error) {
+	name := path.Base(c.Handle)
+	if strings.HasPrefix(name, ".") {
+		return "", errors.New("its volume has no valid name")
+	}
+	return name, nil
+}
+
 // subvolumeStorage is the storage of shared claims.
 func (r *run) subvolumeStorage() *claimStorage {
 	call := func(c *kubernetes.Claim, request worker.Tree) (*worker.Response, error) {
-		if request.Name = path.Base(c.Handle); strings.HasPrefix(request.Name, ".") {
-			return &worker.Response{}, errors.New("its volume has no valid name")
+		name, err := subvolumeOf(c)
+		if err != nil {
+			return &worker.Response{}, err
 		}
+		request.Name = name
 		return r.callFiles(request)
 	}
 	return &claimStorage{
@@ -44,8 +69,12 @@ func (r *run) subvolumeStorage() *claimStorage {
 			response, err := call(c, worker.Tree{Action: worker.Check})
 			return response.Lost, err
 		},
-		restore: func(_ context.Context, c *kubernetes.Claim, b *api.DataBackup) error {
-			_, err := call(c, worker.Tree{Action: worker.Replace, Backup: b.ID, Quota: c.Size})
+		restore: func(ctx context.Context, c *kubernetes.Claim, b *api.DataBackup) error {
+			name, err := subvolumeOf(c)
+			if err != nil {
+				return err
+			}
+			_, err = r.replaceFiles(ctx, worker.Tree{Name: name, Backup: b.ID, Quota: c.Size})
 			return err
 		},
 		remove: func(_ context.Context, c *kubernetes.Claim) error {
@@ -89,11 +118,11 @@ func (r *run) listFiles(context.Context) ([]*item, error) {
 		return response.Lost && r.newestOf(i) != nil, err
 	}
 	i.replace = func(ctx context.Context, b *api.DataBackup) error {
-		response, err := r.callFiles(worker.Tree{Action: worker.Replace, Backup: b.ID})
-		if response.Aside == "" {
+		aside, err := r.replaceFiles(ctx, worker.Tree{Backup: b.ID})
+		if aside == "" {
 			return err
 		}
-		return r.note(ctx, "the former files of CephFS are in its directory "+response.Aside+"; delete that later")
+		return r.note(ctx, "the former files of CephFS are in its directory "+aside+"; delete that later")
 	}
 	return []*item{i}, nil
 }

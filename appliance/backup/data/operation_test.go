@@ -11,6 +11,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/worker"
 	"roost/appliance/operation"
+	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
@@ -33,9 +34,17 @@ func TestCancelReplacement(t *testing.T) {
 		disks := []api.DataBackupDisk{{Name: "sda"}}
 		s.backups = append(s.backups,
 			api.DataBackup{ID: "vm-today", Kind: "vm", Item: "1", Name: "web", Disks: disks},
-			api.DataBackup{ID: "volume-today", Kind: "volume", Item: "5", Disks: disks})
+			api.DataBackup{ID: "volume-today", Kind: "volume", Item: "5", Disks: disks},
+			api.DataBackup{ID: "files-today", Kind: "files", Item: filesName, Name: filesName})
 	})
-	for _, backup := range []string{"vm-today", "volume-today", "claim-today"} {
+	s.update(func(tx *store.Tx) {
+		revision := store.SiteRevisions().Get(tx, spec.RevisionID(s.config.Site(tx).Revision))
+		revision.Config.Ceph.Files = true
+		store.SiteRevisions().Put(tx, revision)
+	})
+	inFiles := func(r worker.Request, action worker.Action) bool { return r.Files != nil && r.Files.Action == action }
+	commits := func(r worker.Request) bool { return r.Commit != nil || inFiles(r, worker.Commit) }
+	for _, backup := range []string{"vm-today", "volume-today", "claim-today", "files-today"} {
 		canceledWhileCopying := false
 		for n := 1; ; n++ {
 			var during worker.Request
@@ -53,12 +62,12 @@ func TestCancelReplacement(t *testing.T) {
 				if ctx.Err() != nil {
 					return worker.ErrStopped
 				}
-				switched = switched || r.Commit != nil || r.Restore != nil && !r.Restore.StageOnly
+				switched = switched || commits(r) || r.Restore != nil && !r.Restore.StageOnly
 				return nil
 			}
 			s.activate()
 			op := s.awaitOperation(job.ID)
-			if during.Commit != nil {
+			if commits(during) {
 				if !api.CodeNotCancelable.In(refusal) || op.State != api.Done || !switched || !canceledWhileCopying {
 					t.Errorf("%s, canceled during the switch: %v, %+v", backup, refusal, op)
 				}
@@ -67,7 +76,7 @@ func TestCancelReplacement(t *testing.T) {
 			if refusal != nil || op.Code != api.CodeCanceled || switched {
 				t.Fatalf("%s, canceled during %+v: %v, %+v, switched: %t", backup, during, refusal, op, switched)
 			}
-			canceledWhileCopying = canceledWhileCopying || during.Restore != nil
+			canceledWhileCopying = canceledWhileCopying || during.Restore != nil || inFiles(during, worker.Stage)
 		}
 	}
 }

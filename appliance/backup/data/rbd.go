@@ -110,8 +110,8 @@ func (r *run) isImageLost(images ...string) (bool, error) {
 	return false, nil
 }
 
-// stepCommit is the step that gives restored images their names.
-const stepCommit = "switching to the restored disks"
+// stepCommit is the step that gives restored images or files their names.
+const stepCommit = "switching to the restored data"
 
 // restoreImages creates or replaces images that nothing needs if the job is canceled.
 func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Image) error {

@@ -8,7 +8,10 @@ const (
 	Save    Action = "save"
 	Check   Action = "check" // sets [Response.Lost]
 	Create  Action = "create"
-	Replace Action = "replace" // or create
+	Replace Action = "replace" // replaces or creates a bucket
+
+	Stage  Action = "stage"  // copies the files that are to replace those in CephFS
+	Commit Action = "commit" // replaces them; it follows Stage
 
 	Remove Action = "remove" // only a subvolume
 	Clean  Action = "clean"  // removes what earlier jobs have left in CephFS

@@ -144,7 +144,7 @@ type Response struct {
 
 	Buckets []string // of [Names]
 	Lost    bool     // of [Check]
-	Aside   string   // directory of CephFS with the files that [Replace] has replaced
+	Aside   string   // directory of CephFS with the files that [Commit] has replaced
 
 	OldVersions bool // of [Versions]
 

@@ -65,6 +65,9 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 		return s.files.Remove(r.Name)
 	case worker.Clean:
 		return s.files.Sweep()
+	case worker.Commit:
+		out.Aside, err = s.files.Commit(to)
+		return err
 	case worker.Create:
 		to = cephfs.Place{Directory: r.Name}
 	}
@@ -73,7 +76,10 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 		return err
 	}
 	extract := func(d repository.Destination) error { return s.repository.Extract(ctx, b, d) }
-	out.Aside, err = s.files.Restore(to, extract)
+	if err := s.files.Stage(to, extract); err != nil || r.Action == worker.Stage {
+		return err
+	}
+	_, err = s.files.Commit(to) // a new directory takes one rename
 	return err
 }
 
