@@ -15,7 +15,7 @@ type Operations struct {
 type Operation struct {
 	ID string `json:"id,omitempty"` // ID of the operation, which is unique among all kinds
 	// Kind of the change.
-	Kind string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending,vm,backup,verify-backup,restore,import-image,verify-site,repair-volume,update,repair-ceph,restore-openstack"`
+	Kind string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending,vm,backup,verify-backup,restore,import-image,verify-site,repair-volume,update,repair-ceph,restore-openstack,stage-release,install-host,lock-host,restart-host,encrypt-host,campaign"`
 	// The change, as in the audit log: create VM, resize VM, and so on.
 	Action  string `json:"action,omitempty"`
 	Subject string `json:"subject"`      // affected object, such as a host, a disk, a VM or a component
@@ -33,7 +33,7 @@ type Operation struct {
 	Started time.Time `json:"started,omitzero"` // time of the request
 	Ended   time.Time `json:"ended,omitzero"`   // absent while it runs
 	Error   string    `json:"error,omitempty"`  // why it has failed; present already while it cleans up
-	Code    Code      `json:"code,omitempty"`   // cause of the error, if it has a code
+	Code    Code      `json:"code,omitempty"`   // cause of the error or of the blocker, if it has a code
 
 	// ID of the operation for which this one holds a resource. Lists have only that operation.
 	PartOf string `json:"partOf,omitempty"`
@@ -43,6 +43,7 @@ type Operation struct {
 const (
 	CodeInterrupted   Code = "interrupted"    // the controller restarted or failed over during the operation
 	CodeNotCancelable Code = "not-cancelable" // the operation has ended, or its current step cannot be canceled
+	CodePaused        Code = "paused"         // the operation continues only when a person resumes it
 )
 
 // RemoveHost is the kind of a departure's operation.
@@ -54,6 +55,31 @@ const PendingChange = "pending"
 
 // HasEnded reports whether the operation is done or has failed.
 func (o Operation) HasEnded() bool { return o.State == Done || o.State == Failed }
+
+// Status returns the state for people. It distinguishes an operation that is canceled, paused or blocked.
+func (o Operation) Status() string {
+	switch {
+	case o.State == Failed && (o.Canceled || o.Code == CodeCanceled):
+		return "canceled"
+	case o.HasEnded():
+		return string(o.State)
+	case o.Canceled:
+		return "canceling"
+	case o.Code == CodePaused:
+		return "paused"
+	case o.Blocker != "":
+		return "blocked"
+	}
+	return string(o.State)
+}
+
+// Duration returns how long the operation has run.
+func (o Operation) Duration(now time.Time) time.Duration {
+	if o.HasEnded() {
+		now = o.Ended
+	}
+	return max(now.Sub(o.Started), 0)
+}
 
 // Describe returns the step with its progress and blocker.
 func (o Operation) Describe() string {
