@@ -34,8 +34,9 @@ type Kind struct {
 	// waits for it.
 	Grace time.Duration
 
-	CancelAction string // of a cancellation in the audit log; empty: cancel operation
-	AuditSubject string // of all entries in the audit log; empty: the subject of the operation
+	CancelAction  string // of a cancellation in the audit log; empty: cancel operation
+	FailureAction string // of a failure in the audit log; empty: the action of the operation
+	AuditSubject  string // of all entries in the audit log; empty: the subject of the operation
 }
 
 // Request describes a new operation. Action and Subject are required.

@@ -139,7 +139,8 @@ func (r *Runner) End(tx *store.Tx, id string, failure error) {
 	setFailure(op, failure)
 	r.kind.Records.Put(tx, *op)
 	if stored := find(r.List(tx), id); stored != nil && stored.State == api.Failed {
-		tx.AuditResult(store.Actor{Name: op.By}, op.Action, r.auditSubject(op), "failed", stored.Error)
+		action := cmp.Or(r.kind.FailureAction, op.Action)
+		tx.AuditResult(store.Actor{Name: op.By}, action, r.auditSubject(op), "failed", stored.Error)
 	}
 }
 
