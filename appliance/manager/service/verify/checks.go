@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -56,32 +57,28 @@ func subjects(tx *store.Tx) (list []*subject) {
 }
 
 // check runs all checks, and replaces their results.
-func (m *Manager) check(ctx context.Context, v *api.Verification) error {
+func (m *Manager) check(ctx context.Context, op *operation.Handle, by string) error {
 	var hosts []*subject
 	if err := m.config.Store.View(ctx, func(tx *store.Tx) error { hosts = subjects(tx); return nil }); err != nil {
 		return err
 	}
-	for _, phase := range []struct {
-		step string
-		run  func(context.Context, []*subject)
-	}{
-		{"checking the hosts", func(ctx context.Context, hosts []*subject) { m.checkHosts(ctx, v.By, hosts) }},
-		{"measuring the network", m.checkNetworks},
-		{"testing workloads", m.checkWorkloads},
-	} {
-		v.Step = phase.step
-		if _, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-			runs().PutAs(tx, lastRun, v)
-			return nil
-		}); err != nil {
-			return err
-		}
-		phase.run(ctx, hosts)
+	if err := op.CancelableStep(ctx, "checking the hosts"); err != nil {
+		return err
 	}
-	return m.record(ctx, v, hosts)
+	m.checkHosts(ctx, by, hosts)
+	if err := op.CancelableStep(ctx, "measuring the network"); err != nil {
+		return err
+	}
+	m.checkNetworks(ctx, hosts)
+	if err := op.Step(ctx, "testing workloads"); err != nil { // a host must finish to remove its test workloads
+		return err
+	}
+	m.checkWorkloads(ctx, hosts)
+	return m.record(ctx, hosts)
 }
 
-func (m *Manager) record(ctx context.Context, v *api.Verification, hosts []*subject) error {
+// record replaces the results of the checks, and removes those of forgotten hosts.
+func (m *Manager) record(ctx context.Context, hosts []*subject) error {
 	byID := map[string]*subject{}
 	for _, s := range hosts {
 		byID[s.ID] = s
@@ -94,9 +91,8 @@ func (m *Manager) record(ctx context.Context, v *api.Verification, hosts []*subj
 		return err
 	}
 	var stored []string
-	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		v.State, v.Step, v.Ended, stored = api.Done, "", tx.Now(), results().IDs(tx)
-		runs().PutAs(tx, lastRun, v)
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		stored = results().IDs(tx)
 		return nil
 	})
 	forgotten := slices.DeleteFunc(stored, func(id string) bool { return byID[id] != nil })

@@ -6,7 +6,7 @@
 // Promises: checks restart nothing, and each has a time limit; one pair of hosts loads the network at a time; a host
 // listens only during its task, and serves only a peer with the token that the site has sent to both. A drill resets
 // only a locked host, only the boot that it names, and only once. Its fence is an operator's forced fence, with all its
-// conditions. After a failover, checks start again and a drill continues.
+// conditions. After a failover, checks start again and a drill continues. Canceled checks change no result.
 //
 // Rejected: one restart for the reset and the fence, because whichever came first would hide a failure of the other;
 // measuring the network through the API, which would omit the storage networks and load the control plane.

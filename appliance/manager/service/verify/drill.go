@@ -2,6 +2,7 @@ package verify
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 	"time"
@@ -99,8 +100,9 @@ func (m *Manager) drill(ctx context.Context, v *api.Verification) error {
 		_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 			f := m.readFacts(tx, v)
 			f.refusal = refusal
-			if p = step(*v, f); !reflect.DeepEqual(p.Verification, *v) {
-				runs().PutAs(tx, lastRun, &p.Verification)
+			p = step(*v, f)
+			if !reflect.DeepEqual(p.Verification, *v) {
+				m.recordStep(tx, p.Verification)
 			}
 			if len(p.results) > 0 {
 				added := stamp(tx, f.host, p.results)
@@ -120,7 +122,24 @@ func (m *Manager) drill(ctx context.Context, v *api.Verification) error {
 			_, refusal = m.config.Fence(ctx, by, host, &api.FenceRequest{Force: true})
 		}
 	}
-	return nil
+	return ctx.Err()
+}
+
+// recordStep stores the next state of a drill, which may be its end.
+func (m *Manager) recordStep(tx *store.Tx, next api.Verification) {
+	r := runs().Get(tx, lastRun)
+	if r == nil || r.ID != next.ID {
+		return
+	}
+	r.Drill = next.Drill
+	r.Step = next.Step
+	runs().PutAs(tx, lastRun, r)
+	switch next.State {
+	case api.Done:
+		m.runner.End(tx, next.ID, nil)
+	case api.Failed:
+		m.runner.End(tx, next.ID, errors.New(next.Step))
+	}
 }
 
 func (m *Manager) readFacts(tx *store.Tx, v *api.Verification) facts {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -13,22 +14,10 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
-
-// runs holds the last verification, without its results.
-func runs() store.Table[api.Verification] { return store.TableOf[api.Verification]("verification") }
-
-const lastRun = "last"
-
-// results holds the results of each host.
-func results() store.Table[hostResults] { return store.TableOf[hostResults]("verification-results") }
-
-type hostResults struct {
-	Checks []api.CheckResult `json:"checks,omitempty"`
-	Drill  []api.CheckResult `json:"drill,omitempty"`
-}
 
 // Config configures a [Manager]. All fields are required.
 type Config struct {
@@ -43,21 +32,58 @@ type Config struct {
 
 // Manager runs the site's verifications, one at a time.
 type Manager struct {
-	config    Config
-	polls     *poll.Server[*outcome, *task]
-	requested chan struct{}
-	waiting   sync.Map // by host ID and task ID, a chan outcome with room for one
+	config  Config
+	runner  *operation.Runner
+	polls   *poll.Server[*outcome, *task]
+	waiting sync.Map // by host ID and task ID, a chan outcome with room for one
 }
 
 // New returns a manager.
 func New(config Config) *Manager {
-	return &Manager{config: config, polls: poll.NewServer[*outcome, *task](), requested: make(chan struct{}, 1)}
+	m := &Manager{config: config, polls: poll.NewServer[*outcome, *task]()}
+	m.runner = operation.NewRunner(config.Store, operation.Kind{
+		Name: api.OperationVerifySite, Records: records{}, Work: m.work,
+	})
+	return m
+}
+
+// OperationSource publishes the verifications as operations.
+func (m *Manager) OperationSource() operation.Source {
+	source := m.runner.Source()
+	source.Cancel = m.cancel
+	return source
+}
+
+// cancel cancels checks. For a drill, it returns an error that names the command which ends it.
+func (m *Manager) cancel(ctx context.Context, by store.Actor, id string) (*api.Operation, error) {
+	v, err := m.last(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if v.ID == id && v.State == api.Running && v.Drill != nil {
+		op := &api.Operation{ID: id, Action: actionDrill}
+		return nil, operation.NeverCancelable(op, "roost host unlock "+v.Drill.Name+" ends it")
+	}
+	return m.runner.Cancel(ctx, by, id)
+}
+
+// last returns the last verification without its results. It is empty if there is none.
+func (m *Manager) last(ctx context.Context) (v *api.Verification, err error) {
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		v = lastOf(tx)
+		return nil
+	})
+	return v, err
+}
+
+func lastOf(tx *store.Tx) *api.Verification {
+	return &cmp.Or(runs().Get(tx, lastRun), &run{}).Verification
 }
 
 // Show returns the last verification.
 func (m *Manager) Show(ctx context.Context) (out *api.Verification, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		out = cmp.Or(runs().Get(tx, lastRun), &api.Verification{})
+		out = lastOf(tx)
 		out.Results = []api.CheckResult{}
 		for _, h := range hostsInService(tx) {
 			if r := results().Peek(tx, h.ID); r != nil {
@@ -82,7 +108,8 @@ func (m *Manager) Start(
 	ctx context.Context, by store.Actor, want *api.VerificationRequest,
 ) (out *api.Verification, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		if out = runs().Get(tx, lastRun); out != nil && out.State == api.Running {
+		out = lastOf(tx)
+		if out.State == api.Running {
 			if out.Drill == nil && want.Drill == "" {
 				return nil
 			}
@@ -98,31 +125,33 @@ func (m *Manager) Start(
 		if err != nil || want.DryRun {
 			return err
 		}
-		out.ID, out.State, out.Step, out.By, out.Started = tx.NextID(), api.Running, "starting", by.Name, tx.Now()
-		runs().PutAs(tx, lastRun, out)
-		if out.Drill == nil {
-			tx.Audit(by, "verify site", "site", "")
-			return nil
+		if err := m.begin(tx, by, *out); err != nil {
+			return err
 		}
-		editResults(tx, out.Drill.Host, func(r *hostResults) { r.Drill = nil })
-		detail := "name " + out.Drill.Name
-		if len(out.Blockers) > 0 {
-			detail += ", although " + api.Reasons(out.Blockers)
-		}
-		tx.Audit(by, "drill host", "host/"+out.Drill.Host, detail)
+		out = lastOf(tx)
 		return nil
 	})
-	select {
-	case m.requested <- struct{}{}:
-	default:
-	}
 	return out, err
 }
 
-func editResults(tx *store.Tx, host string, edit func(*hostResults)) {
-	r := cmp.Or(results().Get(tx, host), &hostResults{})
-	edit(r)
-	results().PutAs(tx, host, r)
+// begin records a verification that has passed its prechecks.
+func (m *Manager) begin(tx *store.Tx, by store.Actor, v api.Verification) error {
+	v.ID = tx.NextID()
+	request := operation.Request{
+		ID: v.ID, Action: actionVerify, Subject: "site", Step: "starting", Cancelable: v.Drill == nil,
+	}
+	if v.Drill != nil {
+		request.Action = actionDrill
+		request.Subject = "host/" + v.Drill.Host
+		request.Detail = "name " + v.Drill.Name
+		if len(v.Blockers) > 0 {
+			request.Detail += ", although " + api.Reasons(v.Blockers)
+		}
+		editResults(tx, v.Drill.Host, func(r *hostResults) { r.Drill = nil })
+	}
+	replaceLastRun(tx, v)
+	_, err := m.runner.Begin(tx, by, request)
+	return err
 }
 
 const maxDetail = 300 // bytes
@@ -146,35 +175,31 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 	m.polls.Reset(epoch)
 	defer m.polls.Reset(0)
-	for ctx.Err() == nil {
-		var retry <-chan time.Time
-		if err := m.reconcile(ctx); err != nil && ctx.Err() == nil {
-			m.config.Log.Warn("reconcile failed; retrying", "manager", "verify", "error", err)
-			retry = time.After(5 * time.Second)
-		}
-		select {
-		case <-m.requested:
-		case <-retry:
-		case <-ctx.Done():
-		}
-	}
-	return nil
+	return m.runner.Run(ctx)
 }
 
-// reconcile completes the verification in progress.
-func (m *Manager) reconcile(ctx context.Context) error {
-	var v *api.Verification
-	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		v = runs().Get(tx, lastRun)
-		return nil
-	})
+// work completes the verification in progress. A failed check is a result, so its other errors come from the store and
+// are retried.
+func (m *Manager) work(ctx context.Context, op *operation.Handle) error {
+	for {
+		err := m.attempt(ctx, op)
+		if err == nil || ctx.Err() != nil || errors.Is(err, operation.ErrCanceled) {
+			return err
+		}
+		m.config.Log.Warn("reconcile failed; retrying", "manager", "verify", "error", err)
+		sleep.For(ctx, 5*time.Second)
+	}
+}
+
+func (m *Manager) attempt(ctx context.Context, op *operation.Handle) error {
+	v, err := m.last(ctx)
 	switch {
-	case err != nil || v == nil || v.State != api.Running:
+	case err != nil:
 		return err
 	case v.Drill != nil:
 		return m.drill(ctx, v)
 	}
-	return m.check(ctx, v)
+	return m.check(ctx, op, v.By)
 }
 
 // Serve serves a request of [Topic].

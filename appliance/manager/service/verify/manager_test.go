@@ -90,9 +90,10 @@ func TestChecks(t *testing.T) {
 	}
 	first, err := m.Start(t.Context(), store.Actor{}, &api.VerificationRequest{})
 	again, failed := m.Start(t.Context(), store.Actor{}, &api.VerificationRequest{})
-	if err := errors.Join(err, failed, m.reconcile(t.Context())); err != nil || again.ID != first.ID {
+	if err := errors.Join(err, failed); err != nil || again.ID != first.ID {
 		t.Fatal(err, first, again)
 	}
+	m.runner.Execute(t.Context(), first.ID, m.work)
 	v, err := m.Show(t.Context())
 	if err != nil || v.State != api.Done {
 		t.Fatal(v, err)
