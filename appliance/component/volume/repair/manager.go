@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
@@ -13,32 +14,35 @@ import (
 	"roost/appliance/api/poll"
 	"roost/appliance/component"
 	"roost/appliance/component/volume/health"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
 
 const (
-	maxRecords = 50
-	maxError   = 500 // bytes
+	actionRepair = "repair volume" // of the operation and of the audit log
+	maxError     = 500             // bytes
 )
 
 var volumeName = regexp.MustCompile(`^\w[\w.-]{0,79}/\w[\w.-]{0,79}$`)
 
-// records holds the repairs by the names of their snapshots, which sort by time.
-func records() store.Table[api.VolumeRepair] { return store.TableOf[api.VolumeRepair]("volume-repair") }
-
 // Manager keeps the site's repairs.
 type Manager struct {
-	store *store.Store
-	polls *poll.Server[*api.VolumeRepair, orders]
+	store  *store.Store
+	runner *operation.Runner // it only records the repairs, because hosts run them
+	polls  *poll.Server[*api.VolumeRepair, orders]
 
 	publishing sync.Mutex // keeps older orders from replacing newer ones
 }
 
 // New returns a manager.
 func New(s *store.Store) *Manager {
-	return &Manager{store: s, polls: poll.NewServer[*api.VolumeRepair, orders]()}
+	runner := operation.NewRunner(s, operation.Kind{Name: api.OperationRepairVolume, Records: records{}})
+	return &Manager{store: s, runner: runner, polls: poll.NewServer[*api.VolumeRepair, orders]()}
 }
+
+// OperationSource publishes the repairs as operations.
+func (m *Manager) OperationSource() operation.Source { return m.runner.Source() }
 
 // Run runs while this controller is active.
 func (m *Manager) Run(ctx context.Context) error {
@@ -55,8 +59,8 @@ func (m *Manager) List(ctx context.Context) (*api.VolumeRepairs, error) {
 	out := &api.VolumeRepairs{}
 	return out, m.store.View(ctx, func(tx *store.Tx) error {
 		out.Items = []api.VolumeRepair{}
-		for _, r := range records().Scan(tx) {
-			out.Items = append(out.Items, *r)
+		for _, r := range table().Scan(tx) {
+			out.Items = append(out.Items, r.VolumeRepair)
 		}
 		return nil
 	})
@@ -68,37 +72,45 @@ func (m *Manager) Request(ctx context.Context, by store.Actor, volume string) (o
 		return nil, api.Invalid.Errorf("cannot repair volume %.200q: want POOL/IMAGE, as in its alarm", volume)
 	}
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
-		all := records().List(tx)
-		for i, r := range all {
-			if r.State != api.Running && i <= len(all)-maxRecords {
-				records().Delete(tx, r.Snapshot)
-			}
+		for _, r := range table().List(tx) {
 			if r.State != api.Running || r.Volume != volume {
 				continue
 			}
 			if m.isReachable(store.Hosts().Get(tx, r.Host)) {
-				out = r
+				out = &r.VolumeRepair
 				return nil
 			}
-			end(tx, r, &api.VolumeRepair{Error: r.HostName + " does not respond"})
+			m.runner.End(tx, r.id(), errors.New(r.HostName+" does not respond"))
 		}
-		h, err := m.choose(tx, volume)
-		if err != nil {
-			return err
-		}
-		out = &api.VolumeRepair{
-			Volume: volume, Snapshot: health.SnapshotPrefix + tx.NextID(),
-			Host: h.ID, HostName: h.Name, State: api.Running, Started: tx.Now(),
-		}
-		records().PutAs(tx, out.Snapshot, out)
-		tx.Audit(by, "repair volume", "volume/"+volume, "on "+h.Name+", after the snapshot "+out.Snapshot)
-		return nil
+		out, err = m.begin(tx, by, volume)
+		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	_ = m.publish(ctx, out.Host) // otherwise the host's next request does
 	return out, nil
+}
+
+// begin records a repair on a host that can run it.
+func (m *Manager) begin(tx *store.Tx, by store.Actor, volume string) (*api.VolumeRepair, error) {
+	h, err := m.choose(tx, volume)
+	if err != nil {
+		return nil, err
+	}
+	id := tx.NextID()
+	snapshot := snapshotOf(id)
+	table().PutAs(tx, snapshot, &record{
+		VolumeRepair: api.VolumeRepair{Volume: volume, Snapshot: snapshot, Host: h.ID, HostName: h.Name},
+	})
+	_, err = m.runner.Begin(tx, by, operation.Request{
+		ID: id, Action: actionRepair, Subject: subjectPrefix + volume,
+		Detail: "on " + h.Name + ", after the snapshot " + snapshot,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &table().Get(tx, snapshot).VolumeRepair, nil
 }
 
 // isReachable reports whether a host polls, which it does only if its release can repair volumes.
@@ -134,12 +146,19 @@ func getsKey(tx *store.Tx, h *api.Host, volume string) bool {
 
 func isOfService(volume string) bool { return strings.HasPrefix(volume, spec.ServicePool+"/") }
 
-func end(tx *store.Tx, r, result *api.VolumeRepair) {
-	r.State, r.Ended, r.Error = api.Failed, tx.Now(), api.Sanitize(result.Error, maxError)
-	if r.Output = result.Output[max(0, len(result.Output)-health.MaxOutput):]; result.State == api.Done {
-		r.State = api.Done
+// recordResult ends a repair with the result that its host reports.
+func (m *Manager) recordResult(tx *store.Tx, host string, result *api.VolumeRepair) {
+	r := table().Get(tx, result.Snapshot)
+	if r == nil || !r.Is(result) || r.Host != host || r.State != api.Running {
+		return
 	}
-	records().PutAs(tx, r.Snapshot, r)
+	r.Output = result.Output[max(0, len(result.Output)-health.MaxOutput):]
+	table().PutAs(tx, r.Snapshot, r)
+	var failure error
+	if result.State != api.Done {
+		failure = errors.New(api.Sanitize(result.Error, maxError))
+	}
+	m.runner.End(tx, r.id(), failure)
 }
 
 // Serve serves a request of [Topic].
@@ -147,9 +166,7 @@ func (m *Manager) Serve(ctx context.Context, host string, in *api.Poll) (*api.Po
 	var result *api.VolumeRepair
 	if json.Unmarshal(in.Status, &result) == nil && result != nil {
 		_, err := m.store.Update(ctx, func(tx *store.Tx) error {
-			if r := records().Get(tx, result.Snapshot); r.Is(result) && r.Host == host && r.State == api.Running {
-				end(tx, r, result)
-			}
+			m.recordResult(tx, host, result)
 			return nil
 		})
 		if err != nil {
