@@ -29,7 +29,10 @@ func (c *Control) dataBackupModule() module {
 	config.Check = c.checkBackups
 	config.Registry = c.images
 	c.data = data.New(config)
-	return module{routes: server.DataBackupRoutes(c.data), topic: c.data.Topic(), run: c.data.Run}
+	return module{
+		routes: server.DataBackupRoutes(c.data), topic: c.data.Topic(), run: c.data.Run,
+		operations: c.data.OperationSources(),
+	}
 }
 
 func (c *core) dataConfig() data.Config {

@@ -217,7 +217,7 @@ func (c *Control) assemble(ctx context.Context) error {
 	fencing.Handover = c.handover
 	c.fences = fence.New(fencing)
 
-	c.modules = append(c.sharedModules(), c.controllerModules()...)
+	c.modules = c.withOperations(append(c.sharedModules(), c.controllerModules()...))
 	serving := c.serverConfig(c.mirror)
 	serving.Controller = &server.Controller{
 		Backups: c.backups, Quorum: c.quorum, Fences: c.fences, Images: c.images, Calls: c.hub.calls,

@@ -12,6 +12,7 @@ import (
 	"roost/appliance/manager/host/bmc"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/software"
+	"roost/appliance/operation"
 	"roost/appliance/trust"
 )
 
@@ -74,21 +75,25 @@ func (c *core) configurationModule() module {
 }
 
 func (c *core) hostModule() module {
-	return module{loops: []loop{
+	return module{machines: []operation.Machine{host.Operations()}, loops: []loop{
 		{name: "enrolment", reconcile: c.enroll.Ensure, every: time.Minute, takeOver: c.enroll.TakeOver},
 		{name: "hosts", reconcile: c.host.Ensure, every: time.Second, takeOver: c.host.TakeOver},
 	}}
 }
 
 func (c *core) softwareModule() module {
-	return module{loops: []loop{
-		{
-			name: "updates", reconcile: c.software.Ensure, watches: []string{"host", "update", "alarm"},
-			pause: 20 * time.Millisecond, every: 10 * time.Second, takeOver: c.software.TakeOver,
+	return module{
+		operations: []operation.Source{c.software.OperationSource()},
+		machines:   []operation.Machine{software.Stagings()},
+		loops: []loop{
+			{
+				name: "updates", reconcile: c.software.Ensure, watches: []string{"host", "update", "alarm"},
+				pause: 20 * time.Millisecond, every: 10 * time.Second, takeOver: c.software.TakeOver,
+			},
+			{name: "copies", reconcile: c.software.CountCopies, every: 5 * time.Second},
+			{name: "releases", reconcile: c.software.Tidy, every: time.Minute},
 		},
-		{name: "copies", reconcile: c.software.CountCopies, every: 5 * time.Second},
-		{name: "releases", reconcile: c.software.Tidy, every: time.Minute},
-	}}
+	}
 }
 
 // bootPolicyModule keeps the boot server's policy current on standby controllers too, for a fast failover.

@@ -6,6 +6,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"roost/appliance/api/poll"
+	"roost/appliance/operation"
 	"roost/appliance/server"
 )
 
@@ -13,6 +14,10 @@ import (
 type module struct {
 	routes server.Routes
 	topic  poll.Topic // reset at the start and the end of each epoch
+
+	// These appear in /v1/operations.
+	operations []operation.Source
+	machines   []operation.Machine // for a manager that forgets its operations when they end
 
 	// These run only on the active controller.
 	loops []loop

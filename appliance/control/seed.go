@@ -64,7 +64,7 @@ func OpenSeed(ctx context.Context, config SeedConfig) (*Seed, error) {
 	s.usage = usage.New(s.usageConfig()) // without a directory, it keeps no history
 	s.fences = fence.New(s.fenceConfig())
 
-	s.modules = append(s.sharedModules(), s.seedModules()...)
+	s.modules = s.withOperations(append(s.sharedModules(), s.seedModules()...))
 	serving := s.serverConfig(s.releases)
 	serving.SeedBackup = config.Backup
 	s.server = server.New(serving)

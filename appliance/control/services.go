@@ -11,6 +11,7 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/host/enroll"
 	"roost/appliance/manager/service"
+	"roost/appliance/operation"
 	"roost/appliance/server"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -36,9 +37,10 @@ func offeredMemory(h *api.Host, p *api.Placement, c *spec.Config) int {
 // placementModule places the components on hosts, and isolates fenced hosts from them.
 func (c *Control) placementModule() module {
 	return module{
-		routes: server.CephRoutes(c.services),
-		topic:  c.services.Topic(),
-		run:    func(ctx context.Context) error { return c.services.RunTopic(ctx, c.config.Log) },
+		routes:   server.CephRoutes(c.services),
+		topic:    c.services.Topic(),
+		machines: []operation.Machine{c.services.Machine()},
+		run:      func(ctx context.Context) error { return c.services.RunTopic(ctx, c.config.Log) },
 		loops: []loop{{
 			name: "placement", reconcile: c.services.Ensure,
 			watches: []string{"placement", "vote", "host", "config", "fence", "service", "site", "operator", "update"},

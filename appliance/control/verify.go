@@ -5,6 +5,7 @@ import (
 	"roost/appliance/api/poll"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/service/verify"
+	"roost/appliance/operation"
 	"roost/appliance/server"
 	"roost/appliance/store"
 )
@@ -20,5 +21,8 @@ func (c *core) verificationModule() module {
 		},
 	})
 	topic := poll.Topic{Name: verify.Topic, Serve: m.Serve, Reset: func(int64) {}} // its Run resets it
-	return module{routes: server.VerificationRoutes(m), topic: topic, run: m.Run}
+	return module{
+		routes: server.VerificationRoutes(m), topic: topic, run: m.Run,
+		operations: []operation.Source{m.OperationSource()},
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/operation"
 	"roost/appliance/server"
 	"roost/appliance/store"
 )
@@ -14,16 +15,20 @@ import (
 // vmImageModule creates the manager of the images of VMs.
 func (c *core) vmImageModule(sessions *openstack.Sessions) module {
 	config := vmimage.Config{
+		Store: c.store,
 		Importer: &vmimage.Importer{
 			Dir: filepath.Join(c.config.Dir, "vm-images"), Egress: c.config.egress, Allow: c.config.Allow,
 		},
-		Connect: c.config.Glance, Declares: c.declaresImage, Audit: c.auditImage, Log: c.config.Log,
+		Connect: c.config.Glance, Declares: c.declaresImage,
 	}
 	if config.Connect == nil {
 		config.Connect = func(ctx context.Context) (*vmimage.Cloud, error) { return c.connectGlance(ctx, sessions) }
 	}
 	m := vmimage.New(config)
-	return module{routes: server.VMImageRoutes(m, c.vms), run: m.Run, runLocal: m.Prune}
+	return module{
+		routes: server.VMImageRoutes(m, c.vms), run: m.Run, runLocal: m.Prune,
+		operations: []operation.Source{m.OperationSource()},
+	}
 }
 
 func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*vmimage.Cloud, error) {
@@ -54,12 +59,4 @@ func (c *core) declaresImage(ctx context.Context, name string) (declared bool, e
 		return nil
 	})
 	return declared, err
-}
-
-func (c *core) auditImage(ctx context.Context, by store.Actor, action, name, result, detail string) error {
-	_, err := c.store.Update(ctx, func(tx *store.Tx) error {
-		tx.AuditResult(by, action, "vm-images/"+name, result, detail)
-		return nil
-	})
-	return err
 }

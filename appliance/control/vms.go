@@ -10,6 +10,7 @@ import (
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/operation"
 	"roost/appliance/server"
 	"roost/appliance/store"
 )
@@ -19,7 +20,10 @@ func (c *core) vmModule(sessions *openstack.Sessions) module {
 	staging := &vmimage.Importer{Dir: filepath.Join(c.config.Dir, "vm-imports")}
 	staging.Retain(nil) // no import survives a restart
 	c.vms = vm.New(vm.Config{Store: c.store, SignIn: sessions.SignIn, Staging: staging, OpenVolume: c.openVolume})
-	return module{routes: server.VMRoutes(c.vms, c.usage), run: c.vms.Run}
+	return module{
+		routes: server.VMRoutes(c.vms, c.usage), run: c.vms.Run,
+		operations: []operation.Source{c.vms.OperationSource()},
+	}
 }
 
 func (c *core) openVolume(ctx context.Context, id string) (vm.Volume, error) {

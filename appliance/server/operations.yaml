@@ -25,7 +25,7 @@ tags:
   - {name: VMs, description: "Virtual machines in OpenStack's project `admin`, and the operations that change them."}
   - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
   - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
-  - {name: Monitoring, description: "The event log, the audit log, workloads, graphs, changes, and metrics."}
+  - {name: Monitoring, description: "The event log, the audit log, operations, workloads, graphs, changes, and metrics."}
   - {name: Access, description: "Operators, console sessions, certificates, and credentials for components."}
   - {name: Backup, description: "Backup and restore of the site's store, and of VMs, volumes and images."}
   - {name: Node, description: "Operations that hosts call on their controller. Operators cannot use them."}
@@ -757,6 +757,32 @@ operations:
     tag: VMs
     summary: Revert a VM
     description: Returns the disks of a stopped VM to a snapshot. For volumes, it must be the newest one.
+  listOperations:
+    tag: Monitoring
+    summary: List operations of all kinds
+    description: >-
+      Returns the operations in progress and the recent ones that have ended, the oldest first. Repairs of volumes are
+      listed only for the role `operator`.
+    parameters:
+      running: {type: boolean, description: List only those that have not ended.}
+      kind: {description: "List only those of this kind, such as `update`."}
+      subject: {description: "List only those with this subject, with or without its prefix: `vm/web` or `web`."}
+      limit:
+        type: integer
+        description: >-
+          The maximum number of items, from 1 to 2000. The default is 500. Those that have ended are left out first,
+          beginning with the oldest.
+  showOperation:
+    tag: Monitoring
+    summary: Show an operation of any kind
+    description: Returns its progress or its result. Poll it until its state is `done` or `failed`.
+  cancelOperation:
+    tag: Monitoring
+    summary: Cancel an operation of any kind
+    description: >-
+      Cancels an operation whose field `cancelable` is true; any other gets the response 409 with the code
+      `not-cancelable`. The operation keeps running until it has cleaned up. An update is aborted. Backups, their
+      verifications and restores need the role `admin`.
   listVMOperations:
     tag: VMs
     summary: List operations on VMs

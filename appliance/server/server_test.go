@@ -123,6 +123,7 @@ func newOffice(t *testing.T) *office {
 	graphs := usage.New(usage.Config{Store: s})
 	vms := vm.New(vm.Config{Store: s})
 	vmImages := vmimage.New(vmimage.Config{
+		Store:    s,
 		Importer: &vmimage.Importer{Dir: t.TempDir()},
 		Connect: func(context.Context) (*vmimage.Cloud, error) {
 			return nil, api.Conflict.Errorf("the site does not run OpenStack")

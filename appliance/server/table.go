@@ -38,6 +38,7 @@ func (s *Server) table() []route {
 		s.componentRoutes(),
 		s.releaseRoutes(),
 		s.updateRoutes(),
+		s.bind(OperationRoutes(nil)),
 		s.recordRoutes(),
 		s.usageRoutes(),
 		s.bind(DumpRoutes(nil, nil)),

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api/poll"
 	"roost/appliance/component/volume/health"
 	"roost/appliance/component/volume/repair"
+	"roost/appliance/operation"
 	"roost/appliance/spec"
 	"roost/appliance/store"
 )
@@ -95,6 +96,11 @@ func TestRepairOfVolume(t *testing.T) {
 	defer h.start(t)()
 	<-h.applied
 	want(http.MethodGet, list, `"corrected"`)
+	all, err := operation.NewIndex(o.store, o.repairs.OperationSource()).List(t.Context())
+	if err != nil || len(all.Items) != 1 || all.Items[0].State != api.Done || all.Items[0].By != "operator/operator" ||
+		all.Items[0].Subject != "volume/kubernetes/pvc-1" {
+		t.Errorf("the operations are %+v, %v", all, err)
+	}
 	if faults := h.files.Faults(time.Now()); len(faults) > 0 {
 		t.Errorf("%v remain after the repair", faults)
 	}

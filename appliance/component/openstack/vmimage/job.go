@@ -3,15 +3,14 @@ package vmimage
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
@@ -23,14 +22,29 @@ const (
 	MaxPart = 16 << 20
 )
 
-// job is an import.
-type job struct {
-	id   string
-	by   store.Actor
-	size int64 // of the file that the client sends; 0: the site downloads it
+// Actions of the audit log.
+const (
+	actionAdd    = "add vm image"
+	actionImport = "import vm image" // the result of an addition
+	actionRemove = "remove vm image"
+)
 
-	aborted chan struct{} // closed to cancel it
-	working sync.Mutex    // held while its file is written or read; guards source
+func subject(name string) string { return "vm-images/" + name }
+
+// job is what only the active controller has of an import: its source, which may contain credentials, and its status
+// in bytes. Its operation has the life cycle.
+type job struct {
+	id        string // the same for each attempt, so that a client can resume
+	operation string // ID of this attempt
+	by        store.Actor
+	size      int64 // of the file that the client sends; 0: the site downloads it
+
+	received   chan error    // the result of the upload; it has room for one
+	progressed chan struct{} // signals a change of the status; it has room for one
+	ended      chan struct{} // closed by end, once its work no longer runs
+	end        func()
+
+	writing sync.Mutex // held while a part is written, and while the file is deleted
 	source  Source
 
 	status  api.VMImage
@@ -43,9 +57,24 @@ func newJob(by store.Actor, r *api.VMImageRequest) *job {
 	if r.UEFI {
 		id, s.Properties = id+"-uefi", map[string]string{firmwareProperty: "uefi", "hw_machine_type": "q35"}
 	}
-	return &job{id: id, by: by, size: r.Size, source: s, aborted: make(chan struct{}), changed: time.Now(),
-		status: api.VMImage{ID: id, Name: r.Name, State: api.VMImageDownloading, UEFI: r.UEFI, Source: redact(r.Source),
-			Created: time.Now().UTC().Truncate(time.Second)}}
+	j := &job{
+		id: id, operation: operation.NewID(), by: by, size: r.Size, source: s, changed: time.Now(),
+		received: make(chan error, 1), progressed: make(chan struct{}, 1), ended: make(chan struct{}),
+		status: api.VMImage{
+			ID: id, Name: r.Name, State: api.VMImageDownloading, UEFI: r.UEFI, Source: redact(r.Source),
+			Created: time.Now().UTC().Truncate(time.Second),
+		},
+	}
+	j.end = sync.OnceFunc(func() { close(j.ended) })
+	return j
+}
+
+// endUpload passes the result of the upload to the work. Only the first result counts.
+func (j *job) endUpload(failure error) {
+	select {
+	case j.received <- failure:
+	default:
+	}
 }
 
 // matches reports whether an image is what a new job would create.
@@ -72,62 +101,94 @@ func (m *Manager) update(j *job, change func(*api.VMImage)) {
 	defer m.mu.Unlock()
 	change(&j.status)
 	j.changed = time.Now()
+	select {
+	case j.progressed <- struct{}{}:
+	default:
+	}
 }
 
-// begin registers a job, and starts it unless the client has yet to send the file.
+// setProgress replaces the state of a job and its bytes.
+func (m *Manager) setProgress(j *job, state string, done, total int64) {
+	m.update(j, func(i *api.VMImage) {
+		i.State = state
+		i.Done = done
+		i.Total = total
+	})
+}
+
+// setFailure records why a job has failed, and the bytes that it has kept.
+func (m *Manager) setFailure(j *job, failure error) {
+	kept := m.config.Importer.staged(j.source)
+	m.update(j, func(i *api.VMImage) {
+		i.State = api.VMImageFailed
+		i.Done = kept
+		i.Total = 0
+		i.Error = api.Sanitize(failure.Error(), 1000)
+		if api.CodeCanceled.In(failure) {
+			i.ErrorCode = api.CodeCanceled
+		}
+	})
+}
+
+// begin registers a job, and starts its operation.
 func (m *Manager) begin(ctx context.Context, j *job) error {
 	if n := len(slices.DeleteFunc(m.imports(), func(i api.VMImage) bool { return i.Error != "" })); n >= maxImports {
 		return api.Busy.Errorf("%d imports are in progress; wait, or cancel one with roost vm image remove", n)
 	}
 	if j.size > 0 {
-		j.status.State, j.status.Done, j.status.Total = api.VMImageReceiving, m.config.Importer.staged(j.source), j.size
-		if err := m.config.Importer.CheckSpace(j.size - j.status.Done); err != nil {
+		staged := m.config.Importer.staged(j.source)
+		if err := m.config.Importer.CheckSpace(j.size - staged); err != nil {
 			return err
 		}
+		m.setProgress(j, api.VMImageReceiving, staged, j.size)
+		if staged >= j.size {
+			m.completeUpload(j)
+		}
 	}
-	if err := m.config.Audit(ctx, j.by, "add vm image", j.status.Name, "ok", j.status.Source); err != nil {
-		return err
-	}
-	complete := j.status.Done >= j.size
 	m.mu.Lock()
 	m.jobs[j.id] = j
-	m.mu.Unlock()
-	if complete {
-		return m.start(j)
+	request := operation.Request{
+		ID: j.operation, Action: actionAdd, Subject: subject(j.status.Name), Detail: j.status.Source,
+		Step: j.status.State, Cancelable: true,
 	}
+	m.mu.Unlock()
+	_, err := m.runner.Start(ctx, j.by, request, m.work(j))
+	if err != nil {
+		m.expire(func(i api.VMImage, _ time.Duration) bool { return i.ID == j.id })
+	}
+	return err
+}
+
+func (m *Manager) completeUpload(j *job) {
+	m.setProgress(j, api.VMImageStoring, 0, 0)
+	j.endUpload(nil)
+}
+
+// abort cancels the operation of a job unless it has ended, waits for its work, and deletes its file. The caller holds
+// m.changing.
+func (m *Manager) abort(ctx context.Context, by store.Actor, j *job) error {
+	if m.status(j).ErrorCode == api.CodeCanceled {
+		return nil
+	}
+	_, err := m.runner.Cancel(ctx, by, j.operation)
+	if err != nil && !api.CodeNotCancelable.In(err) && !api.NotFound.In(err) {
+		return err
+	}
+	select {
+	case <-j.ended:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	m.discard(j)
 	return nil
 }
 
-// start passes a job to Run.
-func (m *Manager) start(j *job) error {
-	if j.size > 0 {
-		m.update(j, func(i *api.VMImage) { i.State, i.Done, i.Total = api.VMImageStoring, 0, 0 })
-	}
-	select {
-	case m.started <- j:
-		return nil
-	case <-time.After(10 * time.Second):
-		m.expire(func(i api.VMImage, _ time.Duration) bool { return i.ID == j.id })
-		return api.Busy.Errorf("this controller is not active; try again")
-	}
-}
-
-// abort cancels a job, waits for it, and deletes its file. The caller holds m.changing.
-func (m *Manager) abort(j *job) {
-	if m.status(j).ErrorCode == api.CodeCanceled {
-		return
-	}
-	close(j.aborted)
-	j.working.Lock()
-	defer j.working.Unlock()
+// discard deletes the file of a job that was canceled.
+func (m *Manager) discard(j *job) {
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	m.config.Importer.discard(j.source)
-	m.update(j, func(i *api.VMImage) {
-		i.State = api.VMImageFailed
-		i.Done = 0
-		i.Total = 0
-		i.Error = "its import was canceled" // only a client that waits for it sees this
-		i.ErrorCode = api.CodeCanceled
-	})
+	m.setFailure(j, api.CodeCanceled.Errorf("its import was canceled")) // only a client that waits for it sees this
 }
 
 // Write appends a part to the file of an import. The offset must be the number of bytes that the import has. The last
@@ -142,10 +203,8 @@ func (m *Manager) Write(id string, offset int64, part io.Reader) (*api.VMImage, 
 	if err != nil || len(data) > MaxPart {
 		return nil, api.Invalid.Errorf("cannot read the part: it is truncated or larger than %d bytes", MaxPart)
 	}
-	if m.status(j).State == api.VMImageReceiving { // otherwise the lock may be held for hours
-		j.working.Lock()
-		defer j.working.Unlock()
-	}
+	j.writing.Lock()
+	defer j.writing.Unlock()
 	switch i := m.status(j); {
 	case i.ErrorCode == api.CodeCanceled: // after an error, the client would start it again
 		return i, nil
@@ -160,38 +219,25 @@ func (m *Manager) Write(id string, offset int64, part io.Reader) (*api.VMImage, 
 	})
 	if err != nil {
 		m.fail(j, err)
-	} else if offset+int64(len(data)) == j.size {
-		err = m.start(j)
-	}
-	if err != nil {
+		j.endUpload(err)
 		return nil, explain("add image "+m.status(j).Name, err)
+	}
+	if offset+int64(len(data)) == j.size {
+		m.completeUpload(j)
 	}
 	return m.status(j), nil
 }
 
-// fail records the failure of a job. The caller holds j.working.
+// fail records the failure of a job, and deletes its file unless another attempt can use it.
 func (m *Manager) fail(j *job, err error) {
 	m.config.Importer.finish(j.source, err)
-	kept := m.config.Importer.staged(j.source)
-	m.update(j, func(i *api.VMImage) {
-		i.State, i.Done, i.Total, i.Error = api.VMImageFailed, kept, 0, api.Sanitize(err.Error(), 1000)
-		i.ErrorCode = ""
-	})
+	m.setFailure(j, err)
 }
 
 // Run runs the imports while this controller is active. Their files remain, so that a client can resume them.
 func (m *Manager) Run(ctx context.Context) error {
-	var running sync.WaitGroup
 	defer m.expire(func(api.VMImage, time.Duration) bool { return true })
-	defer running.Wait()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case j := <-m.started:
-			running.Go(func() { m.run(ctx, j) })
-		}
-	}
+	return m.runner.Run(ctx)
 }
 
 // Prune forgets old imports and deletes expired files until ctx ends. It runs on standby controllers too.
@@ -207,68 +253,15 @@ func (m *Manager) Prune(ctx context.Context) error {
 	return nil
 }
 
-// expire forgets the jobs for which old returns true.
+// expire forgets the jobs for which old returns true. That ends an upload which still waits for its client.
 func (m *Manager) expire(old func(i api.VMImage, idle time.Duration) bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.jobs, func(_ string, j *job) bool { return old(j.status, time.Since(j.changed)) })
-}
-
-func (m *Manager) run(ctx context.Context, j *job) {
-	j.working.Lock()
-	defer j.working.Unlock()
-	if m.status(j).ErrorCode == api.CodeCanceled {
-		return
-	}
-	within, cancel := context.WithCancel(ctx)
-	defer cancel()
-	go func() {
-		select {
-		case <-j.aborted:
-			cancel()
-		case <-within.Done():
-		}
-	}()
-	image, err := m.produce(within, j)
-	if within.Err() != nil && err != nil {
-		return
-	}
-	result, detail := "failed", fmt.Sprint(err)
-	if err == nil {
-		result, detail = "ok", fmt.Sprintf("%s from a file with SHA-256 %s", image.ID, image.SHA256)
-	}
-	if err := m.config.Audit(ctx, j.by, "import vm image", j.source.Name, result, detail); err != nil {
-		m.config.Log.Error("cannot audit", "error", err)
-	}
-	if err != nil {
-		m.fail(j, err)
-		return
-	}
-	m.config.Importer.finish(j.source, nil)
-	m.update(j, func(i *api.VMImage) { *i = *image })
-}
-
-// produce downloads the file of a job if necessary, and creates its image.
-func (m *Manager) produce(ctx context.Context, j *job) (_ *api.VMImage, err error) {
-	im, name := m.config.Importer, j.source.Location
-	report := func(state string, done, total int64) {
-		m.update(j, func(i *api.VMImage) { i.State, i.Done, i.Total = state, done, total })
-	}
-	if p, ok := catalog()[name]; ok && j.size == 0 {
-		if j.source, err = im.resolve(ctx, j.source, p); err != nil {
-			return nil, err
-		}
-		j.source.Properties = maps.Collect(maps.All(j.source.Properties))
-		j.source.Properties[sourceProperty] = name
-	}
-	if j.size == 0 {
-		if err := im.download(ctx, j.source, report); err != nil {
-			return nil, err
+	for id, j := range m.jobs {
+		if old(j.status, time.Since(j.changed)) {
+			delete(m.jobs, id)
+			j.endUpload(errAbandoned)
+			j.end()
 		}
 	}
-	cloud, err := m.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return im.store(ctx, cloud, j.source, report)
 }

@@ -5,30 +5,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
 
 	"roost/appliance/api"
+	"roost/appliance/operation"
 	"roost/appliance/store"
 )
 
 // Config configures a [Manager]. All fields are required.
 type Config struct {
+	Store    *store.Store
 	Importer *Importer
 	Connect  func(context.Context) (*Cloud, error)                // logs in to OpenStack
 	Declares func(ctx context.Context, name string) (bool, error) // reports whether the configuration has an image
-	// Audit adds an entry for an image to the audit log.
-	Audit func(ctx context.Context, by store.Actor, action, name, result, detail string) error
-	Log   *slog.Logger
 }
 
-// Manager serves the images of the API. Its imports are in the memory of the active controller; after a failover, the
-// client repeats its request.
+// Manager serves the images of the API. Each import is an operation, which a failover fails. The client then repeats
+// its request.
 type Manager struct {
-	config  Config
-	started chan *job // to Run
+	config Config
+	runner *operation.Runner
 
 	changing sync.Mutex // serializes Add and Remove
 
@@ -38,8 +36,14 @@ type Manager struct {
 
 // New returns a manager.
 func New(config Config) *Manager {
-	return &Manager{config: config, started: make(chan *job), jobs: map[string]*job{}}
+	runner := operation.NewRunner(config.Store, operation.Kind{
+		Name: api.OperationImportImage, FailureAction: actionImport,
+	})
+	return &Manager{config: config, runner: runner, jobs: map[string]*job{}}
 }
+
+// OperationSource publishes the imports as operations.
+func (m *Manager) OperationSource() operation.Source { return m.runner.Source() }
 
 func (m *Manager) connect(ctx context.Context) (*Cloud, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -162,7 +166,7 @@ func (m *Manager) claim(ctx context.Context, j *job) (*api.VMImage, error) {
 		if i.ID == j.id { // its file is resumed
 			continue
 		}
-		if err := m.remove(ctx, i.ID); err != nil {
+		if err := m.remove(ctx, j.by, i.ID); err != nil {
 			return nil, err
 		}
 	}
@@ -190,18 +194,21 @@ func (m *Manager) Remove(ctx context.Context, by store.Actor, image string) erro
 		err = m.refuseDeclared(ctx, i.Name)
 	}
 	if err == nil {
-		err = m.remove(ctx, i.ID)
+		err = m.remove(ctx, by, i.ID)
 	}
 	if err != nil {
 		return explain("remove image "+i.Name, err)
 	}
-	return m.config.Audit(context.WithoutCancel(ctx), by, "remove vm image", i.Name, "ok", i.ID)
+	_, err = m.config.Store.Update(context.WithoutCancel(ctx), func(tx *store.Tx) error {
+		tx.Audit(by, actionRemove, subject(i.Name), i.ID)
+		return nil
+	})
+	return err
 }
 
-func (m *Manager) remove(ctx context.Context, id string) error {
+func (m *Manager) remove(ctx context.Context, by store.Actor, id string) error {
 	if j := m.job(id); j != nil {
-		m.abort(j)
-		return nil
+		return m.abort(ctx, by, j)
 	}
 	cloud, err := m.connect(ctx)
 	if err != nil {

@@ -5,10 +5,11 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
@@ -16,24 +17,54 @@ import (
 	"roost/appliance/store"
 )
 
-// manage runs a manager. The channel receives the result of each import.
-func (f *fixture) manage() (*Manager, <-chan string) {
-	results := make(chan string, 10)
-	m := New(Config{
-		Importer: f.Importer, Log: slog.New(slog.DiscardHandler),
+func openStore(t *testing.T) *store.Store {
+	t.Helper()
+	records, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(records.Close)
+	return records
+}
+
+// manage runs a manager until stop is called or the test ends.
+func (f *fixture) manage(records *store.Store) (m *Manager, stop func()) {
+	m = New(Config{
+		Store: records, Importer: f.Importer,
 		Connect:  func(context.Context) (*Cloud, error) { return f.cloud, nil },
 		Declares: func(_ context.Context, name string) (bool, error) { return name == "declared", nil },
-		Audit: func(_ context.Context, _ store.Actor, action, _, result, _ string) error {
-			if action == "import vm image" {
-				results <- result
+	})
+	ctx, cancel := context.WithCancel(f.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { m.Run(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	f.t.Cleanup(stop)
+	return m, stop
+}
+
+// results waits until no import is running. It returns the results of all, and the entries of the audit log.
+func (f *fixture) results(m *Manager) (results, audit string) {
+	ctx, cancel := context.WithTimeout(f.t.Context(), time.Minute)
+	defer cancel()
+	m.config.Store.Follow(ctx, m.OperationSource().Tables, 0, time.Minute, func(ctx context.Context) {
+		_ = m.config.Store.View(ctx, func(tx *store.Tx) error { // after a failure, the results are empty
+			if len(m.runner.Running(tx)) > 0 {
+				return nil
+			}
+			defer cancel()
+			for _, op := range m.runner.List(tx) {
+				results += op.Status() + ";"
+			}
+			for _, entry := range store.Records().List(tx) {
+				audit += entry.Action + " " + entry.Result + " " + entry.Detail + ";"
 			}
 			return nil
-		},
+		})
 	})
-	ended := make(chan error)
-	go func() { ended <- m.Run(f.t.Context()) }()
-	f.t.Cleanup(func() { <-ended })
-	return m, results
+	return results, audit
 }
 
 func expectError(t *testing.T, err error, kind api.Kind, want string) {
@@ -47,7 +78,7 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 	f, ctx, by, file := newFixture(t), t.Context(), store.Actor{}, rawDisk()
 	r := &api.VMImageRequest{Name: "os", Source: "os.raw", Size: int64(len(file)),
 		SHA256: fmt.Sprintf("%X", sha256.Sum256(file)), UEFI: true}
-	m, _ := f.manage()
+	m, stop := f.manage(openStore(t))
 	i, err := m.Add(ctx, by, r)
 	if err == nil {
 		_, err = m.Write(i.ID, 0, bytes.NewReader(file[:1000]))
@@ -55,7 +86,8 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, results := f.manage()
+	stop()
+	m, _ = f.manage(m.config.Store)
 	_, err = m.Write(i.ID, 1000, bytes.NewReader(file[1000:]))
 	expectError(t, err, api.NotFound, "add the image again")
 	if i, err = m.Add(ctx, by, r); err != nil || i.Done != 1000 {
@@ -65,14 +97,14 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 	expectError(t, err, api.Conflict, "it has 1000 of")
 	_, err = m.Write(i.ID, 1000, bytes.NewReader(file))
 	expectError(t, err, api.Conflict, "it has 1000 of")
-	if _, err := m.Write(i.ID, 1000, bytes.NewReader(file[1000:])); err != nil || <-results != "ok" {
+	if _, err := m.Write(i.ID, 1000, bytes.NewReader(file[1000:])); err != nil {
 		t.Fatal(err)
 	}
-	j := m.job(i.ID)
-	func() { // wait until it has ended
-		j.working.Lock()
-		defer j.working.Unlock()
-	}()
+	if results, audit := f.results(m); results != "failed;done;" ||
+		!strings.Contains(audit, "import vm image failed the controller restarted") ||
+		!strings.Contains(audit, "import vm image ok 0 from a file") {
+		t.Fatalf("the results are %s, and the audit log has %s", results, audit)
+	}
 	if i, err = m.Add(ctx, by, r); err != nil || i.ID != "0" || i.State != api.VMImageReady || !i.UEFI {
 		t.Errorf("the same request returns %+v, %v", i, err)
 	}
@@ -102,7 +134,7 @@ func TestRemoveCancelsDownload(t *testing.T) {
 		close(started)
 		<-r.Context().Done()
 	})
-	m, _ := f.manage()
+	m, _ := f.manage(openStore(t))
 	i, err := m.Add(ctx, by, &api.VMImageRequest{Name: "os", Source: s.Location, SHA256: s.SHA256})
 	if err != nil {
 		t.Fatal(err)
@@ -119,23 +151,57 @@ func TestRemoveCancelsDownload(t *testing.T) {
 	expectError(t, err, api.NotFound, "roost vm image list")
 }
 
+func TestEndsOfUploads(t *testing.T) {
+	f, file := newFixture(t), rawDisk()
+	m, _ := f.manage(openStore(t))
+	r := &api.VMImageRequest{Name: "os", Source: "os.raw", Size: int64(len(file)),
+		SHA256: fmt.Sprintf("%x", sha256.Sum256(file))}
+	begin := func() (id string) {
+		i, err := m.Add(t.Context(), store.Actor{}, r)
+		if err == nil {
+			_, err = m.Write(i.ID, 0, bytes.NewReader(file[:1000]))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return i.ID
+	}
+	id := begin()
+	if _, err := m.OperationSource().Cancel(t.Context(), store.Actor{}, m.job(id).operation); err != nil {
+		t.Fatal(err)
+	}
+	if results, _ := f.results(m); results != "canceled;" {
+		t.Errorf("after the cancellation, the results are %s", results)
+	}
+	f.expectClean(0)
+	if i, err := m.Write(id, 1000, bytes.NewReader(file[1000:])); err != nil || i.ErrorCode != api.CodeCanceled {
+		t.Errorf("the client gets %+v, %v", i, err)
+	}
+
+	begin()
+	m.expire(func(api.VMImage, time.Duration) bool { return true })
+	if results, _ := f.results(m); results != "canceled;failed;" {
+		t.Errorf("after the client has left, the results are %s", results)
+	}
+}
+
 func TestInterruptedImportIsReplaced(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
 	err := images.Create(ctx, f.cloud.Glance, images.CreateOpts{Name: "os",
 		Visibility: new(images.ImageVisibilityPublic), Properties: map[string]string{sourceProperty: "os.raw"}}).Err
-	m, results := f.manage()
+	m, _ := f.manage(openStore(t))
 	if i, failure := m.Get(ctx, "os"); err != nil || failure != nil || i.ErrorCode != api.CodeInterrupted {
 		t.Fatalf("got %+v, %v, %v", i, err, failure)
 	}
 	_, err = m.Add(ctx, store.Actor{}, &api.VMImageRequest{Name: "os", Source: f.serve(rawDisk(), nil).Location})
-	if err != nil || <-results != "ok" || len(f.glance.Images()) != 1 {
+	if results, _ := f.results(m); err != nil || results != "done;" || len(f.glance.Images()) != 1 {
 		t.Errorf("got %v, %v", err, f.glance.Images())
 	}
 }
 
 func TestInvalidRequests(t *testing.T) {
 	f := newFixture(t)
-	m, _ := f.manage()
+	m, _ := f.manage(openStore(t))
 	sum := strings.Repeat("0", 64)
 	for want, r := range map[string]api.VMImageRequest{
 		"want a name":     {Name: "<b>", Source: "os.raw", Size: 1, SHA256: sum},
