@@ -59,7 +59,7 @@ var routeClasses = map[string]pathClasses{
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
 			forgetDamagedDataBackups
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
-			writeToTheEventLog setUpBackups createRecoveryKit recoverQuorum reportSightings`,
+			writeToTheEventLog setUpBackups createRecoveryKit recoverQuorum reportSightings cancelOperation`,
 	},
 	"hub-openapi.json": {
 		trial: `
@@ -73,7 +73,7 @@ var routeClasses = map[string]pathClasses{
 			announceMachine awaitCall callMachine
 			abortCampaign acknowledgeAlarm answerCall callSite importReport issueTicket labelSite pauseCampaign
 			removeReceiver removeRelease report requestDelta resetRetired returnDocuments sendHeartbeat setReceiver
-			shelveAlarm skipSites testReceiver uploadBackup`,
+			shelveAlarm skipSites testReceiver uploadBackup cancelOperation`,
 	},
 }
 

@@ -122,6 +122,17 @@ operations:
   resumeCampaign: {tag: Campaigns, summary: Resume a campaign, description: The failures that stopped it no longer count.}
   abortCampaign: {tag: Campaigns, summary: Abort a campaign, description: Sites that have begun finish.}
   skipSites: {tag: Campaigns, summary: Take sites out of a campaign, description: A skipped site is no success.}
+  listOperations:
+    tag: Campaigns
+    summary: List campaigns as operations
+    description: Returns the campaigns of your groups in the form of a site's operations, the oldest first.
+    parameters:
+      running: {type: boolean, description: List only those that have not ended.}
+      kind: {description: List only those of this kind. A hub has only `campaign`.}
+      subject: {description: "List only those with this selector of sites, or with `all`."}
+      limit: {type: integer, description: "The maximum number of items, from 1 to 2000. The default is 500."}
+  showOperation: {tag: Campaigns, summary: Show a campaign as an operation, description: It has ended once it is done.}
+  cancelOperation: {tag: Campaigns, summary: Cancel an operation, description: Aborts a campaign that has not ended.}
 
   report: {tag: Link, summary: Replace the site's report, description: Unknown fields are ignored.}
   sendHeartbeat: {tag: Link, summary: Send a heartbeat, description: The hub closes a link after three missed ones.}
