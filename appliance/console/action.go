@@ -40,6 +40,7 @@ func actions() []action {
 		hostRestoreAction(),
 		despiteAction(),
 		repairAction(),
+		cancelOperationAction(),
 		deleteImageAction(),
 		verifyAction(),
 		undoAction(),

@@ -368,6 +368,7 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	h.answers["GET /v1/registry/images"] = registryImages()
 	answerVMImages(h)
 	answerVMs(h)
+	answerOperations(h)
 	h.answerDataBackups(len(alarms) > 0)
 	h.answers["GET /v1/volumes/repairs"] = &api.VolumeRepairs{Items: []api.VolumeRepair{
 		{Volume: "kubernetes/pvc-1", Snapshot: "roost-repair-1", HostName: "worker-0", State: api.Done, Output: "ok"},

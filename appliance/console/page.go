@@ -188,6 +188,8 @@ func panels() map[string]string {
 		"alarms/list": "alarm",
 		"alarm/state": "alarm",
 
+		"operations/list": "audit workload", // the steps are polled
+
 		"events/list": "event audit",
 		"site/events": "event audit",
 

@@ -116,7 +116,11 @@ func sections() []section {
 			{path: "/alarms/{alarm}", template: "alarm", verb: "roost alarm list --all", call: "/v1/alarms/{alarm}"},
 		}},
 		{Name: "Events", Key: "e", routes: []route{
-			{path: "/events", title: "Events", template: "events", verb: "roost event list", call: "/v1/events"},
+			{
+				path: "/events", title: "Events", tab: "Events", template: "events",
+				verb: "roost event list", call: "/v1/events",
+			},
+			operationsRoute(),
 		}},
 		{Name: "Updates", Key: "u", routes: []route{
 			{
