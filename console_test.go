@@ -29,6 +29,8 @@ var shownOnPage = map[string]string{
 
 	"release key list": "/updates",
 
+	"operation show": "/events/operations", "operation wait": "/events/operations",
+
 	"site config set": "/configuration/edit", "site config unset": "/configuration/edit",
 	"host config set": "/hosts/{host}/configuration/edit", "host config unset": "/hosts/{host}/configuration/edit",
 	"host config history": "/hosts/{host}/configuration",

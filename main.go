@@ -88,8 +88,8 @@ func commands(stdout io.Writer) *cobra.Command {
 	cli.Group(root, "Build", buildCommands()...)
 	cli.Group(root, "Site", command.Site(command.SiteReplace(export.Reader{})), pxeCommand(), command.Host(),
 		command.Release(), command.Update())
-	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Receiver(),
-		command.Support())
+	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Operation(),
+		command.Receiver(), command.Support())
 	cli.Group(root, "Workloads", command.Workload(), command.VM(), command.Kubernetes(), command.OpenStack(),
 		command.Ceph(), command.Service(), command.Volume(), command.Registry(), command.Backup(export.Reader{}))
 	cli.Group(root, "Access", command.Operator(), command.Session(), command.Audit())

@@ -46,6 +46,7 @@ func cephRebuildCommand() *cobra.Command {
 		if !wait.On {
 			fmt.Fprintf(c.ErrOrStderr(), "Ceph's monitors are being rebuilt; roost site status%s shows the progress.\n",
 				cli.SiteFlag(c))
+			printWaitHint(c, site, api.OperationRebuild, "")
 		} else if err := awaitRebuild(c, &wait, site, rebuild); err != nil {
 			return err
 		}

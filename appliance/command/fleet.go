@@ -20,7 +20,8 @@ import (
 // Fleet returns the roost fleet command.
 func Fleet() *cobra.Command {
 	c := cli.Noun("fleet", "Show and manage all sites of a fleet through its hub")
-	cli.Group(c, "Monitor", fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetFindCommand())
+	cli.Group(c, "Monitor", fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetFindCommand(),
+		fleetOperationCommand())
 	cli.Group(c, "Alarms", fleetAlarmsCommand(), fleetAcknowledgeCommand(), fleetShelveCommand(),
 		fleetReceiverCommand())
 	cli.Group(c, "Manage sites", fleetApplyCommand(), fleetLabelCommand(), fleetReleaseCommand(),

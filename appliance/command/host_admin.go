@@ -22,6 +22,7 @@ type adminVerb struct {
 	now      string                          // help for --now; if empty, there is no such flag
 	already  string                          // the state of a host for which the request changes nothing
 	wait     string                          // help for --wait
+	kind     string                          // of its operation; empty: it has none
 	effects  func(*api.Host) [][]string      // returns the impact of the request as table rows
 	accepted func(*api.Host) string          // returns the message to print without --wait
 	done     func(*api.Host) follow.Progress // reports whether the request is complete, or has failed
@@ -71,6 +72,9 @@ func (a adminVerb) command() *cobra.Command {
 				return err
 			}
 		} else if a.accepted != nil && !response.Unchanged {
+			if a.kind != "" {
+				defer printWaitHint(c, site, a.kind, h.Name)
+			}
 			return printAccepted(c, h, a.accepted(h), *format)
 		}
 		return printHost(c, h, *format)

@@ -27,6 +27,7 @@ func hostLockCommand() *cobra.Command {
 		force: "override blockers and delete pods immediately, ignoring disruption budgets; pods without a " +
 			"controller are lost",
 		wait:     "wait until the host is drained",
+		kind:     api.OperationLockHost,
 		effects:  lockEffects,
 		accepted: func(h *api.Host) string { return "Host " + h.Name + " is being locked." },
 		done: func(h *api.Host) follow.Progress {

@@ -74,6 +74,7 @@ func hostRestartCommand() *cobra.Command {
 			printUnchanged(c, "a restart of host "+h.Name+" is already requested")
 		}
 		if !wait.On {
+			defer printWaitHint(c, site, api.OperationRestartHost, h.Name)
 			return printAccepted(c, h, fmt.Sprintf("Host %s will restart.", h.Name), *format)
 		}
 		h, err = awaitHost(c, &wait, site, before, func(h *api.Host) follow.Progress { return restarted(before, h) })

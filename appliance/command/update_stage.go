@@ -71,6 +71,9 @@ func updateStageCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		if len(args) > 0 && !wait.On {
+			defer printWaitHint(c, site, api.OperationStageRelease, "")
+		}
 		return showStaging(c, &wait, site, staging, *format)
 	}
 	return c

@@ -96,6 +96,9 @@ func updateStartCommand() *cobra.Command {
 			fmt.Fprintf(c.ErrOrStderr(), "Excluded because they run another recipe: %s\n",
 				cli.Printable(u.LeftOutNames()))
 		}
+		if !wait.On {
+			printWaitHint(c, site, api.OperationUpdate, "")
+		}
 		return showUpdate(c, &wait, site, u, *format)
 	}
 	return c

@@ -54,6 +54,7 @@ func volumeRepairCommand() *cobra.Command {
 		fmt.Fprintf(c.ErrOrStderr(), "%s is repairing the volume; roost volume history%s shows the result.\n",
 			repair.HostName, cli.SiteFlag(c))
 		if !wait.On {
+			printWaitHint(c, site, api.OperationRepairVolume, "volume/"+repair.Volume)
 			return nil
 		}
 		return awaitVolumeRepair(c, &wait, site, repair)

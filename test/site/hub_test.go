@@ -67,7 +67,7 @@ func (m *member) try(line string) (string, error) {
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site(),
 		cli.Noun("keys", "", command.KeysRotate()),
 		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console(), command.Registry(),
-		command.VM())
+		command.VM(), command.Operation())
 	root.PersistentFlags().String("site", filepath.Join(m.dir, "context.json"), "")
 	var b bytes.Buffer
 	root.SetOut(&b)
@@ -310,12 +310,15 @@ func (m *member) update() {
 		updates[1].Hosts[0].Saved == 0 {
 		m.t.Errorf("the worker got no delta: %v", err)
 	}
+	m.run("fleet operation list", "update to 2.0", "update to 3.0", "paused")
+	m.run("! fleet operation wait latest", "is paused: canary lab")
 	m.run("campaign abort latest")
+	m.run("! fleet operation cancel latest", "it has ended")
 	m.updateDespiteHub()
 	push("4.0", false)
 	m.run("! campaign start 4.0 --wait", "not signed")
 	m.awaitSiteAlarm("hub-request-refused")
-	m.run("campaign abort latest")
+	m.run("fleet operation cancel latest", "aborted by ann")
 	m.run("fleet release list", "4.0")
 }
 
