@@ -29,7 +29,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/data"
 	"roost/appliance/backup/dump"
-	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/registry"
 	"roost/appliance/control/member"
 	"roost/appliance/fleet"
@@ -69,7 +69,7 @@ type Config struct {
 	Log       *slog.Logger
 
 	// Glance replaces the login to the site's OpenStack for the images of VMs; nil outside of tests.
-	Glance func(context.Context) (*vmimage.Cloud, error)
+	Glance func(context.Context) (*session.Session, error)
 
 	dissolve   func(context.Context) error // removes the other members from the cluster; may be nil
 	peers      *software.Peers             // the other controllers' depots; may be nil

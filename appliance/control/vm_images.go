@@ -6,6 +6,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/component/openstack"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/operation"
 	"roost/appliance/server"
@@ -22,7 +23,7 @@ func (c *core) vmImageModule(sessions *openstack.Sessions) module {
 		Connect: c.config.Glance, Declares: c.declaresImage,
 	}
 	if config.Connect == nil {
-		config.Connect = func(ctx context.Context) (*vmimage.Cloud, error) { return c.connectGlance(ctx, sessions) }
+		config.Connect = func(ctx context.Context) (*session.Session, error) { return c.connectGlance(ctx, sessions) }
 	}
 	m := vmimage.New(config)
 	return module{
@@ -31,7 +32,7 @@ func (c *core) vmImageModule(sessions *openstack.Sessions) module {
 	}
 }
 
-func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*vmimage.Cloud, error) {
+func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*session.Session, error) {
 	var address string
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		config, p := c.configs.Components(tx), store.Placement(tx)
@@ -44,11 +45,7 @@ func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) 
 	if err != nil {
 		return nil, err
 	}
-	s, err := sessions.SignIn(ctx, address)
-	if err != nil {
-		return nil, err
-	}
-	return &vmimage.Cloud{Glance: s.Service("image"), Cinder: s.Service("volumev3"), Project: s.Project()}, nil
+	return sessions.SignIn(ctx, address)
 }
 
 func (c *core) declaresImage(ctx context.Context, name string) (declared bool, err error) {

@@ -17,6 +17,7 @@ import (
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
 	"roost/appliance/backup/data"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/component/volume/repair"
@@ -125,7 +126,7 @@ func newOffice(t *testing.T) *office {
 	vmImages := vmimage.New(vmimage.Config{
 		Store:    s,
 		Importer: &vmimage.Importer{Dir: t.TempDir()},
-		Connect: func(context.Context) (*vmimage.Cloud, error) {
+		Connect: func(context.Context) (*session.Session, error) {
 			return nil, api.Conflict.Errorf("the site does not run OpenStack")
 		},
 	})

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage/vmimagetest"
 	"roost/appliance/linux/linuxtest"
 )
@@ -34,8 +34,8 @@ func TestOperations(t *testing.T) {
 	m.saveContext()
 	m.as("ann")
 	glance := vmimagetest.New(t)
-	m.glance = func(context.Context) (*vmimage.Cloud, error) {
-		return &vmimage.Cloud{Glance: glance.Client, Cinder: glance.Client}, nil
+	m.glance = func(context.Context) (*session.Session, error) {
+		return glance.Session, nil
 	}
 	m.stop()
 	m.startController(m.controller)

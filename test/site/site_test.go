@@ -20,7 +20,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/client"
-	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 	"roost/appliance/linux/linuxtest"
@@ -64,7 +64,7 @@ type lab struct {
 	control *control.Control // of the installed controller
 	admin   *client.Client
 
-	glance func(context.Context) (*vmimage.Cloud, error) // nil: the site's own
+	glance func(context.Context) (*session.Session, error) // nil: the site's own
 }
 
 func newLab(t *testing.T) *lab {

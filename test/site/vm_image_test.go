@@ -13,7 +13,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"roost/appliance/api"
-	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage/vmimagetest"
 	"roost/appliance/linux/linuxtest"
 )
@@ -26,8 +26,8 @@ func TestVMImages(t *testing.T) {
 	m.as("ann")
 	m.run("! vm image list", "does not run OpenStack")
 	glance, disk := vmimagetest.New(t), bytes.Repeat([]byte("disk"), 100_000)
-	m.glance = func(context.Context) (*vmimage.Cloud, error) {
-		return &vmimage.Cloud{Glance: glance.Client, Cinder: glance.Client}, nil
+	m.glance = func(context.Context) (*session.Session, error) {
+		return glance.Session, nil
 	}
 	m.stop()
 	m.startController(m.controller)
@@ -61,7 +61,7 @@ func TestVMImages(t *testing.T) {
 	m.run("vm image remove till --site hub:lab", "Removed")
 	m.run("audit", "add vm image", "import vm image", "remove vm image", "vm-images/till")
 
-	_, err = images.Create(m.ctx, glance.Client, images.CreateOpts{
+	_, err = images.Create(m.ctx, glance.Session.Service("image"), images.CreateOpts{
 		Name: "web@keepme", Properties: map[string]string{"roost_snapshot": "keepme", "roost_snapshot_of": "web"},
 	}).Extract()
 	m.check(err)

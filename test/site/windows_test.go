@@ -13,7 +13,7 @@ import (
 	"strings"
 	"testing"
 
-	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage/vmimagetest"
 	"roost/appliance/linux/linuxtest"
 	"roost/appliance/setup"
@@ -146,8 +146,8 @@ func (w windowsUser) installFromMedium() {
 
 func (w windowsUser) pushImages() {
 	glance, disk := vmimagetest.New(w.t), strings.Repeat("disk\r\n\x1a\n", 50_000)
-	w.glance = func(context.Context) (*vmimage.Cloud, error) {
-		return &vmimage.Cloud{Glance: glance.Client, Cinder: glance.Client}, nil
+	w.glance = func(context.Context) (*session.Session, error) {
+		return glance.Session, nil
 	}
 	w.run("site config set kubernetes.siteRegistry.quota=1MiB --yes")
 	w.stop()

@@ -75,7 +75,7 @@ func (c *configurator) image(ctx context.Context, importer *vmimage.Importer, de
 	}
 	return c.ensure("image "+name, func() (err error) {
 		if current == "" {
-			err = importer.Import(ctx, &vmimage.Cloud{Glance: client, Cinder: c.Service("volumev3")}, desired,
+			err = importer.Import(ctx, c.Session, desired,
 				func(progress string) { component.ReportProgress(ctx, "image "+name+": "+progress) })
 		} else if len(changes) > 0 {
 			err = images.Update(ctx, client, current, changes).Err

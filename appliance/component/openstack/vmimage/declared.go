@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack/session"
 	"roost/images/durable"
 	"roost/images/sleep"
 )
@@ -26,7 +27,7 @@ type backoff struct {
 
 // Import creates a declared image. It is for a loop that retries without end, perhaps on a metered link: a file that
 // was refused is not downloaded again, and other failures that waste a download delay the next by up to a day.
-func (im *Importer) Import(ctx context.Context, c *Cloud, s Source, show func(progress string)) error {
+func (im *Importer) Import(ctx context.Context, access *session.Session, s Source, show func(progress string)) error {
 	if reason, err := os.ReadFile(im.path(s) + refusedSuffix); err == nil {
 		return fmt.Errorf("%s; it is not retried until its url, sha256 or format changes", reason)
 	}
@@ -45,7 +46,7 @@ func (im *Importer) Import(ctx context.Context, c *Cloud, s Source, show func(pr
 	}
 	err := im.download(ctx, s, report)
 	if err == nil {
-		_, err = im.store(ctx, c, s, report)
+		_, err = im.store(ctx, newGlance(access), s, report)
 	}
 	im.finish(s, err)
 	switch {

@@ -19,6 +19,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack/session"
 	"roost/images/bytesize"
 )
 
@@ -35,24 +36,26 @@ const (
 
 const requestTimeout = time.Minute
 
-// Cloud has authenticated clients of OpenStack.
-type Cloud struct {
-	Glance  *gophercloud.ServiceClient
-	Cinder  *gophercloud.ServiceClient
-	Project string // ID of their project
+// glance lists, creates and deletes images through a session.
+type glance struct {
+	session *session.Session
+	client  *gophercloud.ServiceClient // client of the image API
 }
 
+func newGlance(s *session.Session) *glance { return &glance{session: s, client: s.Service("image")} }
+
 // list returns the public images and those of the project, sorted by name.
-func (c *Cloud) list(ctx context.Context) (list []api.VMImage, err error) {
+func (g *glance) list(ctx context.Context) (list []api.VMImage, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	page, err := images.List(c.Glance, images.ListOpts{Limit: 1000}).AllPages(ctx)
+	page, err := images.List(g.client, images.ListOpts{Limit: 1000}).AllPages(ctx)
 	if err != nil {
 		return nil, unavailable(err)
 	}
+	project := g.session.Project()
 	all, err := images.ExtractImages(page)
 	for _, i := range all {
-		if i.Visibility == images.ImageVisibilityPublic || i.Owner == c.Project {
+		if i.Visibility == images.ImageVisibilityPublic || i.Owner == project {
 			list = append(list, describe(i))
 		}
 	}
@@ -89,11 +92,11 @@ func describe(i images.Image) api.VMImage {
 
 // checkSpace returns an error unless glance's store has space for n bytes. Cinder reports that of Ceph. Without Ceph,
 // images are files on the state partition, which local checks.
-func (c *Cloud) checkSpace(ctx context.Context, n int64, local func(int64) error) error {
+func (g *glance) checkSpace(ctx context.Context, n int64, local func(int64) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var info struct{ Stores []struct{ ID string } }
-	if _, err := c.Glance.Get(ctx, c.Glance.ServiceURL("info", "stores"), &info, nil); err != nil {
+	if _, err := g.client.Get(ctx, g.client.ServiceURL("info", "stores"), &info, nil); err != nil {
 		return unavailable(err)
 	}
 	if !slices.ContainsFunc(info.Stores, func(s struct{ ID string }) bool { return s.ID == "ceph" }) {
@@ -106,7 +109,8 @@ func (c *Cloud) checkSpace(ctx context.Context, n int64, local func(int64) error
 			}
 		}
 	}
-	_, err := c.Cinder.Get(ctx, c.Cinder.ServiceURL("scheduler-stats", "get_pools")+"?detail=true", &stats, nil)
+	cinder := g.session.Service("volumev3")
+	_, err := cinder.Get(ctx, cinder.ServiceURL("scheduler-stats", "get_pools")+"?detail=true", &stats, nil)
 	if err != nil {
 		return unavailable(err)
 	}
@@ -121,7 +125,7 @@ func (c *Cloud) checkSpace(ctx context.Context, n int64, local func(int64) error
 }
 
 // create creates a public image from the total bytes that write produces. It deletes the image if that fails.
-func (c *Cloud) create(
+func (g *glance) create(
 	ctx context.Context, s Source, total int64, write func(io.Writer) error,
 ) (*api.VMImage, error) {
 	properties := map[string]string{
@@ -131,23 +135,23 @@ func (c *Cloud) create(
 	// A canceled request could still create the record.
 	within, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
 	defer cancel()
-	created, err := images.Create(within, c.Glance, images.CreateOpts{Name: s.Name, DiskFormat: s.Format,
+	created, err := images.Create(within, g.client, images.CreateOpts{Name: s.Name, DiskFormat: s.Format,
 		ContainerFormat: "bare", Visibility: new(images.ImageVisibilityPublic), Properties: properties}).Extract()
 	if err != nil {
 		return nil, unavailable(err)
 	}
-	if err = c.upload(ctx, created.ID, write); err == nil {
+	if err = g.upload(ctx, created.ID, write); err == nil {
 		out := describe(*created)
 		out.State, out.Size = api.VMImageReady, total
 		return &out, nil
 	}
-	if failure := c.delete(context.WithoutCancel(ctx), created.ID); failure != nil {
+	if failure := g.delete(context.WithoutCancel(ctx), created.ID); failure != nil {
 		err = fmt.Errorf("%w; cannot remove the partial image either: %v", err, failure)
 	}
 	return nil, err
 }
 
-func (c *Cloud) upload(ctx context.Context, id string, write func(io.Writer) error) error {
+func (g *glance) upload(ctx context.Context, id string, write func(io.Writer) error) error {
 	r, w := io.Pipe()
 	written := make(chan error, 1)
 	go func() {
@@ -155,7 +159,7 @@ func (c *Cloud) upload(ctx context.Context, id string, write func(io.Writer) err
 		w.CloseWithError(err)
 		written <- err
 	}()
-	err := imagedata.Upload(ctx, c.Glance, id, r).ExtractErr()
+	err := imagedata.Upload(ctx, g.client, id, r).ExtractErr()
 	r.Close()
 	switch failure := <-written; {
 	case failure != nil && (err == nil || !errors.Is(failure, io.ErrClosedPipe)):
@@ -168,10 +172,10 @@ func (c *Cloud) upload(ctx context.Context, id string, write func(io.Writer) err
 	return unavailable(err)
 }
 
-func (c *Cloud) delete(ctx context.Context, id string) error {
+func (g *glance) delete(ctx context.Context, id string) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Minute) // Ceph deletes each object
 	defer cancel()
-	switch err := images.Delete(ctx, c.Glance, id).ExtractErr(); {
+	switch err := images.Delete(ctx, g.client, id).ExtractErr(); {
 	case gophercloud.ResponseCodeIs(err, http.StatusNotFound):
 		return nil
 	case gophercloud.ResponseCodeIs(err, http.StatusConflict):

@@ -36,7 +36,7 @@ func (im *Importer) acquire(ctx context.Context) error {
 }
 
 // store verifies the staged file of a source, and creates its image.
-func (im *Importer) store(ctx context.Context, c *Cloud, s Source, report progress) (*api.VMImage, error) {
+func (im *Importer) store(ctx context.Context, g *glance, s Source, report progress) (*api.VMImage, error) {
 	report(api.VMImageStoring, 0, 0)
 	if err := im.acquire(ctx); err != nil {
 		return nil, err
@@ -67,10 +67,10 @@ func (im *Importer) store(ctx context.Context, c *Cloud, s Source, report progre
 		defer disk.stop()
 		content, s.Format = disk, "raw"
 	}
-	if err := c.checkSpace(ctx, data, im.CheckSpace); err != nil {
+	if err := g.checkSpace(ctx, data, im.CheckSpace); err != nil {
 		return nil, err
 	}
-	return c.create(ctx, s, total, func(w io.Writer) error {
+	return g.create(ctx, s, total, func(w io.Writer) error {
 		buffer := make([]byte, chunkSize)
 		for done := int64(0); done < total; {
 			n, err := content.ReadAt(buffer[:min(chunkSize, total-done)], done)

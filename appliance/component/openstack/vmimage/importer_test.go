@@ -25,7 +25,6 @@ type fixture struct {
 	*Importer
 	t      *testing.T
 	glance *vmimagetest.Glance
-	cloud  *Cloud
 	spare  atomic.Int64 // bytes of the state partition
 }
 
@@ -39,7 +38,6 @@ func newFixture(t *testing.T) *fixture {
 	f.spare.Store(1 << 30)
 	f.Importer = &Importer{Dir: dir, Unconfined: true, Allow: func(netip.Addr) error { return nil },
 		Space: func(string) (int64, error) { return f.spare.Load(), nil }}
-	f.cloud = &Cloud{Glance: f.glance.Client, Cinder: f.glance.Client}
 	return f
 }
 
@@ -58,7 +56,9 @@ func sendFile(w http.ResponseWriter, r *http.Request, file []byte) {
 	http.ServeContent(w, r, "", time.Unix(1, 0), bytes.NewReader(file))
 }
 
-func (f *fixture) add(s Source) error { return f.Import(f.t.Context(), f.cloud, s, func(string) {}) }
+func (f *fixture) add(s Source) error {
+	return f.Import(f.t.Context(), f.glance.Session, s, func(string) {})
+}
 
 // expectClean checks that glance has some images, and that no file is staged.
 func (f *fixture) expectClean(images int) {
@@ -189,7 +189,9 @@ func TestDownloadResumes(t *testing.T) {
 	}
 	f.Importer = &Importer{Dir: f.Dir, Space: f.Space, Allow: f.Allow}
 	var shown []string
-	if err := f.Import(t.Context(), f.cloud, s, func(text string) { shown = append(shown, text) }); err != nil {
+	if err := f.Import(t.Context(), f.glance.Session, s, func(text string) {
+		shown = append(shown, text)
+	}); err != nil {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(<-ranges, <-ranges, <-ranges); got != "bytes=1000-bytes=1000-" || len(ranges) > 0 ||

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/operation"
 	"roost/appliance/store"
 )
@@ -18,7 +19,7 @@ import (
 type Config struct {
 	Store    *store.Store
 	Importer *Importer
-	Connect  func(context.Context) (*Cloud, error)                // logs in to OpenStack
+	Connect  func(context.Context) (*session.Session, error)      // logs in to OpenStack
 	Declares func(ctx context.Context, name string) (bool, error) // reports whether the configuration has an image
 }
 
@@ -45,14 +46,17 @@ func New(config Config) *Manager {
 // OperationSource publishes the imports as operations.
 func (m *Manager) OperationSource() operation.Source { return m.runner.Source() }
 
-func (m *Manager) connect(ctx context.Context) (*Cloud, error) {
+func (m *Manager) connect(ctx context.Context) (*glance, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	cloud, err := m.config.Connect(ctx)
+	access, err := m.config.Connect(ctx)
+	if err == nil {
+		return newGlance(access), nil
+	}
 	if !errors.As(err, new(*api.Problem)) {
 		err = unavailable(err)
 	}
-	return cloud, err
+	return nil, err
 }
 
 // imports returns the imports that have not succeeded.
@@ -69,12 +73,12 @@ func (m *Manager) imports() (list []api.VMImage) {
 
 // List returns the public images, those of the project admin, and the imports that have not succeeded.
 func (m *Manager) List(ctx context.Context) (*api.List[api.VMImage], error) {
-	cloud, err := m.connect(ctx)
+	g, err := m.connect(ctx)
 	if err != nil {
 		return nil, explain("list images", err)
 	}
 	before := m.imports() // one may end during the request
-	stored, err := cloud.list(ctx)
+	stored, err := g.list(ctx)
 	if err != nil {
 		return nil, explain("list images", err)
 	}
@@ -210,11 +214,11 @@ func (m *Manager) remove(ctx context.Context, by store.Actor, id string) error {
 	if j := m.job(id); j != nil {
 		return m.abort(ctx, by, j)
 	}
-	cloud, err := m.connect(ctx)
+	g, err := m.connect(ctx)
 	if err != nil {
 		return err
 	}
-	return cloud.delete(ctx, id)
+	return g.delete(ctx, id)
 }
 
 // explain returns an error as a problem that names the failed action once.

@@ -14,6 +14,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/image/v2/images"
 
 	"roost/appliance/api"
+	"roost/appliance/component/openstack/session"
 	"roost/appliance/store"
 )
 
@@ -31,7 +32,7 @@ func openStore(t *testing.T) *store.Store {
 func (f *fixture) manage(records *store.Store) (m *Manager, stop func()) {
 	m = New(Config{
 		Store: records, Importer: f.Importer,
-		Connect:  func(context.Context) (*Cloud, error) { return f.cloud, nil },
+		Connect:  func(context.Context) (*session.Session, error) { return f.glance.Session, nil },
 		Declares: func(_ context.Context, name string) (bool, error) { return name == "declared", nil },
 	})
 	ctx, cancel := context.WithCancel(f.t.Context())
@@ -187,7 +188,7 @@ func TestEndsOfUploads(t *testing.T) {
 
 func TestInterruptedImportIsReplaced(t *testing.T) {
 	f, ctx := newFixture(t), t.Context()
-	err := images.Create(ctx, f.cloud.Glance, images.CreateOpts{Name: "os",
+	err := images.Create(ctx, f.glance.Session.Service("image"), images.CreateOpts{Name: "os",
 		Visibility: new(images.ImageVisibilityPublic), Properties: map[string]string{sourceProperty: "os.raw"}}).Err
 	m, _ := f.manage(openStore(t))
 	if i, failure := m.Get(ctx, "os"); err != nil || failure != nil || i.ErrorCode != api.CodeInterrupted {

@@ -91,11 +91,11 @@ func (m *Manager) produce(ctx context.Context, j *job) (*api.VMImage, error) {
 	if err != nil {
 		return nil, err
 	}
-	cloud, err := m.connect(ctx)
+	g, err := m.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return m.config.Importer.store(ctx, cloud, j.source, report)
+	return m.config.Importer.store(ctx, g, j.source, report)
 }
 
 func (j *job) awaitUpload(ctx context.Context) error {

@@ -13,12 +13,13 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/gophercloud/gophercloud/v2"
+	"roost/appliance/component/openstack/session"
+	"roost/appliance/component/openstack/session/sessiontest"
 )
 
 // Glance stores images in memory, as if in Ceph.
 type Glance struct {
-	Client *gophercloud.ServiceClient // for both APIs
+	Session *session.Session // session with both APIs
 
 	mu      sync.Mutex // guards the fields below
 	images  []map[string]any
@@ -33,7 +34,7 @@ func New(t *testing.T) *Glance {
 	g := &Glance{data: map[string][]byte{}, free: 100}
 	server := httptest.NewServer(g)
 	t.Cleanup(server.Close)
-	g.Client = &gophercloud.ServiceClient{ProviderClient: &gophercloud.ProviderClient{}, Endpoint: server.URL + "/"}
+	g.Session = sessiontest.At(server.URL, "")
 	return g
 }
 
