@@ -3,7 +3,7 @@ package admin
 import (
 	"context"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"os"
 	"os/exec"
 	"strings"
@@ -12,6 +12,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/ceph/cephx"
+	"roost/images/subprocess"
 )
 
 // Access is the access of the active controller to Ceph, as client.admin.
@@ -39,13 +40,11 @@ func (a Access) command(ctx context.Context, program string, args ...string) *ex
 func (a Access) run(ctx context.Context, input string, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	var messages strings.Builder
 	command := a.command(ctx, "ceph", append([]string{"--connect-timeout=30"}, args...)...)
 	command.Stdin = strings.NewReader(input)
-	command.Stderr = &messages
-	out, err := command.Output()
+	out, err := subprocess.Output(command)
 	if err != nil {
-		return nil, withMessages(err, &messages)
+		return nil, sanitize(err)
 	}
 	return out, nil
 }
@@ -58,6 +57,10 @@ func (a Access) query(ctx context.Context, out any, args ...string) error {
 	return json.Unmarshal(text, out)
 }
 
-func withMessages(err error, messages *strings.Builder) error {
-	return fmt.Errorf("%w: %s", err, api.Sanitize(strings.TrimSpace(messages.String()), 200))
+// sanitize makes the messages of a failed program fit for a status.
+func sanitize(err error) error {
+	if failure, ok := errors.AsType[*subprocess.Error](err); ok {
+		failure.Messages = api.Sanitize(failure.Messages, 200)
+	}
+	return err
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"roost/appliance/component/ceph/pool"
+	"roost/images/subprocess"
 )
 
 // listTimeout is the time for listing all objects of a pool. Each request of the listing has a shorter one.
@@ -70,7 +71,8 @@ func (a Access) HasPlainObjects(ctx context.Context, pool string) (bool, error) 
 		}
 	}
 	if err := command.Wait(); err != nil {
-		return false, fmt.Errorf("cannot list the objects of the pool %s: %w", pool, withMessages(err, &messages))
+		return false, fmt.Errorf("cannot list the objects of the pool %s: %w", pool,
+			sanitize(&subprocess.Error{Err: err, Messages: strings.TrimSpace(messages.String())}))
 	}
 	return false, nil
 }
@@ -133,12 +135,10 @@ func (a Access) poolOptions(ctx context.Context) (names []string, err error) {
 func (a Access) imageOptions(ctx context.Context, pool string) (names []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	var messages strings.Builder
 	command := a.command(ctx, "rbd", "config", "pool", "list", "--format=json", pool)
-	command.Stderr = &messages
-	out, err := command.Output()
+	out, err := subprocess.Output(command)
 	if err != nil {
-		return nil, withMessages(err, &messages)
+		return nil, sanitize(err)
 	}
 	var options []struct{ Name, Source string }
 	if err := json.Unmarshal(out, &options); err != nil {
