@@ -2,7 +2,6 @@ package control
 
 import (
 	"roost/appliance/api"
-	"roost/appliance/api/poll"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/service/verify"
 	"roost/appliance/operation"
@@ -20,9 +19,8 @@ func (c *core) verificationModule() module {
 			})
 		},
 	})
-	topic := poll.Topic{Name: verify.Topic, Serve: m.Serve, Reset: func(int64) {}} // its Run resets it
 	return module{
-		routes: server.VerificationRoutes(m), topic: topic, run: m.Run,
+		routes: server.VerificationRoutes(m), topic: m.Topic(), run: m.Run,
 		operations: []operation.Source{m.OperationSource()},
 	}
 }

@@ -57,7 +57,7 @@ func (h *repairHost) start(t *testing.T) (stop func()) {
 func TestRepairOfVolume(t *testing.T) {
 	const path, list = "/v1/volumes/kubernetes/pvc-1/repair", "/v1/volumes/repairs"
 	o := newOffice(t)
-	o.server.config.Topics = []poll.Topic{{Name: repair.Topic, Serve: o.repairs.Serve}}
+	o.server.config.Topics = []poll.Topic{o.repairs.Topic()}
 	want := func(method, path, text string) string {
 		t.Helper()
 		got := o.call("operator", method, path, "").Body.String()

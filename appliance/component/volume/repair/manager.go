@@ -44,14 +44,9 @@ func New(s *store.Store) *Manager {
 // OperationSource publishes the repairs as operations.
 func (m *Manager) OperationSource() operation.Source { return m.runner.Source() }
 
-// Run runs while this controller is active.
-func (m *Manager) Run(ctx context.Context) error {
-	if epoch, err := m.store.Epoch(ctx); err == nil { // otherwise another controller is active already
-		m.polls.Reset(epoch)
-		<-ctx.Done()
-		m.polls.Reset(0)
-	}
-	return nil
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.Serve, Reset: m.polls.Reset}
 }
 
 // List returns the recent repairs.

@@ -165,18 +165,13 @@ func stamp(tx *store.Tx, h *api.Host, list []api.CheckResult) (out []api.CheckRe
 	return out
 }
 
-// Run runs while this controller is active.
-func (m *Manager) Run(ctx context.Context) error {
-	epoch, err := m.config.Store.Epoch(ctx)
-	for ; err != nil; epoch, err = m.config.Store.Epoch(ctx) {
-		if !sleep.For(ctx, time.Second) {
-			return nil
-		}
-	}
-	m.polls.Reset(epoch)
-	defer m.polls.Reset(0)
-	return m.runner.Run(ctx)
+// Topic returns the site's end of [Topic].
+func (m *Manager) Topic() poll.Topic {
+	return poll.Topic{Name: Topic, Serve: m.Serve, Reset: m.polls.Reset}
 }
+
+// Run runs while this controller is active.
+func (m *Manager) Run(ctx context.Context) error { return m.runner.Run(ctx) }
 
 // work completes the verification in progress. A failed check is a result, so its other errors come from the store and
 // are retried.
