@@ -33,7 +33,8 @@ type Operation struct {
 	Started time.Time `json:"started,omitzero"` // time of the request
 	Ended   time.Time `json:"ended,omitzero"`   // absent while it runs
 	Error   string    `json:"error,omitempty"`  // why it has failed; present already while it cleans up
-	Code    Code      `json:"code,omitempty"`   // cause of the error or of the blocker, if it has a code
+	// Cause of the error or of the blocker, if it has a code.
+	Code Code `json:"code,omitempty" enum:"canceled,interrupted,paused,no-disk-space,workload-started,hidden-backups"`
 
 	// ID of the operation for which this one holds a resource. Lists have only that operation.
 	PartOf string `json:"partOf,omitempty"`
