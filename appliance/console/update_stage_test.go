@@ -26,6 +26,7 @@ func TestSchedule(t *testing.T) {
 	}
 	u := h.answers["GET /v1/updates/latest"].(*api.Update)
 	u.State, u.Hosts, u.WaitsFor, u.Reason = api.Running, planned, api.WaitsForWindow, "wait, or resume --now instead"
+	u.ReasonCode = api.CodeOutsideWindow
 	contains(t, ask(h, "/updates").Body.String(), "canary", "at about "+zonedTime(start, today), "about 10 min",
 		"Ends at about "+zonedTime(start.Add(10*time.Minute), today), `href="/updates/18a3f2/now"`)
 	h.answers["POST /v1/updates/18a3f2/skip"] = u
