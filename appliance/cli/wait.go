@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -66,14 +65,6 @@ func (w *Wait) Set(word string) (err error) {
 	}
 	w.On = w.Timeout > 0
 	return nil
-}
-
-// WithTimeout returns a context that is canceled after the timeout, if one is set.
-func (w *Wait) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	if w.Timeout > 0 {
-		return context.WithTimeout(ctx, w.Timeout)
-	}
-	return ctx, func() {}
 }
 
 // acceptTimeout makes a verb with a [Wait] accept --wait 20m, which pflag cannot parse for an optional value.

@@ -10,6 +10,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 const entityHelp = "show only this entity and its parts, such as openstack/machine/UUID or kubernetes/pod/NAMESPACE"
@@ -44,15 +45,16 @@ func alarmListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return alarmListing(c, site, *entity, *all, *format).run(c, site, *watch)
+		return alarmListing(c, site, *entity, *all, *format).run(c, *watch)
 	}
 	return c
 }
 
 func alarmListing(c *cobra.Command, site *client.Client, entity string, all bool, format string) listing[[]api.Alarm] {
 	return listing[[]api.Alarm]{
-		kind: "alarm",
-		read: func(ctx context.Context) ([]api.Alarm, int64, error) { return site.AlarmsOn(ctx, entity, all) },
+		changes: &follow.Watch{Site: site, Kind: "alarm"},
+		read:    func(ctx context.Context) ([]api.Alarm, int64, error) { return site.AlarmsOn(ctx, entity, all) },
+		size:    func(alarms []api.Alarm) int { return len(alarms) },
 		print: func(alarms []api.Alarm) error {
 			if len(alarms) == 0 && isTable(format) {
 				_, err := fmt.Fprintln(c.OutOrStdout(), "No active alarms.")

@@ -202,7 +202,7 @@ func describeWait(h *api.Host) string {
 func awaitInstallation(c *cobra.Command, w *cli.Wait, site *client.Client, h *api.Host) (*api.Host, error) {
 	options := follow.Options{
 		Subject:  "the installation of host " + h.Name,
-		Hint:     "roost host list --watch" + cli.SiteFlag(c) + " shows its progress",
+		Hint:     fmt.Sprintf("roost host list --watch%s shows its progress", cli.SiteFlag(c)),
 		Timeout:  w.Timeout,
 		MaxPause: 2 * time.Second,
 		Watch:    hostChanges(site, h.ID),

@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/follow"
 )
 
 func hostListCommand() *cobra.Command {
@@ -36,7 +36,7 @@ func hostListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return hostListing(c, site, own.Site, *format).run(c, site, *watch)
+		return hostListing(c, site, own.Site, *format).run(c, *watch)
 	}
 	return list
 }
@@ -51,12 +51,13 @@ func hostListing(c *cobra.Command, site *client.Client, siteName, format string)
 	var stale atomic.Bool // the response to the watch also sets it
 	site.OnStale(func() { stale.Store(true) })
 	return listing[hostList]{
-		kind: "host",
+		changes: &follow.Watch{Site: site, Kind: "host", Ignore: heartbeatFilter{}.isHeartbeat},
 		read: func(ctx context.Context) (hostList, int64, error) {
 			stale.Store(false)
 			hosts, revision, err := site.Hosts(ctx)
 			return hostList{hosts: hosts, stale: stale.Load()}, revision, err
 		},
+		size: func(l hostList) int { return len(l.hosts) },
 		print: func(l hostList) error {
 			if l.stale {
 				warnStale(c.ErrOrStderr(), siteName)
@@ -64,8 +65,11 @@ func hostListing(c *cobra.Command, site *client.Client, siteName, format string)
 			return l.table().Print(c.OutOrStdout(), format)
 		},
 		equal: func(a, b hostList) bool {
-			return a.stale == b.stale &&
-				printAlike(a.withoutHeartbeats().table(), b.withoutHeartbeats().table(), format)
+			if isTable(format) { // a program may need the heartbeats
+				a = a.withoutHeartbeats()
+				b = b.withoutHeartbeats()
+			}
+			return a.stale == b.stale && printAlike(a.table(), b.table(), format)
 		},
 	}
 }
@@ -77,15 +81,12 @@ func (l hostList) table() cli.Table {
 	return hostTable(l.hosts)
 }
 
-// withoutHeartbeats returns a copy without the fields that change every 30 seconds on an idle host.
 func (l hostList) withoutHeartbeats() hostList {
-	l.hosts = slices.Clone(l.hosts)
-	for i := range l.hosts {
-		l.hosts[i].LastSeen = time.Time{}
-		l.hosts[i].Vitals = nil
-		l.hosts[i].Revision = 0
+	out := hostList{stale: l.stale}
+	for _, h := range l.hosts {
+		out.hosts = append(out.hosts, withoutHeartbeat(h))
 	}
-	return l
+	return out
 }
 
 // withUnknownStates replaces the states that heartbeats determine, which a controller without quorum cannot record.

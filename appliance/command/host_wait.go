@@ -2,9 +2,11 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,6 +14,7 @@ import (
 	"roost/appliance/cli"
 	"roost/appliance/client"
 	"roost/appliance/command/follow"
+	"roost/images"
 )
 
 // recovered reports whether a host is back in service. A host that was unhealthy before the restart may still be
@@ -53,11 +56,35 @@ func isLocked(h *api.Host) follow.Progress {
 	return follow.Progress{Done: h.Administrative == api.Locked}
 }
 
-// hostChanges returns the watch of one host, or of all if id is empty.
+// hostChanges returns the watch of one host, or of all if id is empty. It ignores mere heartbeats.
 func hostChanges(site *client.Client, id string) *follow.Watch {
 	start := func(ctx context.Context) (int64, error) {
 		_, revision, err := site.Hosts(ctx)
 		return revision, err
 	}
-	return &follow.Watch{Site: site, Kind: "host", ID: id, Start: start}
+	return &follow.Watch{Site: site, Kind: "host", ID: id, Ignore: heartbeatFilter{}.isHeartbeat, Start: start}
+}
+
+// heartbeatFilter has the digest of each host's last event, without its heartbeat.
+type heartbeatFilter map[string]images.Digest
+
+// isHeartbeat reports whether an event repeats the previous one of its host, apart from the heartbeat.
+func (f heartbeatFilter) isHeartbeat(event api.Event) bool {
+	var h api.Host
+	if json.Unmarshal(event.Object, &h) != nil { // a removal or a resync
+		clear(f)
+		return false
+	}
+	text, _ := json.Marshal(withoutHeartbeat(h)) // it was decoded from JSON
+	previous := f[event.ID]
+	f[event.ID] = images.DigestOf(text)
+	return f[event.ID] == previous
+}
+
+// withoutHeartbeat returns a host without the fields that change every 30 seconds while it is idle.
+func withoutHeartbeat(h api.Host) api.Host {
+	h.LastSeen = time.Time{}
+	h.Vitals = nil
+	h.Revision = 0
+	return h
 }

@@ -70,7 +70,7 @@ func runVerification(c *cobra.Command, site *client.Client, want api.Verificatio
 	}
 	options := follow.Options{
 		Subject: "the verification",
-		Hint:    "roost site verify --last" + cli.SiteFlag(c) + " shows it",
+		Hint:    fmt.Sprintf("roost site verify --last%s shows it", cli.SiteFlag(c)),
 	}
 	err = follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		now, err := site.Verification(ctx)

@@ -142,7 +142,7 @@ func stagingStep(h api.HostStaging, step int) string {
 func awaitStaging(c *cobra.Command, w *cli.Wait, site *client.Client, s *api.Staging) error {
 	options := follow.Options{
 		Subject:  "the staging",
-		Hint:     "roost update stage --wait" + cli.SiteFlag(c) + " waits for it again",
+		Hint:     fmt.Sprintf("roost update stage --wait%s waits for it again", cli.SiteFlag(c)),
 		Timeout:  w.Timeout,
 		MinPause: time.Second,
 		MaxPause: listPause,

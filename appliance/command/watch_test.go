@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -30,6 +31,7 @@ import (
 type busySite struct {
 	t        *testing.T
 	hosts    int
+	interval time.Duration // replaces the 30 seconds if it is set
 	began    time.Time
 	change   func(*api.Host) // applies to the first host after changeTime; may be nil
 	requests atomic.Int64
@@ -52,8 +54,11 @@ func (s *busySite) Close() error {
 
 func (s *busySite) Addr() net.Addr { return &net.TCPAddr{} }
 
-func (s *busySite) period() time.Duration { return 30 * time.Second / time.Duration(s.hosts) }
-func (s *busySite) revision() int64       { return 1 + int64(time.Since(s.began)/s.period()) }
+func (s *busySite) period() time.Duration {
+	return cmp.Or(s.interval, 30*time.Second) / time.Duration(s.hosts)
+}
+
+func (s *busySite) revision() int64 { return 1 + int64(time.Since(s.began)/s.period()) }
 
 func (s *busySite) host(i int) api.Host {
 	h := api.Host{ID: strconv.Itoa(i), Name: "worker-" + strconv.Itoa(i), Phase: api.Installing, Revision: s.revision()}
@@ -92,7 +97,9 @@ func (s *busySite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *busySite) serveEvents(w http.ResponseWriter, r *http.Request) {
 	after, _ := strconv.ParseInt(r.Header.Get("Last-Event-ID"), 10, 64)
 	for ; sleep.For(r.Context(), time.Until(s.began.Add(time.Duration(after)*s.period()))); after++ {
-		event := api.Event{Revision: after + 1, Kind: r.FormValue("kinds"), ID: fmt.Sprint(after % int64(s.hosts))}
+		h := s.host(int(after) % s.hosts)
+		event := api.Event{Revision: after + 1, Kind: r.FormValue("kinds"), ID: h.ID}
+		event.Object, _ = json.Marshal(h)
 		data, _ := json.Marshal(event)
 		fmt.Fprintf(w, "id: %d\ndata: %s\n\n", event.Revision, data)
 		http.NewResponseController(w).Flush()
@@ -145,12 +152,12 @@ func (s *busySite) run(verb waitingVerb, limit time.Duration) (string, error) {
 
 func watchHosts(format string) waitingVerb {
 	return func(c *cobra.Command, site *client.Client) error {
-		return hostListing(c, site, "shop", format).run(c, site, true)
+		return hostListing(c, site, "shop", format).run(c, true)
 	}
 }
 
 func watchAlarms(c *cobra.Command, site *client.Client) error {
-	return alarmListing(c, site, "", false, "table").run(c, site, true)
+	return alarmListing(c, site, "", false, "table").run(c, true)
 }
 
 func approveAndWait(c *cobra.Command, site *client.Client) error {
@@ -173,10 +180,10 @@ func TestRequestsDoNotGrowWithHosts(t *testing.T) {
 		perMinute float64
 		once      string // is in the output once
 	}{
-		"host list":    {watchHosts("table"), 13, "PERSONALITY"},
+		"host list":    {watchHosts("table"), 4, "PERSONALITY"},
 		"alarm list":   {watchAlarms, 13, "it is hot"},
 		"host approve": {approveAndWait, 3, "worker-0: installing"},
-		"update stage": {stageAndWait("0"), 15, "worker-0: waiting"},
+		"update stage": {stageAndWait("0"), 6, "worker-0: waiting"},
 	} {
 		for _, hosts := range []int{20, 204} {
 			synctest.Test(t, func(t *testing.T) {
@@ -198,7 +205,7 @@ func failInstallation(h *api.Host) {
 }
 
 func TestWatchPrintsOnlyChanges(t *testing.T) {
-	for _, format := range []string{"table", "wide", "json"} {
+	for _, format := range []string{"table", "wide"} {
 		synctest.Test(t, func(t *testing.T) {
 			site := &busySite{t: t, hosts: 4, change: failInstallation}
 			output, _ := site.run(watchHosts(format), 2*changeTime)
@@ -207,6 +214,20 @@ func TestWatchPrintsOnlyChanges(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestWatchShowsBriefStates has a small site, whose host changes its state every second for a while.
+func TestWatchShowsBriefStates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		site := &busySite{t: t, hosts: 1, interval: time.Second}
+		site.change = func(h *api.Host) { h.Reason = "step " + time.Since(site.began).Truncate(time.Second).String() }
+		output, _ := site.run(watchHosts("json"), changeTime+10*time.Second)
+		for second := range time.Duration(10) {
+			if step := "step " + (changeTime + second*time.Second).String(); !strings.Contains(output, step) {
+				t.Errorf("%s is missing", step)
+			}
+		}
+	})
 }
 
 func TestApprovalEndsWithFailedInstallation(t *testing.T) {

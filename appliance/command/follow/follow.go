@@ -55,6 +55,8 @@ type Progress struct {
 	Failure error
 	// Revision is the store revision that the poll has read, or 0. Events up to it cause no further poll.
 	Revision int64
+	// Pause, if set, replaces the pause that follows this poll.
+	Pause time.Duration
 }
 
 // Step returns the progress of work that continues.
@@ -93,9 +95,12 @@ func TimedOut(err error) bool {
 // Until polls, at once and then repeatedly, until the work is done, and prints its progress to stderr. It returns the
 // failure of the work, the error of a request that cannot succeed later, a [TimeoutError], or the error of ctx.
 func Until(ctx context.Context, stderr io.Writer, options Options, poll Poll) error {
-	limit := cli.Wait{Timeout: options.Timeout}
-	within, cancel := limit.WithTimeout(ctx)
-	defer cancel()
+	within := ctx
+	if options.Timeout > 0 {
+		var cancel context.CancelFunc
+		within, cancel = context.WithTimeout(ctx, options.Timeout)
+		defer cancel()
+	}
 	f := &follower{options: options, stderr: stderr, began: time.Now()}
 	ended, err := f.run(within, poll)
 	switch {
@@ -150,7 +155,7 @@ func (f *follower) run(ctx context.Context, poll Poll) (ended bool, err error) {
 		if progress.Done || progress.Failure != nil {
 			return true, progress.Failure
 		}
-		sleep.For(ctx, f.pause())
+		sleep.For(ctx, cmp.Or(progress.Pause, f.pause()))
 		if err := changes.await(ctx, progress.Revision); err != nil {
 			return true, err
 		}

@@ -11,7 +11,7 @@ import (
 
 // refreshInterval is the longest time without a poll. A watch hides outages, and a site computes some fields on read,
 // so that their changes have no event.
-const refreshInterval = time.Minute
+const refreshInterval = 30 * time.Second
 
 // Watcher delivers the changes of a site; see Watch of package client.
 type Watcher interface {
@@ -23,6 +23,9 @@ type Watch struct {
 	Site Watcher
 	Kind string // kind of the objects, such as host
 	ID   string // the only object that matters; empty means all
+	// Ignore, if set, reports whether an event changes nothing that matters. It gets the events in order, and may run
+	// during a poll.
+	Ignore func(api.Event) bool
 	// Start returns the store's current revision. It is needed if the poll does not set [Progress.Revision], and is
 	// called before the first poll.
 	Start func(context.Context) (int64, error)
@@ -94,6 +97,9 @@ func (s *subscription) start(ctx context.Context, after int64) {
 func (s *subscription) receive(event api.Event) error {
 	// An event of another kind is a resync, after which any object may have changed.
 	if s.watch.ID != "" && event.Kind == s.watch.Kind && event.ID != s.watch.ID {
+		return nil
+	}
+	if s.watch.Ignore != nil && s.watch.Ignore(event) {
 		return nil
 	}
 	s.newest.Store(event.Revision)

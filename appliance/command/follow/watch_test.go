@@ -57,7 +57,7 @@ func TestWatch(t *testing.T) {
 		revisions []int64 // what the polls report; 0 after the last
 		want      []int   // seconds at which the polls occur
 	}{
-		"an idle site is polled rarely": {want: []int{0, 65}},
+		"an idle site is polled rarely": {want: []int{0, 35}},
 		"events within a pause are coalesced": {
 			events: []timedEvent{hostEvent(1, "a", 11), hostEvent(2, "b", 12), hostEvent(3, "c", 13)},
 			want:   []int{0, 5},
@@ -71,6 +71,9 @@ func TestWatch(t *testing.T) {
 		"other objects are ignored": {
 			id: "b", events: []timedEvent{hostEvent(9, "a", 11), hostEvent(20, "b", 12)}, want: []int{0, 20},
 		},
+		"ignored events cause no poll": {
+			events: []timedEvent{hostEvent(9, "ignored", 11), hostEvent(20, "b", 12)}, want: []int{0, 20},
+		},
 		"a resync concerns every object": {
 			id:     "b",
 			events: []timedEvent{{9 * time.Second, api.Event{Kind: "resync", Revision: 11}}},
@@ -81,9 +84,10 @@ func TestWatch(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				site := &script{began: time.Now(), events: c.events}
 				start := func(context.Context) (int64, error) { return 10, nil }
+				ignore := func(e api.Event) bool { return e.ID == "ignored" }
 				options := follow.Options{
-					Timeout: 68 * time.Second, MinPause: 5 * time.Second,
-					Watch: &follow.Watch{Site: site, Kind: "host", ID: c.id, Start: start},
+					Timeout: 38 * time.Second, MinPause: 5 * time.Second,
+					Watch: &follow.Watch{Site: site, Kind: "host", ID: c.id, Ignore: ignore, Start: start},
 				}
 				var polls []int
 				err := follow.Until(t.Context(), io.Discard, options, func(context.Context) (follow.Progress, error) {
