@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/gophercloud/gophercloud/v2"
@@ -24,6 +25,10 @@ type Session struct {
 	Provider *gophercloud.ProviderClient // holds the token
 	// Endpoint returns the URL of an API by its type in the catalog, with a trailing slash.
 	Endpoint func(kind string) string
+
+	mu      sync.Mutex // guards the fields below
+	token   string     // the one from which project was decoded
+	project string
 }
 
 // Login identifies a user and a project, both in the default domain.
@@ -68,13 +73,25 @@ func (s *Session) Service(kind string) *gophercloud.ServiceClient {
 	return &gophercloud.ServiceClient{ProviderClient: s.Provider, Type: kind, Endpoint: s.Endpoint(kind)}
 }
 
-// Project returns the ID of the project of the current token, or "" if that has none.
+// Project returns the ID of the project of the current token, or "" if that has none. It decodes each token once,
+// because a token includes the entire catalog.
 func (s *Session) Project() string {
-	token, ok := s.Provider.GetAuthResult().(tokens.CreateResult)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	result, ok := s.Provider.GetAuthResult().(tokens.CreateResult)
 	if !ok {
 		return ""
 	}
-	project, err := token.ExtractProject()
+	token, _ := result.ExtractTokenID() // a failed login has none
+	if token == "" || token != s.token {
+		s.token = token
+		s.project = projectOf(result)
+	}
+	return s.project
+}
+
+func projectOf(result tokens.CreateResult) string {
+	project, err := result.ExtractProject()
 	if err != nil || project == nil {
 		return ""
 	}

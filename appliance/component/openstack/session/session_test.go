@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/gophercloud/gophercloud/v2"
+	"github.com/gophercloud/gophercloud/v2/openstack/identity/v3/tokens"
 )
 
 // keystone is a transport that accepts the password "word", and the latest token that it has issued.
@@ -51,6 +52,35 @@ func TestExpiredTokenIsRenewed(t *testing.T) {
 	want := strings.Repeat("POST https://[fd00::2]:5000/v3/auth/tokens\nGET https://[fd00::2]:8774/v2.1/servers\n", 2)
 	if got := strings.Join(k.requests, "\n") + "\n"; got != want {
 		t.Errorf("got the requests\n%s", got)
+	}
+}
+
+// countedToken is the body of a token, which counts how often it is decoded.
+type countedToken struct{ reads int }
+
+func (c *countedToken) MarshalJSON() ([]byte, error) {
+	c.reads++
+	return []byte(`{"project": {"id": "p"}}`), nil
+}
+
+func TestProjectIsDecodedOncePerToken(t *testing.T) {
+	s := &Session{Provider: &gophercloud.ProviderClient{}}
+	for _, id := range []string{"first", "second"} {
+		body := &countedToken{}
+		var result tokens.CreateResult
+		result.Header = http.Header{"X-Subject-Token": {id}}
+		result.Body = map[string]any{"token": body}
+		if err := s.Provider.SetTokenAndAuthResult(result); err != nil {
+			t.Fatal(err)
+		}
+		for range 3 {
+			if got := s.Project(); got != "p" {
+				t.Errorf("got the project %q", got)
+			}
+		}
+		if body.reads != 1 {
+			t.Errorf("the %s token was decoded %d times", id, body.reads)
+		}
 	}
 }
 
