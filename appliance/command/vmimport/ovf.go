@@ -1,7 +1,6 @@
 package vmimport
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/xml"
 	"errors"
@@ -12,8 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"roost/images/charset"
 )
 
 // envelope is the part of an OVF file (DMTF DSP0243) that an import reads, with extensions of VMware and VirtualBox.
@@ -85,8 +82,9 @@ const (
 
 // parseOVF returns the VM of an OVF file. A disk without a file has a size, and no origin.
 func parseOVF(content string) (*VM, error) {
-	decoder := xml.NewDecoder(bytes.NewReader(charset.Decode([]byte(content))))
-	decoder.CharsetReader = decodeDeclared
+	saved := newSavedText(content)
+	decoder := xml.NewDecoder(strings.NewReader(saved.content))
+	decoder.CharsetReader = saved.decodeDeclared
 	var e envelope
 	if err := decoder.Decode(&e); err != nil {
 		return nil, fmt.Errorf("its OVF file is invalid: %v; export the VM again, or save the file as UTF-8", err)

@@ -40,8 +40,9 @@ func parseSettings(content string) settings {
 
 // decodeVMX converts a .vmx file to UTF-8.
 func decodeVMX(content string) (string, error) {
-	content = string(charset.Decode([]byte(content)))
-	decoded, err := decodeDeclared(cmp.Or(parseSettings(content)[".encoding"], "UTF-8"), strings.NewReader(content))
+	saved := newSavedText(content)
+	label := cmp.Or(parseSettings(saved.content)[".encoding"], "UTF-8")
+	decoded, err := saved.decodeDeclared(label, strings.NewReader(saved.content))
 	if err != nil {
 		return "", err
 	}
@@ -133,6 +134,7 @@ var extentLine = regexp.MustCompile(
 	`(?m)^[ \t]*(?:RW|RDONLY|NOACCESS)[ \t]+(\d+)[ \t]+(\w+)(?:[ \t]+"([^"\n]*)"(?:[ \t]+(\d+))?)?`)
 
 func parseDescriptor(content string) *descriptor {
+	content = string(charset.Decode([]byte(content)))
 	config := parseSettings(content)
 	d := &descriptor{
 		parent:    config["parentfilenamehint"],
