@@ -31,13 +31,20 @@ func (im *Importer) download(ctx context.Context, s Source, report progress) err
 	if !s.hasChecksum() { // nothing would detect that the file has changed since
 		im.discard(s)
 	}
-	err := im.fetch(ctx, s, report)
+	source := im.source(s.Location)
+	err := im.fetch(ctx, s, source, report)
 	for restarts := 0; errors.Is(err, download.ErrCannotResume); restarts++ {
+		if im.isComplete(ctx, s) { // some servers refuse a range after the end without stating the size
+			return nil
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		im.discard(s)
 		if restarts == maxRestarts {
 			break
 		}
-		err = im.fetch(ctx, s, report)
+		err = im.fetch(ctx, s, source, report)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot download %s: %w", redact(s.Location), err)
@@ -47,20 +54,34 @@ func (im *Importer) download(ctx context.Context, s Source, report progress) err
 
 func (s Source) hasChecksum() bool { return s.SHA256 != "" || s.SHA512 != "" }
 
-// fetch appends the rest of a file to the staged one. It does not retry before the server has begun to send the file,
-// so that a wrong URL or a missing route is reported at once.
-func (im *Importer) fetch(ctx context.Context, s Source, report progress) error {
+// isComplete reports whether the staged file has the expected checksum.
+func (im *Importer) isComplete(ctx context.Context, s Source) bool {
+	if !s.hasChecksum() {
+		return false
+	}
+	_, err := im.verify(ctx, s)
+	return err == nil
+}
+
+// source returns the server of a URL. It is not retried before it has responded with the file, so that a wrong URL or
+// a missing route is reported at once.
+func (im *Importer) source(location string) download.Source {
 	started := false
 	open := func(ctx context.Context, at *download.Position) (io.ReadCloser, error) {
-		body, err := im.request(ctx, s.Location, at)
+		body, err := im.request(ctx, location, at)
 		if err != nil && !started {
 			return nil, download.Permanent(err)
 		}
 		started = true
 		return body, err
 	}
+	return download.Source{Open: open}
+}
+
+// fetch appends the rest of a file to the staged one.
+func (im *Importer) fetch(ctx context.Context, s Source, source download.Source, report progress) error {
 	r := download.Download{
-		Sources: []download.Source{{Open: open}}, Offset: im.staged(s), Mutable: !s.hasChecksum(),
+		Sources: []download.Source{source}, Offset: im.staged(s), Mutable: !s.hasChecksum(),
 		Retries: maxRetries, Backoff: sleep.Backoff{First: 2 * time.Second, Max: time.Minute},
 	}.Open(ctx)
 	defer r.Close()
