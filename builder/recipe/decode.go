@@ -273,10 +273,11 @@ func (d *decoder) document(data []byte) *yaml.Node {
 	return doc.Content[0]
 }
 
-// invalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1.
+// invalidUTF8 returns the offset of the first invalid UTF-8 byte, or -1. A null byte, which YAML forbids, counts as
+// such, because UTF-16 without a byte order mark has them.
 func invalidUTF8(data []byte) int {
 	if utf8.Valid(data) {
-		return -1
+		return bytes.IndexByte(data, 0)
 	}
 	at := 0
 	for {

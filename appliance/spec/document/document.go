@@ -136,10 +136,11 @@ func syntaxError(text []byte, err error) error {
 
 func decodeError(err error) error { return errors.New(strings.TrimPrefix(err.Error(), "yaml: ")) }
 
-// firstInvalidLine returns the number of the first line that is not UTF-8, or 0.
+// firstInvalidLine returns the number of the first line that is not UTF-8, or 0. A null byte, which YAML forbids,
+// counts as such, because UTF-16 without a byte order mark has them.
 func firstInvalidLine(text []byte) int {
 	for i, line := range bytes.Split(text, []byte("\n")) {
-		if !utf8.Valid(line) {
+		if !utf8.Valid(line) || bytes.IndexByte(line, 0) >= 0 {
 			return i + 1
 		}
 	}
