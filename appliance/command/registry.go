@@ -178,9 +178,9 @@ func importImages(c *cobra.Command, site *client.Client, list []*archive.Image, 
 	}
 	for _, i := range list {
 		if i.Size > status.Limit {
-			return fmt.Errorf("cannot import %s: it has %s, and the site's registry has space for %s in all; "+
-				"free disk space, or raise kubernetes.siteRegistry.quota",
-				i.Name, bytesize.Binary(i.Size), bytesize.Binary(status.Limit))
+			return fmt.Errorf("cannot import %s: it has %s, and the site's registry has space for %s in all, "+
+				"%s too little; free disk space, or raise kubernetes.siteRegistry.quota",
+				i.Name, bytesize.Binary(i.Size), bytesize.Binary(status.Limit), bytesize.Binary(i.Size-status.Limit))
 		}
 	}
 	if err := checkPlatforms(c.Context(), site, list); err != nil {

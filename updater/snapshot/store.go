@@ -216,8 +216,9 @@ func (s *Store) checkSpace(r *Record) error {
 	}
 	if want := need + need/20 + slack; want > free+old {
 		return fmt.Errorf(
-			"the rollback snapshot of %s needs %s of /var including headroom, %s are free: %w",
-			strings.Join(parts, " and "), bytesize.Decimal(want), bytesize.Decimal(free+old), ErrNoSpace)
+			"the rollback snapshot of %s needs %s of /var including headroom, %s are free, %s too little: %w",
+			strings.Join(parts, " and "), bytesize.Decimal(want), bytesize.Decimal(free+old),
+			bytesize.Decimal(want-free-old), ErrNoSpace)
 	}
 	return nil
 }

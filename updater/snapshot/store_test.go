@@ -207,7 +207,8 @@ func TestNoRoom(t *testing.T) {
 		}
 		err := f()
 		if !errors.Is(err, ErrNoSpace) || !strings.Contains(err.Error(), "/var/lib/db (1 B)") ||
-			!strings.Contains(err.Error(), "67 MB of /var") || !strings.Contains(err.Error(), "1 MB are free") {
+			!strings.Contains(err.Error(), "67 MB of /var") ||
+			!strings.Contains(err.Error(), "1 MB are free, 66 MB too little") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

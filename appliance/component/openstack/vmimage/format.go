@@ -93,8 +93,8 @@ func (i imageInfo) check(path string) error {
 	case i.Size <= 0:
 		return refuse("the image has an empty disk")
 	case i.Size > api.MaxVMImageSize:
-		return refuse("the image has a disk of %s, and the limit is 1 TiB; shrink it, and give the VM a larger disk",
-			bytesize.Binary(i.Size))
+		return refuse("the image has a disk that is %s too large, and the limit is 1 TiB; shrink it, and give the VM "+
+			"a larger disk", bytesize.Binary(i.Size-api.MaxVMImageSize))
 	}
 	return nil
 }

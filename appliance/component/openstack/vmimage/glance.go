@@ -117,8 +117,8 @@ func (g *glance) checkSpace(ctx context.Context, n int64, local func(int64) erro
 	for _, pool := range stats.Pools {
 		free, unknown := strconv.ParseFloat(string(pool.Capabilities.Free), 64)
 		if spare := int64(free * 0.9 * (1 << 30)); unknown == nil && n > spare { // a full Ceph stops all VMs
-			return fmt.Errorf("%w in Ceph: it needs %s, and %s are available; remove images or volumes, or add a disk",
-				errNoSpace, bytesize.Binary(n), bytesize.Binary(spare))
+			return fmt.Errorf("%w in Ceph: it needs %s, which is %s more than is available; remove images or "+
+				"volumes, or add a disk", errNoSpace, bytesize.Binary(n), bytesize.Binary(n-spare))
 		}
 	}
 	return nil

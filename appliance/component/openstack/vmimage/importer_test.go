@@ -126,6 +126,7 @@ func TestRefusedFilesLeaveNothing(t *testing.T) {
 		"qemu-img create -f qcow2 -F raw -b $PWD/raw out":                        "backing file",
 		"qemu-img create -f qcow2 -o data_file=$PWD/data out 1M":                 "external data file",
 		"qemu-img create -f qcow2 out 2T":                                        "limit is 1 TiB",
+		"qemu-img create -f qcow2 out 1025G":                                     "1 GiB too large",
 		"qemu-img create -f vmdk -o subformat=monolithicFlat out 1M":             "one part of a VMDK",
 		"qemu-img create -f vmdk b 1M; qemu-img create -f vmdk -F vmdk -b b out": "backing file",
 		"qemu-img convert -O qcow2 raw out; truncate -s -128K out":               "truncated",

@@ -85,8 +85,8 @@ func (im *Importer) CheckSpace(n int64) error {
 	}
 	spare, err := space(im.Dir)
 	if err == nil && n > spare {
-		err = fmt.Errorf("%w on the controller's state partition: it needs %s, and %s are available; "+
-			"free some with roost release prune", errNoSpace, bytesize.Binary(n), bytesize.Binary(spare))
+		err = fmt.Errorf("%w on the controller's state partition: it needs %s, which is %s more than is available; "+
+			"free some with roost release prune", errNoSpace, bytesize.Binary(n), bytesize.Binary(n-spare))
 	}
 	return err
 }
