@@ -140,6 +140,9 @@ type BackupJob struct {
 	NotCancelable bool `json:"notCancelable,omitempty"` // the current step cannot be canceled
 	// The job was canceled and has therefore failed, but its operation is still cleaning up.
 	CleaningUp bool `json:"cleaningUp,omitempty"`
+	// The items that a restore has begun to change, each with its state and the remedy if the job ends now. A job that
+	// is canceled or ends early also lists them as missing.
+	Unfinished []MissingItem `json:"unfinished,omitempty"`
 }
 
 // MissingItem is something that a restore has not brought back.

@@ -129,7 +129,8 @@ func backupVerifyCommand() *cobra.Command {
 func backupCancelCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "cancel", Short: "Cancel the backup, verification or restore in progress",
-		Long:    "End the job that is running. Items that are complete remain, and the current one is discarded.",
+		Long: "End the job that is running. Items that are complete remain. The current one is discarded, or else " +
+			"listed with the command that completes it. The last steps of an item's restore cannot be canceled.",
 		Example: "  roost backup cancel", Args: cli.Exact(0),
 	}
 	return onBackups(c, func(site *client.Client, _ []string) error {

@@ -1097,7 +1097,11 @@ operations:
   cancelBackupJob:
     tag: Backup
     summary: Cancel the job in progress
-    description: Ends the backup, verification or restore of data that is running. Items that are complete remain.
+    description: >-
+      Ends the backup, verification or restore of data that is running. Items that are complete remain. The job in the
+      response has failed, but its operation runs until it has cleaned up. The job lists an item that may be left
+      incomplete, such as a bucket, as missing, with the command that completes it. The last steps of an item's restore,
+      such as the switch to the restored data, refuse the request with status 409.
   backUpSite:
     tag: Backup
     summary: Download a backup

@@ -66,6 +66,13 @@ func (r *run) bucketItem(name string) *item {
 		if (name == worker.UsersName) != (b.Item == worker.UsersName) {
 			return errors.New("the users and a bucket cannot replace each other")
 		}
+		state := leftLocked
+		if name == worker.UsersName {
+			state = leftPartial
+		}
+		if err := r.markUnfinished(ctx, state); err != nil {
+			return err
+		}
 		_, err := r.restoreBucket(ctx, worker.Tree{Action: worker.Replace, Name: name, Backup: b.ID})
 		return err
 	}
@@ -82,6 +89,9 @@ func (r *run) createBucket(ctx context.Context, b *api.DataBackup, name string) 
 		if err := users.replace(ctx, saved); err != nil {
 			return err
 		}
+	}
+	if err := r.markUnfinished(ctx, leftLocked); err != nil {
+		return err
 	}
 	_, err := r.callBucket(worker.Tree{Action: worker.Create, Name: name, Backup: b.ID})
 	return err

@@ -95,6 +95,9 @@ func (r *run) compareCephUsers(
 
 // restoreCephUsers adds the missing users. It changes no other, because an admin may have replaced a leaked key.
 func (r *run) restoreCephUsers(ctx context.Context, cluster CephUsers, b *api.DataBackup) error {
+	if err := r.markUnfinished(ctx, leftPartial); err != nil {
+		return err
+	}
 	missing, changed, err := r.compareCephUsers(ctx, cluster, b)
 	for _, u := range missing {
 		addErr := cluster.AddUser(ctx, u)

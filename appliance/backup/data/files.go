@@ -26,14 +26,14 @@ func (r *run) callFiles(request worker.Tree) (*worker.Response, error) {
 	return r.worker.Call(worker.Request{Files: &request})
 }
 
-// replaceFiles replaces or creates a subvolume, or the other files. Like [run.replaceImages], it switches to the copy
-// in a step that cannot be canceled.
+// replaceFiles replaces or creates a subvolume or the other files, or creates a directory. Like [run.stageAndCommit],
+// it switches to the copy in a step that cannot be canceled.
 func (r *run) replaceFiles(ctx context.Context, request worker.Tree) (aside string, err error) {
 	request.Action = worker.Stage
 	if _, err := r.callFiles(request); err != nil {
 		return "", err
 	}
-	if err := r.op.Step(ctx, stepCommit); err != nil {
+	if err := r.beginCommit(ctx); err != nil {
 		return "", err // the next sweep removes the copy
 	}
 	request.Action = worker.Commit
@@ -128,11 +128,11 @@ func (r *run) listFiles(context.Context) ([]*item, error) {
 }
 
 // createDirectory creates a directory in the root of CephFS.
-func (r *run) createDirectory(_ context.Context, b *api.DataBackup, name string) error {
+func (r *run) createDirectory(ctx context.Context, b *api.DataBackup, name string) error {
 	if name = strings.Trim(name, "/"); name == "" {
 		return errors.New("want the name of a new directory, or --replace")
 	}
-	_, err := r.callFiles(worker.Tree{Action: worker.Create, Name: name, Backup: b.ID})
+	_, err := r.replaceFiles(ctx, worker.Tree{Directory: name, Backup: b.ID})
 	return err
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"roost/appliance/api"
@@ -31,6 +32,7 @@ type run struct {
 	placement *api.Placement
 	worker    Worker
 	backups   api.DataBackups // at the start
+	item      string          // of the current attempt
 
 	supervisor *supervisor // is the worker of a job
 }
@@ -113,7 +115,10 @@ func (r *run) attempt(ctx context.Context, verb, item string, step func() error)
 	if err := r.op.CancelableStep(ctx, verb+" "+item); err != nil {
 		return err
 	}
+	r.item = item
 	failure := step()
+	// A worker that responds has undone its change, or describes the state in its error.
+	interrupted := r.supervisor.crashed || r.supervisor.stalled || len(r.job.Unfinished) > 0
 	if failure != nil && r.supervisor.crashed && ctx.Err() == nil {
 		r.config.Log.Warn("restarting backupd", "item", item, "error", failure)
 		if err := r.op.CancelableStep(ctx, verb+" "+item); err != nil {
@@ -124,8 +129,20 @@ func (r *run) attempt(ctx context.Context, verb, item string, step func() error)
 		}
 		failure = step()
 	}
-	err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) { count(job, item, failure) })
-	if err == nil && failure != nil { // the item may have failed in a step that cannot be canceled
+	if failure == nil && r.job.Restore != nil && !r.job.Restore.All { // nothing is left to cancel
+		if err := r.op.Step(ctx, "finishing"); err != nil {
+			return err
+		}
+	}
+	err := r.update(ctx, func(_ *store.Tx, _ *api.DataBackupStatus, job *api.BackupJob) {
+		result := failure
+		if state := takeUnfinished(job, item); state != "" && failure != nil && interrupted {
+			result = fmt.Errorf("%w; %s", failure, state)
+		}
+		count(job, item, result)
+	})
+	// The item may have ended in a step that cannot be canceled. That lasts only if nothing is left to do.
+	if err == nil && (failure != nil || r.job.Restore != nil && r.job.Restore.All) {
 		err = r.op.CancelableStep(ctx, verb+" "+item)
 	}
 	if err != nil {
@@ -204,6 +221,7 @@ func restarted(job *api.BackupJob) api.BackupJob {
 	return api.BackupJob{
 		ID: job.ID, By: job.By, Backup: job.Backup, Sample: job.Sample, Restore: job.Restore, Completes: job.Completes,
 		State: job.State, Step: job.Step, Started: job.Started, ForgetDamaged: job.ForgetDamaged,
+		Unfinished: job.Unfinished,
 	}
 }
 

@@ -123,7 +123,6 @@ func (r *run) replaceLocal(ctx context.Context, listed vm.Source, b *api.DataBac
 		return err
 	}
 	in.Replaced = &s.Source
-	// The host installs the disks only once it has all of them, and nothing interrupts that.
 	in.Overwrite = func(ctx context.Context) error { return r.restoreToHost(ctx, s.host, s.order, from) }
 	return r.restoreInCloud(ctx, in)
 }
@@ -160,7 +159,10 @@ func (r *run) addLocalSteps(in *vm.Restoration) {
 	}
 	in.FillLocal = func(ctx context.Context, to *vm.Source, disks []string) error {
 		return onHost(ctx, to, func(s *localSource) error {
-			return r.restoreToHost(ctx, s.host, s.order, diskTransfer(in.Backup, disks))
+			if err := r.restoreToHost(ctx, s.host, s.order, diskTransfer(in.Backup, disks)); err != nil {
+				return err
+			}
+			return r.markFinished(ctx) // a cancellation of a later step removes the VM
 		})
 	}
 }

@@ -31,7 +31,7 @@ func (r *run) createInCloud(ctx context.Context, b *api.DataBackup, name string)
 		if err != nil {
 			return err
 		}
-		return r.restoreImages(from, true, images...) // after a cancellation, the cleanup deletes the volume
+		return r.restoreImages(from, images...) // after a cancellation, the cleanup deletes the volume
 	}
 	r.addLocalSteps(in)
 	in.Read = func(_ context.Context, disk string, to io.WriterAt) error {

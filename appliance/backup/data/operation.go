@@ -149,6 +149,9 @@ func describe(job *api.BackupJob, action string) api.Operation {
 	default:
 		op.Ended = job.Ended
 		op.Error = reason(job)
+		for _, m := range job.Unfinished {
+			op.Error += "; " + m.Item + ": " + m.Reason
+		}
 	}
 	return op
 }
@@ -166,6 +169,11 @@ func apply(tx *store.Tx, job *api.BackupJob, op api.Operation) {
 		job.Step = op.Step
 		job.NotCancelable = !op.Cancelable
 		return
+	}
+	if job.State == api.Running {
+		for _, m := range job.Unfinished {
+			addMissing(job, m.Item, m.Reason)
+		}
 	}
 	job.State = api.Done
 	if reason(job) != "" {

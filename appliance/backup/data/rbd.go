@@ -110,30 +110,32 @@ func (r *run) isImageLost(images ...string) (bool, error) {
 	return false, nil
 }
 
-// stepCommit is the step that gives restored images or files their names.
-const stepCommit = "switching to the restored data"
-
 // restoreImages creates or replaces images that nothing needs if the job is canceled.
-func (r *run) restoreImages(b *api.DataBackup, replace bool, images ...worker.Image) error {
+func (r *run) restoreImages(b *api.DataBackup, images ...worker.Image) error {
 	if err := r.addSettings(b, images); err != nil {
 		return err
 	}
-	in := &worker.Restoration{Backup: b.ID, Images: images, Replace: replace}
+	in := &worker.Restoration{Backup: b.ID, Images: images, Replace: true}
 	_, err := r.worker.Call(worker.Request{Restore: in})
 	return err
 }
 
-// replaceImages creates or replaces the images of an item of the site. It copies them in the current step, and renames
-// them in one that cannot be canceled, because an interruption would leave the item with only some of its disks.
+// replaceImages creates or replaces the images of an item of the site.
 func (r *run) replaceImages(ctx context.Context, b *api.DataBackup, images ...worker.Image) error {
+	return r.stageAndCommit(ctx, b, true, images...)
+}
+
+// stageAndCommit copies images in the current step, and renames them in one that cannot be canceled, because an
+// interruption would leave the item with only some of its disks.
+func (r *run) stageAndCommit(ctx context.Context, b *api.DataBackup, replace bool, images ...worker.Image) error {
 	if err := r.addSettings(b, images); err != nil {
 		return err
 	}
-	in := &worker.Restoration{Backup: b.ID, Images: images, Replace: true, StageOnly: true}
+	in := &worker.Restoration{Backup: b.ID, Images: images, Replace: replace, StageOnly: true}
 	if _, err := r.worker.Call(worker.Request{Restore: in}); err != nil {
 		return err
 	}
-	if err := r.op.Step(ctx, stepCommit); err != nil {
+	if err := r.beginCommit(ctx); err != nil {
 		return err // the next sweep removes the copies
 	}
 	_, err := r.worker.Call(worker.Request{Commit: in})
@@ -197,7 +199,7 @@ func (r *run) imageItem(image string) *item {
 		case err != nil:
 			return err
 		case response.Image == nil:
-			return r.recreateImage(b, image)
+			return r.recreateImage(ctx, b, image)
 		}
 		kept := rbd.Settings{Identity: response.Image.Identity}
 		return r.replaceImages(ctx, b, worker.Image{Settings: kept, Disk: onlyDisk, Name: image})
@@ -226,13 +228,13 @@ func (r *run) isOtherImage(b *api.DataBackup, image string) (bool, error) {
 }
 
 // recreateImage creates an image with the identity of the saved one, so that the backups of that can replace its data.
-func (r *run) recreateImage(b *api.DataBackup, image string) error {
+func (r *run) recreateImage(ctx context.Context, b *api.DataBackup, image string) error {
 	saved, err := r.savedImages(b)
 	if err != nil {
 		return err
 	}
 	original := rbd.Settings{Identity: saved[onlyDisk].Identity}
-	return r.restoreImages(b, false, worker.Image{Settings: original, Disk: onlyDisk, Name: image})
+	return r.stageAndCommit(ctx, b, false, worker.Image{Settings: original, Disk: onlyDisk, Name: image})
 }
 
 // hostOfService returns the name of the host that runs the instance with a volume, or "".
@@ -267,7 +269,7 @@ func (r *run) createImage(ctx context.Context, b *api.DataBackup, name string) e
 	if err != nil {
 		return err
 	}
-	return r.recreateImage(b, image)
+	return r.recreateImage(ctx, b, image)
 }
 
 // imageOf returns POOL/NAME for the name of an item.

@@ -130,6 +130,9 @@ func (r *run) repairRepository(ctx context.Context, b *api.DataBackup, name stri
 }
 
 func (r *run) restoreContents(ctx context.Context, b *api.DataBackup, name string, saved *registry.Contents) error {
+	if err := r.markUnfinished(ctx, leftPartial); err != nil {
+		return err
+	}
 	return r.config.Registry.Restore(ctx, registry.Restoration{
 		Repository: name, Saved: saved, MoveTags: r.job.Restore.Replace, By: store.Actor{Name: r.job.By},
 		Fetch: func(files map[string]registry.File, store func(registry.File, io.Reader) error) error {

@@ -35,6 +35,7 @@ func (r *run) restoreAll(ctx context.Context) error {
 	var outcome api.BackupJob
 	var hidden bool
 	err := r.update(ctx, func(tx *store.Tx, status *api.DataBackupStatus, job *api.BackupJob) {
+		job.Unfinished = nil // those from before a failover that were not lost any more are complete
 		reportUnheld(tx, job)
 		outcome = *job
 		hidden = expected.wasLost && r.backups.Incomplete != "" && !hasWarnedOfHidden(tx)

@@ -24,10 +24,41 @@ import (
 // StallTimeout is the time for which a host may neither send nor accept data of a transfer.
 const StallTimeout = 2 * time.Minute
 
+// heldBack is the number of bytes at the end of a stream that a host gets only in a step that cannot be canceled. A
+// host of any release discards a stream without its last record, and this exceeds the padding of a tar archive.
+const heldBack = 512
+
 // transfer is a transfer for which a host has an order.
 type transfer struct {
 	listener  net.Listener
 	connected chan struct{} // closed when the host has connected
+	mayEnd    chan bool     // gets whether the host may have the end of the stream; closed after the transfer
+}
+
+// send copies a stream to a host, and its end only once that is allowed.
+func (t *transfer) send(to io.Writer, from io.Reader) error {
+	buffer := make([]byte, 32<<10+heldBack)
+	held := 0
+	for {
+		n, readErr := from.Read(buffer[held:])
+		held += n
+		if ready := held - heldBack; ready > 0 {
+			if _, err := to.Write(buffer[:ready]); err != nil {
+				return err
+			}
+			held = copy(buffer, buffer[ready:held])
+		}
+		switch {
+		case readErr == nil:
+		case !errors.Is(readErr, io.EOF):
+			return readErr
+		case !<-t.mayEnd:
+			return sparse.ErrInterrupted
+		default:
+			_, err := to.Write(buffer[:held])
+			return err
+		}
+	}
 }
 
 // transferKey identifies a transfer. It has the host and the direction, so that nobody else finds it.
@@ -35,15 +66,20 @@ type transferKey struct{ id, host, action string }
 
 // Receive relays the stream of a host to backupd. host is the ID of the caller.
 func (m *Manager) Receive(host, id string, from io.Reader) error {
-	return m.relay(transferKey{id, host, actionRead}, func(conn net.Conn) (int64, error) { return io.Copy(conn, from) })
+	return m.relay(transferKey{id, host, actionRead}, func(_ *transfer, conn net.Conn) error {
+		_, err := io.Copy(conn, from)
+		return err
+	})
 }
 
 // Send relays the stream of backupd to a host. host is the ID of the caller.
 func (m *Manager) Send(host, id string, to io.Writer) error {
-	return m.relay(transferKey{id, host, actionWrite}, func(conn net.Conn) (int64, error) { return io.Copy(to, conn) })
+	return m.relay(transferKey{id, host, actionWrite}, func(t *transfer, conn net.Conn) error {
+		return t.send(to, conn)
+	})
 }
 
-func (m *Manager) relay(key transferKey, copyAll func(net.Conn) (int64, error)) error {
+func (m *Manager) relay(key transferKey, copyAll func(*transfer, net.Conn) error) error {
 	found, ok := m.transfers.LoadAndDelete(key)
 	if !ok {
 		return api.NotFound.Errorf("cannot transfer disks: this host has no order for that, or has used it already")
@@ -53,7 +89,7 @@ func (m *Manager) relay(key transferKey, copyAll func(net.Conn) (int64, error)) 
 	conn, err := t.listener.Accept()
 	if err == nil {
 		defer conn.Close()
-		_, err = copyAll(conn)
+		err = copyAll(t, conn)
 	}
 	if err != nil {
 		return api.Conflict.Errorf("cannot transfer disks: %v", err)
@@ -90,7 +126,8 @@ func (r *run) transfer(ctx context.Context, h host, o storeOrder, request func(s
 		return err
 	}
 	defer os.RemoveAll(dir)
-	t := &transfer{connected: make(chan struct{})}
+	t := &transfer{connected: make(chan struct{}), mayEnd: make(chan bool, 1)}
+	defer close(t.mayEnd)
 	if t.listener, err = net.Listen("unix", filepath.Join(dir, "socket")); err != nil {
 		return err
 	}
@@ -117,6 +154,12 @@ func (r *run) transfer(ctx context.Context, h host, o storeOrder, request func(s
 		return fmt.Errorf("%s has not started the transfer within %v", h.name, orderTimeout)
 	}
 	_, err = r.worker.Call(request(t.listener.Addr().String()))
+	if err == nil && o.Action == actionWrite {
+		if err := r.beginCommit(ctx); err != nil {
+			return err
+		}
+	}
+	t.mayEnd <- err == nil
 	if errors.Is(err, worker.ErrStopped) || err == nil && o.Action == actionRead {
 		return err
 	} else if err != nil {

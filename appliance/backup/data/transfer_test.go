@@ -1,6 +1,7 @@
 package data
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -8,10 +9,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/iotest"
 
 	"roost/appliance/api"
+	"roost/appliance/backup/tarstream"
 	"roost/appliance/backup/worker"
 	"roost/appliance/linux/sparse"
+	"roost/appliance/operation"
+	"roost/appliance/store"
 )
 
 // transferHost is a host with a store of one disk, and its connection to a manager.
@@ -20,6 +25,7 @@ type transferHost struct {
 	t       *testing.T
 	m       *Manager
 	failure error
+	install func() // gets called for a complete stream; may be nil
 }
 
 func (h *transferHost) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollResponse, error) {
@@ -54,6 +60,9 @@ func (h *transferHost) Read(_ context.Context, _ string, to *sparse.Writer) erro
 
 func (h *transferHost) Write(_ context.Context, _ string, _ int64, from io.Reader) error {
 	_, err := sparse.Read(from, ignoreDisk)
+	if err == nil && h.install != nil {
+		h.install()
+	}
 	return errors.Join(err, h.failure)
 }
 
@@ -85,7 +94,9 @@ func TestTransfer(t *testing.T) {
 	for want, fails := range map[string][2]error{
 		"": {}, "c1: bad sector": {errors.New("bad sector"), nil}, "full target": {nil, errors.New("full target")},
 	} {
-		h := &transferHost{t: t, m: New(Config{}), failure: fails[0]}
+		s := newSite(t)
+		s.stop()
+		h := &transferHost{t: t, m: s.Manager, failure: fails[0]}
 		h.m.Polls.Reset(1)
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
@@ -93,14 +104,80 @@ func TestTransfer(t *testing.T) {
 		agent.Connect = func() (Transfers, error) { return h, nil }
 		running.Go(func() { agent.Run(ctx) })
 		r, c1, o := &run{Manager: h.m, worker: streamWorker(fails[1])}, host{"id-1", "c1"}, storeOrder{Kind: "claim"}
-		for _, err := range []error{
-			r.saveFromHost(ctx, c1, o, &worker.Item{}), r.restoreToHost(ctx, c1, o, worker.Transfer{}),
-		} {
+		var restoreErr error
+		s.executeRestore(r, func(ctx context.Context) error {
+			restoreErr = r.restoreToHost(ctx, c1, o, worker.Transfer{})
+			return restoreErr
+		})
+		for _, err := range []error{r.saveFromHost(ctx, c1, o, &worker.Item{}), restoreErr} {
 			if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
 		stop()
 		running.Wait()
+	}
+}
+
+// executeRestore runs a function as the work of a restore, on a site that has stopped.
+func (s *site) executeRestore(r *run, work func(context.Context) error) *api.Operation {
+	r.job = api.BackupJob{ID: "1", State: api.Running, Restore: &api.DataRestoreRequest{}}
+	s.update(func(tx *store.Tx) { restores().PutAs(tx, r.job.ID, &r.job) })
+	s.runners[ActionRestore].Execute(s.t.Context(), r.job.ID, func(ctx context.Context, op *operation.Handle) error {
+		r.op = op
+		return work(ctx)
+	})
+	return must(s.index().Get(s.t.Context(), r.job.ID))
+}
+
+// TestLateCancellationOfTransfer cancels after backupd has sent everything, and while the host installs that.
+func TestLateCancellationOfTransfer(t *testing.T) {
+	for _, whileInstalling := range []bool{false, true} {
+		s := newSite(t)
+		s.stop()
+		s.Polls.Reset(1)
+		var refusal error
+		cancel := func() { _, refusal = s.Cancel(t.Context(), alice) }
+		installed := false
+		h := &transferHost{t: t, m: s.Manager, install: func() {
+			installed = true
+			cancel()
+		}}
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		agent := &Agent{Site: h, Stores: map[string]Store{"claim": h}}
+		agent.Connect = func() (Transfers, error) { return h, nil }
+		running.Go(func() { agent.Run(ctx) })
+		r := &run{Manager: s.Manager, worker: fakeWorker(func(in worker.Request, _ *worker.Response) error {
+			_, err := streamWorker(nil).Call(in)
+			if !whileInstalling {
+				cancel()
+			}
+			return err
+		})}
+		op := s.executeRestore(r, func(ctx context.Context) error {
+			return r.restoreToHost(ctx, host{"id-1", "c1"}, storeOrder{Kind: "claim"}, worker.Transfer{})
+		})
+		stop()
+		running.Wait()
+		if installed != whileInstalling || api.CodeNotCancelable.In(refusal) != installed || op.Canceled == installed {
+			t.Errorf("while installing: %t, installed: %t, %v, %+v", whileInstalling, installed, refusal, op)
+		}
+	}
+}
+
+func TestArchiveIsIncompleteWithoutItsEnd(t *testing.T) {
+	var archive bytes.Buffer
+	if err := tarstream.NewWriter(&archive).End(); err != nil {
+		t.Fatal(err)
+	}
+	for mayEnd, want := range map[bool]error{false: sparse.ErrInterrupted, true: io.EOF} {
+		var received bytes.Buffer
+		relay := &transfer{mayEnd: make(chan bool, 1)}
+		relay.mayEnd <- mayEnd
+		sendErr := relay.send(&received, iotest.OneByteReader(bytes.NewReader(archive.Bytes())))
+		if _, err := tarstream.NewReader(&received).Next(); !errors.Is(err, want) || (sendErr == nil) != mayEnd {
+			t.Errorf("may end: %t: %v, %v", mayEnd, sendErr, err)
+		}
 	}
 }

@@ -6,12 +6,12 @@ type Action string
 // Actions.
 const (
 	Save    Action = "save"
-	Check   Action = "check" // sets [Response.Lost]
-	Create  Action = "create"
+	Check   Action = "check"   // sets [Response.Lost]
+	Create  Action = "create"  // creates a bucket
 	Replace Action = "replace" // replaces or creates a bucket
 
-	Stage  Action = "stage"  // copies the files that are to replace those in CephFS
-	Commit Action = "commit" // replaces them; it follows Stage
+	Stage  Action = "stage"  // copies files to a temporary directory of CephFS
+	Commit Action = "commit" // moves them to their place; it follows Stage
 
 	Remove Action = "remove" // only a subvolume
 	Clean  Action = "clean"  // removes what earlier jobs have left in CephFS
@@ -29,12 +29,13 @@ const UsersName = ".users"
 // Tree is a request for CephFS or for a bucket.
 type Tree struct {
 	Action Action
-	// Name is that of a bucket. In CephFS it is that of a subvolume of Kubernetes, or empty for all other files; Create
-	// takes the name of a new directory.
+	// Name is that of a bucket. In CephFS it is that of a subvolume of Kubernetes, or empty for all other files.
 	Name   string
 	Item   *Item  // to save
 	Backup string // to restore; Check needs it for the users, and with Merge
 	Quota  int64  // bytes of a restored subvolume
+	// Directory makes Stage and Commit create a directory with this name in the root of CephFS.
+	Directory string
 	// Snapshot makes Check report whether the subvolume has lost its snapshot with this name.
 	Snapshot string
 	// Merge keeps the objects of a bucket, and adds the missing ones. Check then reports whether any is missing.

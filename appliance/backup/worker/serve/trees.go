@@ -48,7 +48,7 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 			return err
 		}
 	}
-	to := cephfs.Place{Volume: r.Name, Quota: r.Quota}
+	to := cephfs.Place{Volume: r.Name, Quota: r.Quota, Directory: r.Directory}
 	switch r.Action {
 	case worker.Save:
 		return s.files.Read(r.Name, s.saver(ctx, r.Item))
@@ -68,19 +68,13 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 	case worker.Commit:
 		out.Aside, err = s.files.Commit(to)
 		return err
-	case worker.Create:
-		to = cephfs.Place{Directory: r.Name}
 	}
 	b, err := s.findTree(ctx, r.Backup)
 	if err != nil {
 		return err
 	}
 	extract := func(d repository.Destination) error { return s.repository.Extract(ctx, b, d) }
-	if err := s.files.Stage(to, extract); err != nil || r.Action == worker.Stage {
-		return err
-	}
-	_, err = s.files.Commit(to) // a new directory takes one rename
-	return err
+	return s.files.Stage(to, extract)
 }
 
 func (s *server) serveBucket(ctx context.Context, r *worker.Tree, out *worker.Response) (err error) {
