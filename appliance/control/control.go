@@ -22,6 +22,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -131,6 +132,10 @@ type Control struct {
 	provisioner     *provisioner // nil without a Unit
 	predecessor     predecessor
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
+
+	// writingDir serializes the writers of files in the control plane's directory. Each opens it anew, which removes
+	// the temporary file of another.
+	writingDir sync.Mutex
 
 	restoreDone   chan struct{} // the site was restored
 	joinRequested chan struct{} // another controller wants to join

@@ -129,6 +129,8 @@ func (c *Control) markReplaced(replaced bool) error {
 	} else if !replaced {
 		return os.Remove(path)
 	}
+	c.writingDir.Lock()
+	defer c.writingDir.Unlock()
 	dir, err := durable.Open(c.config.Dir, 0o600)
 	if err != nil {
 		return err

@@ -50,6 +50,8 @@ func (c *Control) watchRevocations() loop {
 			trust.CertificateKind, config.MigrationKind,
 		},
 		reconcile: func(ctx context.Context) (err error) {
+			c.writingDir.Lock() // also protects saved, and keeps an older view from replacing a newer one
+			defer c.writingDir.Unlock()
 			saved, err = c.saveRevocations(ctx, saved)
 			return err
 		},

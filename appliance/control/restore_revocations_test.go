@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"roost/appliance/api"
 	"roost/appliance/fleet"
 	"roost/appliance/manager/host/enroll"
@@ -41,6 +43,23 @@ func (r *restoreRig) setLoginKeys(keys ...string) {
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Schema: 1, Revision: tx.Revision() + 1, Config: c})
 	})
 	r.check(r.configs.Ensure(r.t.Context()))
+}
+
+// TestConcurrentWritersKeepTheRevocations runs the loop beside Ensure, and beside another writer of the directory.
+func TestConcurrentWritersKeepTheRevocations(t *testing.T) {
+	r := newRestoreRig(t)
+	for range 20 {
+		var writers errgroup.Group
+		for range 2 {
+			writers.Go(func() error { return r.watchRevocations().reconcile(t.Context()) })
+		}
+		writers.Go(func() error { return r.markReplaced(true) })
+		r.check(writers.Wait())
+		r.check(r.markReplaced(false))
+		if r.config.readRevocations() == nil {
+			t.Fatal("the revocations are lost")
+		}
+	}
 }
 
 // TestRepairKeepsRevocations revokes one of each kind after a backup, and then loses the store twice.
