@@ -71,9 +71,9 @@ func hostTopCommand() *cobra.Command {
 	return c
 }
 
-// repeatTop calls show at an interval. It continues through a failover, but not after a refusal.
+// repeatTop calls show at an interval. After a first success, only a refusal ends it, and a failover does not.
 func repeatTop(ctx context.Context, stderr io.Writer, show func() error) error {
-	options := follow.Options{MinPause: topInterval}
+	options := follow.Options{MinPause: topInterval, FailFirst: true}
 	return follow.Until(ctx, stderr, options, func(context.Context) (follow.Progress, error) {
 		return follow.Progress{}, show()
 	})

@@ -1,6 +1,8 @@
 package command
 
 import (
+	"context"
+	"errors"
 	"io"
 	"strings"
 	"testing"
@@ -80,10 +82,20 @@ func TestTopOfHost(t *testing.T) {
 	}
 }
 
+func TestTopFailsWithoutASite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := repeatTop(ctx, io.Discard, func() error { return io.EOF }); !errors.Is(err, io.EOF) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 func TestTopContinuesThroughAFailover(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var stderr strings.Builder
-		results := []error{io.EOF, api.Misdirected.Errorf("standby"), nil, api.Denied.Errorf("removed")}
+		results := []error{nil, io.EOF, api.Misdirected.Errorf("standby"), nil, api.Denied.Errorf("removed")}
 		err := repeatTop(t.Context(), &stderr, func() (err error) {
 			err, results = results[0], results[1:]
 			return err
