@@ -175,6 +175,10 @@ func resultOf(p *api.Placement, f *facts, op api.Operation, absent time.Duration
 		if !isRemoved && f.Named(name) != nil {
 			return api.CodeCanceled.Errorf("the host was unlocked")
 		}
+	case api.Upgrade:
+		if p.Ceph.Stage != "" && op.ID == operation.DerivedID(api.Upgrade, string(p.Ceph.Series)) {
+			return errors.New("the site no longer runs Ceph")
+		}
 	case api.OperationRepairCeph:
 		return repairResult(f, op)
 	case api.OperationRestoreOpenStack:

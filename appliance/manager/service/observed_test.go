@@ -39,6 +39,10 @@ func TestResultsOfOperations(t *testing.T) {
 	remove := func(p *api.Placement, f *facts) {
 		p.Departures = []api.Departure{{Host: "id", Name: "a", State: api.Removing, Since: f.Now}}
 	}
+	upgrade := func(p *api.Placement, f *facts) {
+		f.Config.Ceph = &spec.Ceph{}
+		p.Ceph = api.CephVersion{Series: "20", Stage: api.CephMonitors}
+	}
 	undecided := operation.ErrUndecided.Error()
 	for name, c := range map[string]struct {
 		start, end edit
@@ -56,6 +60,11 @@ func TestResultsOfOperations(t *testing.T) {
 		"gap in reports":   {retire, unreported(true, api.Available), time.Second, undecided},
 		"host is offline":  {retire, unreported(true, api.Offline), time.Hour, undecided},
 		"disk stays again": {retire, unreported(false, api.Available), 0, "the disk no longer has the setting leave"},
+
+		"upgraded": {upgrade, func(p *api.Placement, _ *facts) { p.Ceph.Stage = "" }, 0, "<nil>"},
+		"Ceph turned off": {
+			upgrade, func(_ *api.Placement, f *facts) { f.Config.Ceph = nil }, 0, "the site no longer runs Ceph",
+		},
 
 		"removed":  {remove, func(p *api.Placement, _ *facts) { p.Departures[0].State = api.Removed }, 0, "<nil>"},
 		"unlocked": {remove, func(p *api.Placement, _ *facts) { p.Departures = nil }, 0, "the host was unlocked"},
