@@ -45,7 +45,7 @@ func (n names) addSources(t *testing.T) {
 	// These sources declare what -o json prints, apart from the types of the REST APIs.
 	for group, pattern := range map[string]string{
 		"build":         `builder(/archive)?`,
-		"command":       `.*/command|appliance/api/topology`,
+		"command":       `.*/command(/(fleetplan|ledger))?|appliance/api/topology`,
 		"diff":          `images/diff`,
 		"image":         `images(/depot/depot.go)?`,
 		"lab":           `appliance/lab/(bmc|machine).go`,
