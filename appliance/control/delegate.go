@@ -7,11 +7,21 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 )
 
 // aloneSocket is the socket on which systemd runs [Alone] as root for the user admin (recipes/parts/roostd.yaml).
 // Images have no root login and no sudo.
 const aloneSocket = "/run/roost/alone"
+
+// acknowledge is ASCII's ACK, with which that service reports success. Its socket carries no exit status, and a
+// terminal does not show the byte.
+const acknowledge = "\x06"
+
+// confirmAlone tells [delegateAlone] that the service has succeeded. A failure to write means that nobody listens.
+func confirmAlone(out io.Writer) {
+	_, _ = io.WriteString(out, acknowledge)
+}
 
 // delegateAlone connects the operator's terminal to that service.
 func delegateAlone(ctx context.Context, socket string, in io.Reader, out io.Writer) error {
@@ -26,10 +36,25 @@ func delegateAlone(ctx context.Context, socket string, in io.Reader, out io.Writ
 		_, _ = io.Copy(conn, in) // the service's output shows the outcome
 		conn.CloseWrite()
 	}()
-	var output bytes.Buffer
-	_, err = io.Copy(io.MultiWriter(out, &output), conn)
-	if bytes.Contains(output.Bytes(), []byte(aloneDone)) {
+	output := &aloneOutput{terminal: out}
+	_, err = io.Copy(output, conn)
+	if output.confirmed {
 		return nil
 	}
 	return errors.Join(errors.New("this controller has not confirmed that it is the only one"), err)
+}
+
+// aloneOutput passes the service's output on without its confirmation.
+type aloneOutput struct {
+	terminal  io.Writer
+	confirmed bool
+}
+
+func (o *aloneOutput) Write(p []byte) (int, error) {
+	before, after, found := bytes.Cut(p, []byte(acknowledge))
+	o.confirmed = o.confirmed || found
+	if _, err := o.terminal.Write(slices.Concat(before, after)); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }

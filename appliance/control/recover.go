@@ -42,8 +42,7 @@ func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) e
 	if failure := u.machine.StartUnit(context.WithoutCancel(ctx), UnitName); err != nil || failure != nil {
 		return errors.Join(err, failure)
 	}
-	fmt.Fprint(out, aloneDone)
+	fmt.Fprintln(out, "This controller is the only one now. Remove the lost ones with roost host forget.")
+	confirmAlone(out)
 	return nil
 }
-
-const aloneDone = "This controller is the only one now. Remove the lost ones with roost host forget.\n"
