@@ -13,7 +13,7 @@ import (
 // reconcileAccounts makes the accounts of a placement match the site's operators, and describes the change.
 //
 // A placement from before release 0.4 has no accounts. Its site has shared credentials if it may have issued some.
-func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) (change string) {
+func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) edit {
 	next := &api.Accounts{}
 	for _, o := range operatorsByUser(tx) {
 		if f.Config.Ceph != nil || f.Config.OpenStack != nil {
@@ -27,12 +27,12 @@ func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) (c
 	case have == nil:
 		next.Shared = m.config.HasCephKeys(tx) || m.config.HasCloudKeys(tx)
 	case slices.Equal(have.Users, next.Users) && slices.Equal(have.Kubernetes, next.Kubernetes):
-		return ""
+		return edit{}
 	default:
 		next.Shared, next.Retired = have.Shared, have.Retired
 	}
 	p.Accounts = next
-	return newAccounts
+	return edit{description: "the operators have changed", routine: true}
 }
 
 // operatorsByUser returns the site's operators, sorted by the users of their accounts.

@@ -152,7 +152,7 @@ func TestFirstControllerIsReplaced(t *testing.T) {
 		p, f := storageSite()
 		p.Founder, f.CephKeys, f.Active, f.URL = "a", keys, "new", "https://10.0.0.9:7443"
 		f.Hosts = []*api.Host{{ID: "new", Name: "new", Phase: api.InService, Personality: "controller"}}
-		converge(p, f, step)
+		converge(p, f, describeStep)
 		for _, role := range p.Roles() {
 			if len(*role) != 1 || (*role)[0].Host != "new" || (*role)[0].Address != "10.0.0.9" {
 				t.Errorf("a role has the instances %+v", *role)
@@ -191,7 +191,7 @@ func BenchmarkStep(b *testing.B) {
 		p.Departures = append(p.Departures,
 			api.Departure{Host: name, Name: name, State: api.Removed, Addresses: []string{"10.2.0.1"}})
 	}
-	converge(p, f, step)
+	converge(p, f, describeStep)
 	for b.Loop() {
 		step(p.Clone(), f)
 	}

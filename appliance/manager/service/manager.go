@@ -96,14 +96,14 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		return true
 	}
 	change := step(next, f)
-	change = cmp.Or(change, m.reconcileAccounts(tx, next, f), reconcilePeers(tx, next, f))
-	if change == "" {
-		change = retireShared(tx, next)
+	change = cmp.Or(change, m.reconcileAccounts(tx, next, f), edit{description: reconcilePeers(tx, next, f)})
+	if change.description == "" {
+		change = edit{description: retireShared(tx, next)}
 	}
-	if change == "" {
+	if change.description == "" {
 		change = stepReserves(next, m.memoryFacts(tx, next))
 	}
-	if change == "" {
+	if change.description == "" {
 		return false
 	}
 	if h := forgotten(next, f.Facts); h != nil { // it is drained
@@ -112,8 +112,8 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 		m.config.Remove(tx, actor(), h)
 	}
 	store.Placements().Put(tx, next)
-	if change != newActive && change != firstPlacement && change != newAccounts && change != unusedReserve {
-		tx.Audit(actor(), "change placement", "placement/site", change)
+	if !change.routine {
+		tx.Audit(actor(), "change placement", "placement/site", change.description)
 	}
 	return true
 }

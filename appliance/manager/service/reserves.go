@@ -69,9 +69,9 @@ func (m *Manager) memoryFacts(tx *store.Tx, p *api.Placement) *memoryFacts {
 }
 
 // stepReserves puts the reserves into effect that fit, in one change so that services restart once. f may be nil.
-func stepReserves(p *api.Placement, f *memoryFacts) (change string) {
+func stepReserves(p *api.Placement, f *memoryFacts) (change edit) {
 	if f == nil || !f.committed {
-		return ""
+		return edit{}
 	}
 	var changes []string
 	for _, r := range reserves() {
@@ -82,9 +82,9 @@ func stepReserves(p *api.Placement, f *memoryFacts) (change string) {
 			changes = append(changes, r.setting+" has its default auto: "+r.effect)
 		}
 		*r.flag(p) = true
-		change = unusedReserve
+		change = edit{description: "a reserve of memory applies to no host", routine: true}
 	}
-	return cmp.Or(strings.Join(changes, "; "), change)
+	return cmp.Or(edit{description: strings.Join(changes, "; ")}, change)
 }
 
 // pendingReserves returns an operation for each reserve that waits. f may be nil.

@@ -90,12 +90,12 @@ func TestReserves(t *testing.T) {
 		if test.change != nil {
 			test.change(f)
 		}
-		change := stepReserves(p, f)
+		change := stepReserves(p, f).description
 		if p.AutoOSDMemory != test.ceph || p.AutoMemoryOverhead != test.overhead ||
 			(change != "") != (test.ceph || test.overhead) {
 			t.Errorf("%s: Ceph %v, overhead %v, after %q", name, p.AutoOSDMemory, p.AutoMemoryOverhead, change)
 		}
-		if again := stepReserves(p, f); again != "" {
+		if again := stepReserves(p, f).description; again != "" {
 			t.Errorf("%s: the next step is %q", name, again)
 		}
 		pending := pendingReserves(p, f)

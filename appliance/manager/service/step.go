@@ -10,16 +10,14 @@ import (
 	"roost/appliance/spec"
 )
 
-// Changes that are not worth an audit record.
-const (
-	firstPlacement = "all roles are on the first controller"
-	newActive      = "another controller is active"
-	newAccounts    = "the operators have changed"
-	unusedReserve  = "a reserve of memory applies to no host"
-)
+// edit is a change of the placement. The zero value means that none is due.
+type edit struct {
+	description string
+	routine     bool // it is not worth an audit record
+}
 
-// step makes at most one change to a placement, and returns its description, or "" if none is due.
-func step(p *api.Placement, f *facts) (change string) {
+// step makes at most one change to a placement, and returns it.
+func step(p *api.Placement, f *facts) edit {
 	if p.Revision == 0 {
 		if p.Founder = ""; !f.CephKeys && !f.ReportsCeph() {
 			p.Founder, p.AutoOSDMemory = f.Active, true
@@ -30,31 +28,35 @@ func step(p *api.Placement, f *facts) (change string) {
 		p.AutoMemoryOverhead = !slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
 			return h.Component("openstack-controller") != nil
 		})
-		return firstPlacement
+		return edit{description: "all roles are on the first controller", routine: true}
+	}
+	if stepActive(p, f) {
+		return edit{description: "another controller is active", routine: true}
 	}
 	ofCeph := func(next func(*api.Placement, *site.Facts) string) func(*api.Placement, *facts) string {
 		return func(p *api.Placement, f *facts) string { return next(p, f.Facts) }
 	}
 	steps := []func(*api.Placement, *facts) string{
-		stepActive, ofCeph(ceph.StepFounder), stepIsolations, stepDepartures, stepUnclustered, stepOpenStack,
+		ofCeph(ceph.StepFounder), stepIsolations, stepDepartures, stepUnclustered, stepOpenStack,
 		stepAddresses, stepSubnets, stepServers, ofCeph(ceph.Step), stepCloud, stepAbsent, stepKVM, stepDatabases,
 	}
 	for _, next := range steps {
-		if change = next(p, f); change != "" {
+		if change := next(p, f); change != "" {
 			stepActive(p, f) // the change may have set Clustered
-			return change
+			return edit{description: change}
 		}
 	}
-	return ""
+	return edit{}
 }
 
-// stepActive records the active controller once it matters. Every change is sent to all hosts.
-func stepActive(p *api.Placement, f *facts) string {
+// stepActive records the active controller once it matters, and reports whether it is another one. Every change is sent
+// to all hosts.
+func stepActive(p *api.Placement, f *facts) bool {
 	if !p.Clustered || p.Active == f.Active {
-		return ""
+		return false
 	}
 	p.Active = f.Active
-	return newActive
+	return true
 }
 
 // stepUnclustered gives the vacant roles to the first controller until the site is clustered. That is how the successor

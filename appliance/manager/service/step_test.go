@@ -87,7 +87,7 @@ func (s *fullSite) reconcile(commit bool) {
 		s.Nodes[name].LastQuorum = s.Facts.Now
 	}
 	before, next := sitetest.Encode(s.Placement), s.Placement.Clone()
-	change := step(next, &facts{Facts: s.Facts})
+	change := step(next, &facts{Facts: s.Facts}).description
 	if sitetest.Encode(s.Placement) != before ||
 		(change == "") != (sitetest.Encode(next) == before) && s.Placement.Revision != 0 {
 		s.fail("the change %q does not match %s", change, sitetest.Encode(next))
@@ -216,9 +216,20 @@ func TestStepIncludesCeph(t *testing.T) {
 	a.Software.Running = sitetest.WithCeph("20")
 	a.CephInherited = "19"
 	f := &facts{Facts: s.Facts}
-	converge(s.Placement, f, step)
+	converge(s.Placement, f, describeStep)
 	pending := func(o api.Operation) bool { return o.Kind == api.PendingUpgrade }
 	if list := operations(s.Placement, f); s.Placement.Ceph.Series != "19" || !slices.ContainsFunc(list, pending) {
 		t.Errorf("version %+v, operations %+v", s.Placement.Ceph, list)
+	}
+}
+
+func describeStep(p *api.Placement, f *facts) string { return step(p, f).description }
+
+func TestRoutineSteps(t *testing.T) {
+	f := &facts{Facts: &site.Facts{Active: "b"}}
+	for _, p := range []*api.Placement{{}, {Revision: 1, Clustered: true, Active: "a"}} {
+		if change := step(p, f); change.description == "" || !change.routine {
+			t.Errorf("revision %d: got %+v, want a routine change", p.Revision, change)
+		}
 	}
 }
