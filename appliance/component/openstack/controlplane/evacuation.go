@@ -155,15 +155,18 @@ func (a *Agent) evacuate(ctx context.Context, e api.Evacuation, last, next *evac
 		case !free.Take(s.Flavor.RAM):
 			why = nova.NoRoom
 		default:
-			if why, err = r.restart(ctx, c, s); errors.Is(err, errUnanswered) {
+			why, err = r.restart(ctx, c, s)
+			if errors.Is(err, deployment.ErrDiskOpen) { // a client of the lost host soon expires, so there is no pause
+				why = inUse
+				break
+			}
+			if errors.Is(err, errUnanswered) {
 				next.tried[s.ID], next.stranded[s.ID] = attempt{a.Now(), lastRetry}, stranded{s, errUnanswered.Error()}
 			}
 			if err != nil {
 				return false, err
 			}
-			if why != inUse { // a client of the lost host soon expires
-				next.tried[s.ID] = attempt{a.Now(), min(max(2*last.tried[s.ID].pause, firstRetry), lastRetry)}
-			}
+			next.tried[s.ID] = attempt{a.Now(), min(max(2*last.tried[s.ID].pause, firstRetry), lastRetry)}
 		}
 		if why == "" {
 			active = append(active, s.ID)
@@ -190,7 +193,8 @@ const inUse = "another host has its disk open"
 // accept a second request, and the two evacuations would make each other fail.
 var errUnanswered = errors.New("nova has not responded to the request to evacuate it")
 
-// restart requests the evacuation of a VM, or returns why it must stay.
+// restart requests the evacuation of a VM, or returns why it must stay. It fails with [deployment.ErrDiskOpen] if the
+// VM's migration may have completed without nova's knowledge.
 func (r *reconciler) restart(ctx context.Context, c *nova.Client, s nova.Server) (why string, err error) {
 	if r.Ceph == nil {
 		return "it has a local disk", nil
@@ -200,8 +204,6 @@ func (r *reconciler) restart(ctx context.Context, c *nova.Client, s nova.Server)
 		return "it has a local disk", nil
 	case errors.Is(err, deployment.ErrLostDisk):
 		return err.Error(), nil
-	case errors.Is(err, deployment.ErrDiskOpen): // its migration may have completed without nova's knowledge
-		return inUse, nil
 	case err != nil:
 		return "", err
 	}

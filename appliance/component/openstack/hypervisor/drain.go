@@ -51,7 +51,8 @@ type drain struct {
 // departure is what happens to a VM when its host is drained.
 type departure struct {
 	nova.Server
-	stays string // why it cannot migrate; empty if it can
+	stays  string // why it cannot migrate; empty if it can
+	noRoom bool   // it would migrate if another hypervisor had more free memory
 }
 
 // departures decides on each VM that runs on a host, or whose migration nova has not finished.
@@ -75,6 +76,7 @@ func departures(
 			d.stays = "the hypervisors with room have another CPU model; set openstack.cpuModel"
 		default:
 			d.stays = nova.NoRoom
+			d.noRoom = true
 		}
 		list = append(list, d)
 	}
@@ -108,7 +110,7 @@ func (a *Agent) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact
 	var moves, stops []string
 	if !a.CurrentPlacement().Cloud.HasCeph() {
 		for _, g := range running {
-			if g.pinned == hasDevice { // Ceph would not change that
+			if g.pinnedByDevice { // Ceph would not change that
 				g.name += " (" + g.pinned + ")"
 			}
 			stops = append(stops, g.name)
@@ -144,7 +146,7 @@ func (a *Agent) predict(
 		// each VM that is not pinned still counts as one to migrate.
 		list, nodes = nil, nil
 		for _, g := range running {
-			d := departure{nova.Server{ID: g.id, Name: g.name}, g.pinned}
+			d := departure{Server: nova.Server{ID: g.id, Name: g.name}, stays: g.pinned}
 			if outage >= outageLimit {
 				d.stays = cmp.Or(d.stays, "the APIs do not respond")
 			}
@@ -168,7 +170,7 @@ func (a *Agent) predict(
 		}
 	}
 	for _, n := range nodes {
-		full := slices.ContainsFunc(list, func(d departure) bool { return d.stays == nova.NoRoom })
+		full := slices.ContainsFunc(list, func(d departure) bool { return d.noRoom })
 		if full && n.Service.Host != a.Node && n.Service.Reason == cordonRestart {
 			out.Wait = append(out.Wait, "VMs need the memory of "+n.Service.Host+", which is restarting")
 		}

@@ -16,6 +16,10 @@ const guestsDir = "run/libvirt/qemu"
 type guest struct {
 	id, name string
 	pinned   string // why it cannot leave this host; empty if it can
+
+	pinnedByDevice bool // that reason is a PCI device
+	pinnedByDisk   bool // that reason is a local disk
+
 	paused   bool
 	job      string // long operation of libvirt that is in progress, if any
 	firmware firmware
@@ -88,8 +92,10 @@ func parseGuest(text []byte) guest {
 	switch {
 	case len(d.Devices) > 0 || slices.Contains(d.Interfaces, device{"hostdev"}):
 		g.pinned = hasDevice
+		g.pinnedByDevice = true
 	case slices.ContainsFunc(d.Disks, func(d disk) bool { return d.Type != "network" }):
 		g.pinned = hasLocalDisk
+		g.pinnedByDisk = true
 	}
 	return g
 }

@@ -70,7 +70,7 @@ func (a *Agent) copyNVRAM(ctx context.Context, _ *spec.Config) error {
 	for _, g := range running {
 		var failure error
 		for _, n := range g.firmware.nvram() {
-			if shared && g.pinned != hasLocalDisk {
+			if shared && !g.pinnedByDisk {
 				failure = errors.Join(failure, a.copyRunningNVRAM(ctx, g, n))
 			}
 		}
