@@ -79,6 +79,8 @@ type Manager struct {
 	reading chan struct{}                // limits the workers of requests, whose memory counts as the control plane's
 	foreign sync.Map                     // *api.DataRepository by the ID of a restore that has not started
 
+	underWay atomic.Value // ID of the job that is past its first step, so that a request cannot join it
+
 	paged atomic.Pointer[api.DataBackups] // the last list that had several pages, for a short time
 	waits waits
 
@@ -194,7 +196,7 @@ func (m *Manager) begin(
 			return err
 		}
 		switch other, its := next(tx, status); {
-		case its == ActionRun && action == its && willSaveAll(other) && !want.ForgetDamaged:
+		case its == ActionRun && action == its && m.willSaveAll(other) && !want.ForgetDamaged:
 			job = other
 			return nil
 		case other != nil && !(action == ActionRun && its == ActionVerify):
@@ -220,8 +222,8 @@ func (m *Manager) begin(
 }
 
 // willSaveAll reports whether a run is of all items, and has not looked at the site yet.
-func willSaveAll(job *api.BackupJob) bool {
-	return job.Completes.IsZero() && job.Succeeded+job.Failed == 0 && (job.Step == "" || job.Step == stepOpening)
+func (m *Manager) willSaveAll(job *api.BackupJob) bool {
+	return job.Completes.IsZero() && job.Succeeded+job.Failed == 0 && m.underWay.Load() != job.ID
 }
 
 // addJob records a new job, and reloads the status. The result is the job in that status. A run interrupts a

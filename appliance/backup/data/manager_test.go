@@ -377,6 +377,9 @@ func TestFailover(t *testing.T) {
 	if _, err := s.Verify(t.Context(), alice, &api.BackupVerification{}); !api.Conflict.In(err) {
 		t.Errorf("a second job: %v", err)
 	}
+	if _, err := s.Start(t.Context(), alice); !api.Conflict.In(err) {
+		t.Errorf("a second run: %v", err)
+	}
 	s.stop()
 	s.onSave = nil
 	s.activate()

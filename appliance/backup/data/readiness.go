@@ -23,6 +23,7 @@ type blocker struct {
 func (r *run) awaitComponents(ctx context.Context) error {
 	all := r.job.Restore != nil && r.job.Restore.All
 	shown := stepOpening
+	r.underWay.Store("") // an interrupted job begins again
 	for start := time.Now(); ; {
 		var found *blocker
 		err := r.config.Store.View(ctx, func(tx *store.Tx) error {
@@ -46,6 +47,7 @@ func (r *run) awaitComponents(ctx context.Context) error {
 		}
 		if step := api.Sanitize("waiting for "+found.component+": "+found.reason, maxError); step != shown {
 			shown = step
+			r.underWay.Store(r.job.ID)
 			if err := r.op.CancelableStep(ctx, step); err != nil {
 				return err
 			}

@@ -27,6 +27,7 @@ func (r *run) backUp(ctx context.Context, err error) error {
 	if err == nil {
 		err = r.saveAll(ctx, sweep)
 	}
+	r.underWay.Store(r.job.ID)
 	step := "removing obsolete snapshots"
 	if err == nil {
 		step += " and expired backups"
@@ -90,6 +91,7 @@ func (r *run) saveAll(ctx context.Context, sweep *worker.Sweep) error {
 	}
 	sweep.Blind = !listed.complete
 	err = r.reportUnsaved(ctx, listed)
+	r.underWay.Store(r.job.ID)
 	if err == nil {
 		err = r.attempt(ctx, "saving", "the site", func() error { return r.saveSite(ctx, sweep) })
 	}
