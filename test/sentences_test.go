@@ -39,6 +39,7 @@ var foreignTexts = map[string]string{
 	"kubernetes.podFailure":         "Kubernetes",
 	"notify.submitEach":             "the mail library",
 	"program.explain":               "the go command",
+	"release.verifySignature":       "the type of cosign's payload",
 	"rest.jsonErrorCode":            "package json",
 	"store.fatalHandler":            "etcd, whose fatal errors are log lines",
 	"store.isOfNewDatabase":         "etcd",
@@ -49,11 +50,12 @@ var foreignTexts = map[string]string{
 	"yamlerror.Locate":              "the YAML parser",
 }
 
-// ownTexts lists the functions that still read a sentence of Roost. All but one only edit it for display.
+// ownTexts lists the functions that read a sentence of Roost only to format it for people.
 var ownTexts = map[string]string{
+	"command.auditText":        "it omits the name of a host that another column shows",
 	"command.installationStep": "it omits a state that the reason repeats",
-	"data.willSaveAll":         "it compares the step of its own job with the frozen name of the first step",
 	"document.Locate":          "it adds the line of the setting that an error names",
+	"host.findingOf":           "it replaces the advice to run the command that the reader has just run",
 	"software.stageError":      "it replaces the verb of a check that updates share",
 	"vm.cannot":                "it adds the verb if that is missing",
 }
@@ -96,6 +98,11 @@ func TestSentenceCheck(t *testing.T) {
 		`_ = job.Step == a.canceled`:                                 1,
 		`_ = job.Error == errCanceled.Error()`:                       1,
 		`switch u.Reason { case "", canceled: }`:                     1,
+		`_ = change != canceled`:                                     1,
+		`switch d.stays { case a.canceled: }`:                        1,
+		`_ = bytes.Contains(output, []byte(canceled))`:               1,
+		`_ = first == "name "+entity`:                                1,
+		`_ = action == actionVerify`:                                 0,
 		`_ = u.Reason == ""`:                                         0,
 		`_ = u.Reason != previous.Reason`:                            0,
 		`_ = err.Error() != logged`:                                  0,
@@ -104,7 +111,8 @@ func TestSentenceCheck(t *testing.T) {
 		`_ = strings.Contains(h.Name, "a b")`:                        0,
 	} {
 		s := source{pkg: "x/a", set: token.NewFileSet()}
-		text := "package a\nconst canceled = \"it was canceled\"\nfunc f() {" + body + "}"
+		text := "package a\nconst canceled = \"the job was canceled\"\n" +
+			"const actionVerify = \"verify backups of data\"\nfunc f() {" + body + "}"
 		var err error
 		s.file, err = parser.ParseFile(s.set, "a.go", text, 0)
 		if err != nil {
@@ -148,6 +156,8 @@ func TestFrozenSentences(t *testing.T) {
 		`^fencing by lease is turned off$`,
 		`^cannot use the watchdog`,
 		`^ \(epoch %d\)$`,
+		`^name $`,
+		`^name %s, personality `,
 		`^paused by $`,
 		`^its update makes no progress$`,
 		`^it no longer matches the selector$`,
@@ -239,7 +249,8 @@ func hasWords(n ast.Node) bool {
 	return strings.Contains(text, " ")
 }
 
-// sentenceConstants returns the constants that are strings of several words, as PACKAGE.NAME.
+// sentenceConstants returns the constants that are strings of several words, as PACKAGE.NAME. The value reports whether
+// one is a message wherever it is used: a clause that is neither the value of an enumeration nor the name of an action.
 func sentenceConstants(files []source) map[string]bool {
 	found := map[string]bool{}
 	for _, s := range files {
@@ -252,7 +263,11 @@ func sentenceConstants(files []source) map[string]bool {
 				constants := spec.(*ast.ValueSpec)
 				for i, value := range constants.Values {
 					if hasWords(value) {
-						found[path.Base(s.pkg)+"."+constants.Names[i].Name] = true
+						name := constants.Names[i].Name
+						text, _ := stringValue(value)
+						isName := constants.Type != nil || strings.HasPrefix(strings.ToLower(name), "action")
+						isLocal := !slices.Contains(s.file.Decls, ast.Decl(declaration)) // variables may have its name
+						found[path.Base(s.pkg)+"."+name] = !isName && !isLocal && clause.MatchString(text)
 					}
 				}
 			}
@@ -268,6 +283,8 @@ var (
 	// The functions of package strings that search, and the methods of a regular expression. Trimming is no decision.
 	searchFunction = regexp.MustCompile(`^(Contains|Has(Prefix|Suffix)|Cut\w*|(Last)?Index|EqualFold|Replace)$`)
 	searchMethod   = regexp.MustCompile(`^(MatchString|FindString\w*|FindAllString\w*)$`)
+	clause         = regexp.MustCompile(`^[a-z]+( [\w,'-]+){3,}$`)
+	leadingWords   = regexp.MustCompile(`^([a-z]+ )+$`)
 	sentinelName   = regexp.MustCompile(`^[Ee]rr[A-Z]`)
 )
 
@@ -316,15 +333,45 @@ func (m messageScope) matches(n ast.Node) bool {
 	switch n := n.(type) {
 	case *ast.CallExpr:
 		pkg, name := selected(n.Fun)
-		searches := pkg == "strings" && searchFunction.MatchString(name) || searchMethod.MatchString(name)
-		return searches && slices.ContainsFunc(n.Args, m.isMessage)
+		if (pkg == "strings" || pkg == "bytes") && searchFunction.MatchString(name) {
+			return slices.ContainsFunc(n.Args, m.isMessage) || slices.ContainsFunc(n.Args, m.isSentenceConstant)
+		}
+		return searchMethod.MatchString(name) && slices.ContainsFunc(n.Args, m.isMessage)
 	case *ast.BinaryExpr:
 		compares := n.Op == token.EQL || n.Op == token.NEQ
-		return compares && (m.isMessage(n.X) && m.isSentence(n.Y) || m.isMessage(n.Y) && m.isSentence(n.X))
+		return compares && (m.comparesSentence(n.X, n.Y) || m.comparesSentence(n.Y, n.X))
 	case *ast.SwitchStmt:
-		return m.isMessage(n.Tag) && slices.ContainsFunc(n.Body.List, func(clause ast.Stmt) bool {
-			return slices.ContainsFunc(clause.(*ast.CaseClause).List, m.isSentence)
+		return slices.ContainsFunc(n.Body.List, func(branch ast.Stmt) bool {
+			return slices.ContainsFunc(branch.(*ast.CaseClause).List, func(e ast.Expr) bool {
+				return m.comparesSentence(n.Tag, e)
+			})
 		})
+	}
+	return false
+}
+
+// comparesSentence reports whether a comparison is of a message with a sentence, or of any value with the constant of a
+// sentence or with words that a variable completes.
+func (m messageScope) comparesSentence(value, with ast.Expr) bool {
+	if sum, ok := with.(*ast.BinaryExpr); ok {
+		if text, _ := stringValue(sum.X); leadingWords.MatchString(text) {
+			return true
+		}
+	}
+	return m.isSentenceConstant(with) || m.isMessage(value) && m.isSentence(with)
+}
+
+// isSentenceConstant reports whether an expression is the constant of a clause, or its conversion to bytes.
+func (m messageScope) isSentenceConstant(e ast.Expr) bool {
+	switch e := e.(type) {
+	case *ast.Ident:
+		return m.constants[m.pkg+"."+e.Name]
+	case *ast.SelectorExpr:
+		pkg, name := selected(e)
+		return m.constants[pkg+"."+name]
+	case *ast.CallExpr:
+		_, converts := e.Fun.(*ast.ArrayType)
+		return converts && m.isSentenceConstant(e.Args[0])
 	}
 	return false
 }
@@ -350,10 +397,12 @@ func (m messageScope) isMessage(e ast.Expr) bool {
 func (m messageScope) isSentence(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.Ident:
-		return m.constants[m.pkg+"."+e.Name]
+		_, isConstant := m.constants[m.pkg+"."+e.Name]
+		return isConstant
 	case *ast.SelectorExpr:
 		pkg, name := selected(e)
-		return m.constants[pkg+"."+name] || sentinelName.MatchString(pkg)
+		_, isConstant := m.constants[pkg+"."+name]
+		return isConstant || sentinelName.MatchString(pkg)
 	case *ast.BinaryExpr:
 		return m.isSentence(e.X) || m.isSentence(e.Y)
 	case *ast.CallExpr:

@@ -134,6 +134,7 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 			return err
 		}
 		tx.Audit(by, "approve host", "host/"+h.ID,
+			// frozen: roost audit of release 0.4 takes the name of a host from the words before the first comma
 			fmt.Sprintf("name %s, personality %s, key %s, disk %s, release %s %s",
 				h.Name, h.Personality, trust.Show(h.Fingerprint), h.Disk, release.Name, release.Version))
 		host = h

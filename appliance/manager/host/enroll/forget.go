@@ -118,6 +118,7 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 
 // Remove removes a host whose departure is recorded.
 func Remove(tx *store.Tx, by store.Actor, h *api.Host) {
+	// frozen: roost audit of release 0.4 takes the name of a removed host from this detail
 	tx.Audit(by, "forget host", "host/"+h.ID, "name "+h.Name) // while the store has the host's name
 	forget(tx, h)
 	if h.Lock != nil && h.Lock.ResetArmed {
