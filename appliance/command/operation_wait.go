@@ -39,16 +39,24 @@ func (n operationNoun) waitCommand() *cobra.Command {
 				return err
 			}
 		}
-		switch {
-		case op.State == api.Done:
-			fmt.Fprintf(c.ErrOrStderr(), "Operation %s is done: %s.\n", op.ID, cli.Printable(operationTitle(*op)))
-			return nil
-		case op.Code == api.CodePaused:
-			return fmt.Errorf("operation %s (%s) is paused: %s", op.ID, operationTitle(*op), op.Blocker)
+		if err := checkResult(op); err != nil {
+			return err
 		}
-		return fmt.Errorf("operation %s (%s) has failed: %s", op.ID, operationTitle(*op), op.Error)
+		fmt.Fprintf(c.ErrOrStderr(), "Operation %s is done: %s.\n", op.ID, cli.Printable(operationTitle(*op)))
+		return nil
 	}
 	return c
+}
+
+// checkResult returns an error unless the operation that [operationNoun.await] has returned is done.
+func checkResult(op *api.Operation) error {
+	switch {
+	case op.State == api.Done:
+		return nil
+	case op.Code == api.CodePaused:
+		return fmt.Errorf("operation %s (%s) is paused: %s", op.ID, operationTitle(*op), op.Blocker)
+	}
+	return fmt.Errorf("operation %s (%s) has failed: %s", op.ID, operationTitle(*op), op.Error)
 }
 
 // await prints the steps of an operation, and returns it once it has ended or is paused.

@@ -55,5 +55,5 @@ func SiteReplace(reader recovery.BackupReader) *cobra.Command {
 			return r.ThroughHub(c, hub, name)
 		})(c, args)
 	}
-	return c
+	return cli.CleansUp(c)
 }

@@ -47,7 +47,7 @@ type Request struct {
 	Detail  string // for the audit log
 
 	Step       string // activity until the work announces its first step
-	Cancelable bool   // it can be canceled until then
+	Cancelable bool   // the operation can be canceled until then
 
 	// Prepare runs first, in the same transaction. It can refuse the operation, and store what is specific to it.
 	Prepare func(tx *store.Tx, id string) error

@@ -46,8 +46,12 @@ func TestKindsHaveTheRolesOfTheirRoutes(t *testing.T) {
 		api.OperationRotateSecrets:    {"getSecretsStatus", "rotateSecrets"},
 	}
 	routes := New(Config{}).routes
-	for name, ids := range own {
-		kind := api.OperationKindOf(name)
+	for _, kind := range api.OperationKinds() {
+		name := kind.Name
+		ids := own[name]
+		if len(ids) == 0 {
+			t.Errorf("list the routes of the kind %s in this test", name)
+		}
 		for _, id := range ids {
 			i := indexOf(routes, id)
 			if i < 0 {
