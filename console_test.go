@@ -108,12 +108,15 @@ var routesNotInConsole = map[string]string{
 
 // TestConsoleHasEveryVerb: each verb is in the console or listed with a reason, and the lists are current.
 func TestConsoleHasEveryVerb(t *testing.T) {
-	root, has, pages := commands(io.Discard), map[string]bool{}, map[string]bool{}
+	root := commands(io.Discard)
+	has := map[string]bool{}
+	pages := map[string]bool{}
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	name := func(c *cobra.Command) string { return strings.TrimPrefix(c.CommandPath(), "roost ") }
 	for _, e := range console.Equivalents() {
-		if pages[e.Path] = true; e.Verb != "" {
+		pages[e.Path] = true
+		if e.Verb != "" {
 			c, _, _ := root.Find(strings.Fields(e.Verb)[1:]) // TestConsoleVerbs reports an error
 			has[name(c)] = true
 		}
@@ -171,7 +174,8 @@ func TestConsoleHasEveryRoute(t *testing.T) {
 			if method == "get" || forHosts || slices.Contains(calls, route) {
 				continue
 			}
-			if delete(unused, route); routesNotInConsole[route] == "" {
+			delete(unused, route)
+			if routesNotInConsole[route] == "" {
 				t.Errorf("the console does not call %s; add a button, or list it with the reason", route)
 			}
 		}

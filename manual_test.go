@@ -260,7 +260,8 @@ func parseCommand(args []string) error {
 	if err := c.ParseFlags(rest); err != nil || c.Flag("help").Changed {
 		return err
 	}
-	if args = c.Flags().Args(); c.HasSubCommands() && c.Use == c.Name() && len(args) > 0 {
+	args = c.Flags().Args()
+	if c.HasSubCommands() && c.Use == c.Name() && len(args) > 0 {
 		return fmt.Errorf("unknown verb %s", args[0])
 	}
 	return errors.Join(c.ValidateArgs(args), c.ValidateRequiredFlags(), c.ValidateFlagGroups())

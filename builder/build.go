@@ -68,7 +68,8 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 	if o.Keys.Policy() == nil {
 		w.log().Warn("hosts cannot encrypt their state with this release: run \"roost keys add-policy\" and rebuild")
 	}
-	if b.shared, err = w.openProgramCache(ctx, o); err != nil {
+	b.shared, err = w.openProgramCache(ctx, o)
+	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, b.shared.Close()) }()
@@ -81,7 +82,8 @@ func (w *Builder) Build(ctx context.Context, o Request) (built *Result, err erro
 		if err := errors.Join(b.addLocalDebs(r), b.Fetch(groupCtx, r, l)); err != nil {
 			return err
 		}
-		if image, err = b.assemble(groupCtx); err != nil { // waits for the compiled programs
+		image, err = b.assemble(groupCtx)
+		if err != nil { // waits for the compiled programs
 			return err
 		}
 		artifacts, err = b.pack(groupCtx, image)
@@ -144,7 +146,8 @@ func generatedFiles(r *recipe.Recipe, l *lock.Lock, set *keys.Set) ([]recipe.Fil
 
 // installed joins dpkg's package list with the digests in the lock.
 func installed(r *recipe.Recipe, l *lock.Lock, list []assemble.Installed) []pack.Package {
-	locked, vendors := map[string]lock.Package{}, vendorsOf(l)
+	locked := map[string]lock.Package{}
+	vendors := vendorsOf(l)
 	for _, p := range l.All() {
 		locked[p.Name] = p
 	}
@@ -190,15 +193,18 @@ func (w *Builder) publish(ctx context.Context, o Request, built *Result) error {
 			},
 		}
 		for kind, f := range a.Blobs() {
-			publication.Parts[kind], publication.Known[kind] = f.Path, images.Part{Digest: f.Digest, Size: f.Size}
+			publication.Parts[kind] = f.Path
+			publication.Known[kind] = images.Part{Digest: f.Digest, Size: f.Size}
 		}
 		for mediaType, f := range map[string]pack.File{images.MediaTypeSBOM: a.SBOM,
 			images.MediaTypeInToto: a.Provenance} {
-			if publication.Attachments[mediaType], err = os.ReadFile(f.Path); err != nil {
+			publication.Attachments[mediaType], err = os.ReadFile(f.Path)
+			if err != nil {
 				return fmt.Errorf("cannot read %s: %w", mediaType, err)
 			}
 		}
-		if publication.Attachments[images.MediaTypeContents], err = json.Marshal(built.Contents); err != nil {
+		publication.Attachments[images.MediaTypeContents], err = json.Marshal(built.Contents)
+		if err != nil {
 			return err
 		}
 		built.Digest, err = publishTo(ctx, o.Depot, publication)

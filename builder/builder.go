@@ -198,7 +198,8 @@ func (w *Builder) index(ctx context.Context, r *recipe.Recipe, keep *lock.Lock) 
 		return nil, err
 	}
 	index := indexOf(snapshot)
-	if index.Standalone, err = w.standalone(ctx, r, keep); err != nil {
+	index.Standalone, err = w.standalone(ctx, r, keep)
+	if err != nil {
 		return nil, err
 	}
 	return index, nil
@@ -300,7 +301,8 @@ func (w *Builder) Lock(ctx context.Context, name string, update bool) ([]lock.Ch
 	if err := w.pinFirmware(ctx, r, next, keep, old != nil && len(old.Firmware) > 0); err != nil {
 		return nil, err
 	}
-	if next.Emulator, err = w.pinEmulator(ctx, r, keep); err != nil {
+	next.Emulator, err = w.pinEmulator(ctx, r, keep)
+	if err != nil {
 		return nil, err
 	}
 	if old != nil {
@@ -309,7 +311,8 @@ func (w *Builder) Lock(ctx context.Context, name string, update bool) ([]lock.Ch
 	changes := lock.Diff(old, next)
 	if old != nil && len(changes) == 0 && old.Wants == next.Wants {
 		// the same packages produce the same image, whatever the current state of the archive
-		next.Suites, next.Epoch = old.Suites, old.Epoch
+		next.Suites = old.Suites
+		next.Epoch = old.Epoch
 		if bytes.Equal(next.Encode(), old.Encode()) {
 			return nil, nil
 		}

@@ -52,7 +52,8 @@ func PruneCache(
 		before = now.Add(-limits.UnusedFor)
 	}
 	if limits.MaxBytes != 0 {
-		if before, limits.MaxBytes, err = splitLimit(ctx, cache, trees, before, limits.MaxBytes); err != nil {
+		before, limits.MaxBytes, err = splitLimit(ctx, cache, trees, before, limits.MaxBytes)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -134,7 +134,8 @@ func staying(t *testing.T, cache *archive.Cache) string {
 		_, err := os.Stat(cachePaths(cache)[name])
 		there := err == nil
 		if key, isTree := prunedTrees[name]; isTree && there {
-			if _, there, err = store.LoadTree(t.Context(), key); err != nil || !there {
+			_, there, err = store.LoadTree(t.Context(), key)
+			if err != nil || !there {
 				t.Errorf("%s is there without its contents: %v", name, err)
 			}
 		}

@@ -44,7 +44,8 @@ func TestContents(t *testing.T) {
 		{Path: "/usr/lib/systemd/system/ceph-mon@.service", Mode: 0o644, Size: 10},
 		{Path: "/usr/lib/systemd/system/tool.service", Mode: 0o644, Size: 20},
 	} {
-		e.Type, e.Blob = tree.File, images.DigestOf([]byte(e.Path))
+		e.Type = tree.File
+		e.Blob = images.DigestOf([]byte(e.Path))
 		if err := d.Put(e); err != nil {
 			t.Fatal(err)
 		}

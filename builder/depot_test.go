@@ -89,8 +89,10 @@ func TestDamagedCache(t *testing.T) {
 
 // TestDamagedLoaderIsNotSigned covers a build that finds the root image in the cache, and so does not read its files.
 func TestDamagedLoaderIsNotSigned(t *testing.T) {
-	w, cache := newWorld(t), t.TempDir()
-	b, request := w.shop(t, cache), w.order(filepath.Join(w.dir, "depot"))
+	w := newWorld(t)
+	cache := t.TempDir()
+	b := w.shop(t, cache)
+	request := w.order(filepath.Join(w.dir, "depot"))
 	if _, err := b.Lock(t.Context(), w.recipe(), false); err != nil {
 		t.Fatal(err)
 	}
@@ -129,7 +131,8 @@ func TestReplacedVersion(t *testing.T) {
 		return string(built.Digest)
 	}
 	first := build()
-	if build(); len(warnings) > 0 {
+	build()
+	if len(warnings) > 0 {
 		t.Errorf("an identical build warns: %q", warnings)
 	}
 	text, err := os.ReadFile(w.recipe())
@@ -139,7 +142,8 @@ func TestReplacedVersion(t *testing.T) {
 	if err := os.WriteFile(w.recipe(), append(text, "needs: {memory: 3GiB}\n"...), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if build(); len(warnings) != 1 || !strings.Contains(warnings[0], first) {
+	build()
+	if len(warnings) != 1 || !strings.Contains(warnings[0], first) {
 		t.Errorf("got %q, want one warning with %s", warnings, first)
 	}
 }

@@ -110,7 +110,8 @@ func fullCache(t *testing.T, w *world, want *builder.Result) {
 	var got *builder.Result
 	disk := fullDisk{dir: dir, resize: resize, first: 64 << 10, step: 768 << 10, remedy: []string{"free some"}}
 	disk.work = func(ctx context.Context) (err error) {
-		if got, err = w.shop(t, dir).Build(ctx, w.order("")); err != nil {
+		got, err = w.shop(t, dir).Build(ctx, w.order(""))
+		if err != nil {
 			what, _, _ := strings.Cut(strings.TrimPrefix(err.Error(), "cannot "), " ")
 			failed[what] = true
 		}
@@ -211,7 +212,8 @@ func fullTemporary(t *testing.T, w *world, r *depot.Release) {
 		t.Fatal(err)
 	}
 	var trust release.Policy
-	if trust.Keys, err = release.ParseKeys(public); err != nil {
+	trust.Keys, err = release.ParseKeys(public)
+	if err != nil {
 		t.Fatal(err)
 	}
 	dir, resize := smallDisk(t, 16<<10)
@@ -241,7 +243,8 @@ func names(t *testing.T, dir string) (list []string) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	if list, err = f.Readdirnames(-1); err != nil && err != io.EOF {
+	list, err = f.Readdirnames(-1)
+	if err != nil && err != io.EOF {
 		t.Fatal(err)
 	}
 	return list

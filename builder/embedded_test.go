@@ -39,7 +39,8 @@ func TestCarriedPrograms(t *testing.T) {
 
 	installed := w.shop(t, t.TempDir())
 	installed.Module = ""
-	if installed.Embedded, err = program.OpenEmbedded(executable); err != nil {
+	installed.Embedded, err = program.OpenEmbedded(executable)
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Chdir(t.TempDir()) // out of this checkout

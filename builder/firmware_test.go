@@ -27,7 +27,8 @@ func intelUpdate(revision uint32) string {
 // addDrivers adds a NIC driver for the initrd, a driver for the image only, and one that the recipe drops.
 func (w *world) addDrivers(t *testing.T) {
 	t.Helper()
-	kernel, tools := &w.suite.Packages[2], w.suite.Packages[4].Files
+	kernel := &w.suite.Packages[2]
+	tools := w.suite.Packages[4].Files
 	for name, info := range map[string]string{
 		"nic":   "firmware=nic.bin\x00firmware=absent.bin\x00firmware=unwanted.bin",
 		"hba":   "firmware=hba-*.bin\x00firmware=packed.bin",
@@ -73,7 +74,8 @@ func firmwarePackages(version string) []debtest.Package {
 func TestFirmware(t *testing.T) {
 	w := newWorld(t)
 	w.addDrivers(t)
-	shop, warnings := w.shop(t, t.TempDir()), ""
+	shop := w.shop(t, t.TempDir())
+	warnings := ""
 	shop.Watch = func(e builder.Event) {
 		if e.Warning {
 			warnings += e.Text + "\n"

@@ -292,7 +292,8 @@ func TestLockMoved(t *testing.T) {
 	if err := os.WriteFile(w.recipe(), []byte(write), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	all, last := w.suite.Packages, len(w.suite.Packages)-1
+	all := w.suite.Packages
+	last := len(w.suite.Packages) - 1
 	w.suite.Contrib = all[last:]
 	w.offer(t, all[:last])
 	shop := w.shop(t, t.TempDir())

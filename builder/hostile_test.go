@@ -22,7 +22,8 @@ func (w *world) flip(t *testing.T, part string) {
 		if strings.Contains(name, part) {
 			content = bytes.Clone(content)
 			content[len(content)/2] ^= 1
-			w.files[name], found = content, true
+			w.files[name] = content
+			found = true
 		}
 	}
 	if !found {
@@ -34,7 +35,8 @@ func (w *world) flip(t *testing.T, part string) {
 // leaves no lock and no release behind, and the honest mirror is believed at once after it.
 func TestHostileMirror(t *testing.T) {
 	w := newWorld(t)
-	honest, honestKey := maps.Clone(w.files), w.key
+	honest := maps.Clone(w.files)
+	honestKey := w.key
 	for _, c := range []struct {
 		name   string
 		change func()
@@ -49,7 +51,8 @@ func TestHostileMirror(t *testing.T) {
 		}, "is not in the keyring; the suite is not used: try another mirror with --mirror, or a newer roost if the archive's keys have changed"},
 		{"archive key expired", func() {
 			w.key = debtest.NewKey(t, "archive", time.Now().AddDate(-1, 0, 0), 30*24*time.Hour)
-			w.suite.Keys, w.suite.Date = []*debtest.Key{w.key}, time.Now().AddDate(-1, 0, 2)
+			w.suite.Keys = []*debtest.Key{w.key}
+			w.suite.Date = time.Now().AddDate(-1, 0, 2)
 			w.files = w.suite.Files(t)
 		}, "(archive <archive@example.org>) expired on "},
 		{"index changed", func() { w.flip(t, packagesIndex) }, "cannot fetch Packages.xz: " + w.mirror.URL},
@@ -74,8 +77,9 @@ func TestHostileMirror(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			suite := w.suite
 			c.change()
-			cache, depotDir, lock := t.TempDir(), filepath.Join(t.TempDir(), "depot"),
-				strings.TrimSuffix(w.recipe(), ".yaml")+".lock"
+			cache := t.TempDir()
+			depotDir := filepath.Join(t.TempDir(), "depot")
+			lock := strings.TrimSuffix(w.recipe(), ".yaml") + ".lock"
 			if err := os.RemoveAll(lock); err != nil {
 				t.Fatal(err)
 			}
@@ -96,7 +100,9 @@ func TestHostileMirror(t *testing.T) {
 				t.Errorf("the depot holds %q", left)
 			}
 
-			w.files, w.key, w.suite = maps.Clone(honest), honestKey, suite
+			w.files = maps.Clone(honest)
+			w.key = honestKey
+			w.suite = suite
 			shop = w.shop(t, cache)
 			if _, err := shop.Lock(t.Context(), w.recipe(), false); err != nil {
 				t.Fatalf("with an honest mirror: %v", err)

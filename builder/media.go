@@ -80,7 +80,8 @@ func writeMedium(
 		*to = media.Part{Content: body, Size: part.Size}
 	}
 	var err error
-	if p.Loader, err = loaderOf(ctx, r); err != nil {
+	p.Loader, err = loaderOf(ctx, r)
+	if err != nil {
 		return err
 	}
 	return writeImage(path, of, func(f *os.File) error { return write(f, p) })
@@ -92,11 +93,13 @@ func WriteEnrollment(ctx context.Context, r *depot.Release, set *keys.Set, path 
 	e := media.Enrollment{Name: r.Document.Name + " keys", Created: r.Document.Created,
 		Architecture: r.Document.Architecture, Updates: map[string][]byte{}}
 	var err error
-	if e.Loader, err = loaderOf(ctx, r); err != nil {
+	e.Loader, err = loaderOf(ctx, r)
+	if err != nil {
 		return err
 	}
 	for _, use := range []string{keys.PK, keys.KEK, keys.DB} {
-		if e.Updates[use], err = set.Update(use); err != nil {
+		e.Updates[use], err = set.Update(use)
+		if err != nil {
 			return err
 		}
 	}
@@ -185,7 +188,8 @@ func Verify(
 	defer os.RemoveAll(dir)
 	files := map[images.Kind]*os.File{}
 	for _, kind := range images.Kinds() {
-		if files[kind], err = unpack(ctx, r, kind, dir); err != nil {
+		files[kind], err = unpack(ctx, r, kind, dir)
+		if err != nil {
 			return nil, fmt.Errorf("cannot verify release: %w", err)
 		}
 		defer files[kind].Close()

@@ -13,7 +13,8 @@ import (
 // alone.
 func TestWriteFile(t *testing.T) {
 	dir := t.TempDir()
-	path, partial := filepath.Join(dir, "edge.raw"), filepath.Join(dir, ".edge.raw.partial")
+	path := filepath.Join(dir, "edge.raw")
+	partial := filepath.Join(dir, ".edge.raw.partial")
 	write := func(text string) error {
 		return writeFile(path, func(f *os.File) error {
 			if _, err := os.Stat(path); err == nil {

@@ -59,7 +59,8 @@ func (w *Builder) newPipeline(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*p
 	}
 	module := w.Module
 	if module == "" {
-		if module, err = program.FindModule(".", filepath.Dir(r.Source())); err != nil && w.Embedded.Empty() {
+		module, err = program.FindModule(".", filepath.Dir(r.Source()))
+		if err != nil && w.Embedded.Empty() {
 			return nil, err
 		}
 	}
@@ -79,10 +80,12 @@ func (w *Builder) newPipeline(r *recipe.Recipe, l *lock.Lock, set *keys.Set) (*p
 
 // compileAll compiles the programs, and starts packing the initrd's init.
 func (b *pipeline) compileAll(ctx context.Context) (err error) {
-	if b.compiler, err = b.Builder.compiler("compile"); err != nil {
+	b.compiler, err = b.Builder.compiler("compile")
+	if err != nil {
 		return err
 	}
-	b.compiler.Remote, b.compiler.Meter = b.shared, b.meter
+	b.compiler.Remote = b.shared
+	b.compiler.Meter = b.meter
 	defer func() { err = errors.Join(err, b.compiler.Toolchains.Close()) }()
 	return b.stage("compile", fmt.Sprintf("%d programs", len(b.programs)+1), func() error {
 		group, compiling := errgroup.WithContext(ctx)
@@ -100,7 +103,8 @@ func (b *pipeline) compileAll(ctx context.Context) (err error) {
 		})
 		group.Go(func() (err error) {
 			for i, want := range b.recipe.Programs {
-				if b.programs[i], err = b.compile(compiling, want); err != nil {
+				b.programs[i], err = b.compile(compiling, want)
+				if err != nil {
 					return err
 				}
 			}
@@ -185,7 +189,8 @@ func (b *pipeline) assemble(ctx context.Context) (image assemble.Result, err err
 	b.pinned = b.lock
 	err = b.stage("assemble", r.Name+" "+string(r.Version), func() error {
 		for range len(b.lock.Groups) + 1 { // each group may create accounts
-			if config.Files, err = generatedFiles(r, b.pinned, b.keys); err != nil {
+			config.Files, err = generatedFiles(r, b.pinned, b.keys)
+			if err != nil {
 				return err
 			}
 			config.Lock = b.pinned
@@ -206,7 +211,8 @@ func (b *pipeline) assemble(ctx context.Context) (image assemble.Result, err err
 
 // saveAccounts writes the lock with the IDs of the accounts that this build discovered.
 func (b *pipeline) saveAccounts() {
-	path, text := LockPath(b.recipe.Source()), b.pinned.Encode()
+	path := LockPath(b.recipe.Source())
+	text := b.pinned.Encode()
 	var names []string
 	for _, x := range b.pinned.Accounts {
 		names = append(names, fmt.Sprintf("%s %d", x.Name, cmp.Or(x.UID, x.GID)))
@@ -266,7 +272,8 @@ func (b *pipeline) packModules(ctx context.Context) func(tree.Tree, assemble.Ker
 }
 
 func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Artifacts, err error) {
-	r, l := b.recipe, b.pinned
+	r := b.recipe
+	l := b.pinned
 	signer, cert := b.keys.SecureBootDB()
 	in := pack.Input{
 		Name: r.Name, Version: r.Version, Architecture: r.Architecture, Created: l.SourceDate(), Lock: l.Digest(),
@@ -281,7 +288,8 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 		Prepared: b.initrd.Wait, Declaration: images.Declare(declared(r, l)),
 		Policy: b.keys.Policy(), Signers: new(b.keys.Signers()), KeyUpdates: b.keys.Rotation().Updates,
 	}
-	if in.Addons, err = signAddons(r, b.keys); err != nil {
+	in.Addons, err = signAddons(r, b.keys)
+	if err != nil {
 		return nil, err
 	}
 	in.Declaration.Addons = in.Addons.Names()
@@ -299,10 +307,12 @@ func (b *pipeline) pack(ctx context.Context, image assemble.Result) (a *pack.Art
 		}
 		*to = b.store.Path(e.Blob)
 	}
-	if in.Shim, err = b.shim(image.Tree, cert); err != nil {
+	in.Shim, err = b.shim(image.Tree, cert)
+	if err != nil {
 		return nil, err
 	}
-	if in, err = pack.AddLoader(ctx, in); err != nil {
+	in, err = pack.AddLoader(ctx, in)
+	if err != nil {
 		return nil, err
 	}
 	in.Packages = installed(r, l, image.Packages)

@@ -47,7 +47,8 @@ func TestPopularPackages(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	roost, set := filepath.Join(dir, "roost"), filepath.Join(dir, "keys")
+	roost := filepath.Join(dir, "roost")
+	set := filepath.Join(dir, "keys")
 	compileRoost(t, source, roost)
 	if err := keys.Init(set, "Test"); err != nil {
 		t.Fatal(err)
@@ -67,7 +68,8 @@ func TestPopularPackages(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			place := t.TempDir()
-			file, depot := filepath.Join(place, "popular.yaml"), filepath.Join(place, "depot")
+			file := filepath.Join(place, "popular.yaml")
+			depot := filepath.Join(place, "depot")
 			if err := os.WriteFile(file, fmt.Appendf(nil, small, name), 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -53,7 +53,8 @@ func (w *Builder) PublishedPrograms(
 	}
 	defer func() { err = errors.Join(err, compiler.Toolchains.Close()) }()
 	programs = map[*program.Binary]string{}
-	known, begun := map[images.Digest]bool{}, []string{}
+	known := map[images.Digest]bool{}
+	begun := []string{}
 	for _, name := range names {
 		r, err := w.Load(recipe.Shipped + name)
 		if err != nil {
@@ -77,7 +78,8 @@ func (w *Builder) PublishedPrograms(
 				return nil, err
 			}
 			if !known[b.Source] {
-				known[b.Source], programs[b] = true, p.Name
+				known[b.Source] = true
+				programs[b] = p.Name
 			}
 		}
 	}

@@ -84,7 +84,8 @@ func compileInto(t *testing.T, dir string, p recipe.Program, pin lock.Program) *
 		binary, err = program.Compiler{Cache: cache}.Compile(t.Context(), p, pin, "amd64")
 	} else {
 		var source string
-		if source, err = filepath.Abs(".."); err == nil {
+		source, err = filepath.Abs("..")
+		if err == nil {
 			binary, err = program.Compile(t.Context(), cache,
 				program.Source{Module: source, Package: p.Package, Architecture: "amd64"})
 		}

@@ -75,7 +75,8 @@ func (w *Builder) openProgramCache(ctx context.Context, o Request) (*programCach
 			return nil, err
 		}
 		if !w.Offline || from.Kind != depot.KindRegistry {
-			if s.from, err = depot.Open(ctx, o.Programs.From, options); err != nil {
+			s.from, err = depot.Open(ctx, o.Programs.From, options)
+			if err != nil {
 				s.log.Warn("cannot open the depot of compiled programs", "cause", err)
 			}
 		}
@@ -83,7 +84,8 @@ func (w *Builder) openProgramCache(ctx context.Context, o Request) (*programCach
 	if o.Programs.To != "" {
 		options.Create = true
 		var err error
-		if s.to, err = depot.Open(ctx, o.Programs.To, options); err != nil {
+		s.to, err = depot.Open(ctx, o.Programs.To, options)
+		if err != nil {
 			return nil, errors.Join(err, s.Close())
 		}
 	}

@@ -102,8 +102,10 @@ func TestPackagedPrograms(t *testing.T) {
 	}
 
 	withoutCompiler(t)
-	installed, warned := w.shop(t, t.TempDir()), ""
-	if installed.Packaged, err = program.OpenPackaged(dir); err != nil {
+	installed := w.shop(t, t.TempDir())
+	warned := ""
+	installed.Packaged, err = program.OpenPackaged(dir)
+	if err != nil {
 		t.Fatal(err)
 	}
 	order.Depot = filepath.Join(t.TempDir(), "depot")
@@ -172,7 +174,8 @@ func TestSharedPrograms(t *testing.T) {
 	}
 
 	withoutCompiler(t)
-	order.Programs.To, order.Depot = "", filepath.Join(t.TempDir(), "depot")
+	order.Programs.To = ""
+	order.Depot = filepath.Join(t.TempDir(), "depot")
 	got, err := w.shop(t, t.TempDir()).Build(t.Context(), order)
 	if err != nil {
 		t.Fatal(err)
@@ -185,11 +188,13 @@ func TestSharedPrograms(t *testing.T) {
 	if err := keys.Init(stranger, "Stranger"); err != nil {
 		t.Fatal(err)
 	}
-	if order.Keys, err = keys.Open(stranger); err != nil {
+	order.Keys, err = keys.Open(stranger)
+	if err != nil {
 		t.Fatal(err)
 	}
 	order.Depot = ""
-	shop, warned := w.shop(t, t.TempDir()), ""
+	shop := w.shop(t, t.TempDir())
+	warned := ""
 	shop.Watch = func(e builder.Event) {
 		if e.Warning {
 			warned += e.Text

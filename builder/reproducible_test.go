@@ -43,7 +43,8 @@ type site struct {
 func (s site) command(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(t.Context(), "/bin/sh",
 		append([]string{"-ec", s.shell + "\nexec \"$@\"", "sh", s.roost}, args...)...)
-	cmd.Dir, cmd.Env = s.source, append(os.Environ(), s.environment...)
+	cmd.Dir = s.source
+	cmd.Env = append(os.Environ(), s.environment...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWUTS}
 	return cmd
 }
@@ -78,8 +79,9 @@ func (s site) release(t *testing.T, depotDir string) {
 // build builds the recipe, makes its media, and returns the SHA-256 of all that must not depend on the site, by name.
 func (s site) build(t *testing.T) map[string]string {
 	t.Helper()
-	depotDir, disk, iso := filepath.Join(s.dir, "depot"), filepath.Join(s.dir, "disk.raw"),
-		filepath.Join(s.dir, "disc.iso")
+	depotDir := filepath.Join(s.dir, "depot")
+	disk := filepath.Join(s.dir, "disk.raw")
+	iso := filepath.Join(s.dir, "disc.iso")
 	s.release(t, depotDir)
 	s.run(t, "image", "disk", depotDir, disk)
 	s.run(t, "image", "iso", depotDir, iso)
@@ -152,7 +154,9 @@ func sumSparse(t *testing.T, path string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, block, zero := sha256.New(), make([]byte, 1<<20), make([]byte, 1<<20)
+	h := sha256.New()
+	block := make([]byte, 1<<20)
+	zero := make([]byte, 1<<20)
 	h.Write(binary.LittleEndian.AppendUint64(nil, uint64(info.Size())))
 	for at := int64(0); ; at += int64(len(block)) {
 		data, err := unix.Seek(int(f.Fd()), at, unix.SEEK_DATA)
@@ -303,7 +307,8 @@ func inspect(t *testing.T, s site) {
 		t.Fatal(err)
 	}
 	defer body.Close()
-	image, root := filepath.Join(s.dir, "root.erofs"), filepath.Join(s.dir, "root")
+	image := filepath.Join(s.dir, "root.erofs")
+	root := filepath.Join(s.dir, "root")
 	f, err := os.Create(image)
 	if err != nil {
 		t.Fatal(err)

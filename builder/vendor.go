@@ -72,7 +72,8 @@ func (w *Builder) standalone(ctx context.Context, r *recipe.Recipe, keep *lock.L
 		if recipe.IsURL(want.Deb) {
 			digest, err = w.discover(ctx, r, want, keep)
 		} else {
-			digest, err = want.SHA256, w.addLocalDeb(r, want)
+			digest = want.SHA256
+			err = w.addLocalDeb(r, want)
 		}
 		var p deb.Package
 		if err == nil {
@@ -142,7 +143,8 @@ func (w *Builder) describe(want recipe.Package, digest images.Digest) (p deb.Pac
 	if err != nil {
 		return p, err
 	}
-	if p, err = file.Package(info.Size(), digest); err != nil {
+	p, err = file.Package(info.Size(), digest)
+	if err != nil {
 		return p, err
 	}
 	if p.Name != want.Name {

@@ -110,7 +110,8 @@ packages:
 // TestVendorPackages builds an image with packages that are not Debian's. Its papers say where they come from, and
 // another computer makes the same of the lock, though the vendor's archive has moved on.
 func TestVendorPackages(t *testing.T) {
-	w, v := newWorld(t), newVendor(t)
+	w := newWorld(t)
+	v := newVendor(t)
 	v.recipe(t, w)
 	shop := w.shop(t, t.TempDir())
 	if _, err := shop.Lock(t.Context(), w.recipe(), false); err != nil {
@@ -166,7 +167,8 @@ func TestVendorPackages(t *testing.T) {
 
 // TestVendorChanges says what has changed when a package is no longer the one that was locked.
 func TestVendorChanges(t *testing.T) {
-	w, v := newWorld(t), newVendor(t)
+	w := newWorld(t)
+	v := newVendor(t)
 	v.recipe(t, w)
 	shop := w.shop(t, t.TempDir())
 	relock := func() error { _, err := shop.Lock(t.Context(), w.recipe(), false); return err }
@@ -222,7 +224,8 @@ func TestVendorChanges(t *testing.T) {
 // TestVendorURL locks a package of which the recipe states no digest: it stays the one that was locked until an
 // update.
 func TestVendorURL(t *testing.T) {
-	w, v := newWorld(t), newVendor(t)
+	w := newWorld(t)
+	v := newVendor(t)
 	v.recipe(t, w)
 	first := w.shop(t, t.TempDir())
 	r, err := first.Load(w.recipe())

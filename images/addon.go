@@ -93,7 +93,8 @@ func (l Addons) validate(commandLine string) error {
 		if len(a.Arguments) == 0 || len(a.File) == 0 {
 			return fmt.Errorf("%s has no arguments or no file", a.Name)
 		}
-		if length += 1 + len(strings.Join(a.Arguments, " ")); length >= maxLine {
+		length += 1 + len(strings.Join(a.Arguments, " "))
+		if length >= maxLine {
 			return fmt.Errorf("the command line with all add-ons exceeds %d bytes; remove some arguments", maxLine-1)
 		}
 	}

@@ -101,7 +101,9 @@ func FuzzCompare(f *testing.F) {
 		f.Add(c.a, c.b, "1.2~3")
 	}
 	f.Fuzz(func(t *testing.T, a, b, c string) {
-		x, y, z := images.Version(a), images.Version(b), images.Version(c)
+		x := images.Version(a)
+		y := images.Version(b)
+		z := images.Version(c)
 		if x.Compare(y) != -y.Compare(x) {
 			t.Errorf("%q %q: not antisymmetric", a, b)
 		}

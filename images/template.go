@@ -46,7 +46,8 @@ func ParseTemplate(s string) (Template, error) {
 		if !slices.Contains(TemplateNames(), name) {
 			return nil, fmt.Errorf("cannot read template: unknown placeholder %q", name)
 		}
-		t, s = append(t, templatePart{name: name}), after
+		t = append(t, templatePart{name: name})
+		s = after
 	}
 }
 

@@ -29,9 +29,11 @@ func isLetter(c byte) bool       { return (c|0x20) >= 'a' && (c|0x20) <= 'z' }
 // Compare orders versions as UAPI.10 does (and systemd-boot with it): -1 when v is older than w, 0 when equal, 1 when
 // newer.
 func (v Version) Compare(w Version) int {
-	a, b := string(v), string(w)
+	a := string(v)
+	b := string(w)
 	for {
-		a, b = trimInvalid(a), trimInvalid(b)
+		a = trimInvalid(a)
+		b = trimInvalid(b)
 		// '~' sorts before everything, the end of the string included.
 		if r, done := leading(&a, &b, '~', -1); done {
 			return r
@@ -56,10 +58,12 @@ func (v Version) Compare(w Version) int {
 
 // leading consumes c at the start of both strings. If only one starts with c, that one compares as sign.
 func leading(a, b *string, c byte, sign int) (result int, done bool) {
-	inA, inB := strings.HasPrefix(*a, string(c)), strings.HasPrefix(*b, string(c))
+	inA := strings.HasPrefix(*a, string(c))
+	inB := strings.HasPrefix(*b, string(c))
 	switch {
 	case inA && inB:
-		*a, *b = (*a)[1:], (*b)[1:]
+		*a = (*a)[1:]
+		*b = (*b)[1:]
 	case inA:
 		return sign, true
 	case inB:
@@ -88,7 +92,8 @@ func compareLength(a, b string) int {
 // compareRun consumes one run of digits, or else one run of letters, from both strings. A run of digits, even all
 // zeros, is newer than no digits.
 func compareRun(a, b *string) int {
-	x, y := takeRun(a, isDigit), takeRun(b, isDigit)
+	x := takeRun(a, isDigit)
+	y := takeRun(b, isDigit)
 	if x == "" || y == "" {
 		if r := compareLength(x, y); r != 0 {
 			return r
@@ -113,7 +118,8 @@ func takeRun(s *string, in func(byte) bool) string {
 }
 
 func compareNumber(x, y string) int {
-	x, y = strings.TrimLeft(x, "0"), strings.TrimLeft(y, "0")
+	x = strings.TrimLeft(x, "0")
+	y = strings.TrimLeft(y, "0")
 	if len(x) != len(y) {
 		if len(x) < len(y) {
 			return -1

@@ -141,9 +141,11 @@ func (a *service) boot(c Client) dhcp.Boot {
 		_, disk := errors.AsType[fromDisk](err)
 		return dhcp.Boot{Refused: err.Error(), FromDisk: disk}
 	}
-	name, route := offer.tftpName(), routeUKI(offer)
+	name := offer.tftpName()
+	route := routeUKI(offer)
 	if offer.Shim.Open != nil {
-		name, route = offer.shimPath(), "/"+offer.shimPath()
+		name = offer.shimPath()
+		route = "/" + offer.shimPath()
 	}
 	switch c.Method {
 	case dhcp.BIOS:

@@ -73,8 +73,9 @@ func report(b *testing.B, out string) {
 		return all
 	}
 	rate := number(`Rate: ([0-9.]+) 4-way`)
-	drops, received, average := number(`drops: ([0-9]+)`), number(`received packets: ([0-9]+)`),
-		number(`avg delay: ([0-9.]+) ms`)
+	drops := number(`drops: ([0-9]+)`)
+	received := number(`received packets: ([0-9]+)`)
+	average := number(`avg delay: ([0-9.]+) ms`)
 	if len(rate) == 0 || len(drops) < 2 || len(average) < 2 {
 		b.Fatalf("perfdhcp says:\n%s", out)
 	}

@@ -60,7 +60,8 @@ func (r *clientTable) observe(now time.Time, step dhcp.Step, c Client) {
 		v.started = true
 	}
 	had := v.client.Address
-	v.client, v.seen = merge(v.client, c), now
+	v.client = merge(v.client, c)
+	v.seen = now
 	if step != dhcp.Requested && step != dhcp.Acked && step != dhcp.Binl {
 		v.client.Address = had // not assigned yet
 		return
@@ -79,7 +80,8 @@ func merge(old, c Client) Client {
 		c.UUID = old.UUID
 	}
 	if !c.HasArch {
-		c.Arch, c.HasArch = old.Arch, old.HasArch
+		c.Arch = old.Arch
+		c.HasArch = old.HasArch
 	}
 	return c
 }
@@ -99,12 +101,14 @@ func (r *clientTable) evict(now time.Time) {
 	if len(r.byMAC) < maxSessions {
 		return
 	}
-	oldest, when := "", now
+	oldest := ""
+	when := now
 	for mac, v := range r.byMAC {
 		if now.Sub(v.seen) > sessionTimeout {
 			r.drop(mac)
 		} else if v.seen.Before(when) {
-			oldest, when = mac, v.seen
+			oldest = mac
+			when = v.seen
 		}
 	}
 	if len(r.byMAC) >= maxSessions {

@@ -10,7 +10,8 @@ import (
 
 // TestRepeatedBoots has one machine boot again and again, and another one once, with many questions.
 func TestRepeatedBoots(t *testing.T) {
-	r, start := newClientTable(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	r := newClientTable()
+	start := time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	often := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}}
 	once := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 2}}
 	for n := range 6 {
@@ -28,7 +29,8 @@ func TestRepeatedBoots(t *testing.T) {
 
 // TestFromDisk checks that the last attempt of an installed machine is remembered, and none of a new machine.
 func TestFromDisk(t *testing.T) {
-	r, start := newClientTable(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	r := newClientTable()
+	start := time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	installed := Client{MAC: net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}}
 	r.observe(start, dhcp.FromDisk, installed)
 	r.observe(start.Add(time.Minute), dhcp.FromDisk, installed)
@@ -40,7 +42,8 @@ func TestFromDisk(t *testing.T) {
 
 // TestStartedRecently checks that a machine counts as started only after its initrd has got a lease, and not for ever.
 func TestStartedRecently(t *testing.T) {
-	r, start := newClientTable(), time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
+	r := newClientTable()
+	start := time.Date(2026, 12, 20, 3, 0, 0, 0, time.UTC)
 	mac := net.HardwareAddr{0x52, 0x54, 0, 0, 0, 1}
 	r.observe(start, dhcp.Acked, Client{MAC: mac, Method: dhcp.UEFI})
 	r.observe(start, dhcp.Discovered, Client{MAC: mac, Method: dhcp.Initrd})

@@ -21,7 +21,8 @@ func TestAddressInUse(t *testing.T) {
 	}
 	run(t, "ip", "-n", w.name+"-other", "link", "set", "eth0", "address", "52:54:00:00:00:77")
 	p := w.serve(errand{Interfaces: own(func(i *pxe.Interface) {
-		i.Network.First, i.Network.Last = netip.MustParseAddr("10.77.4.1"), netip.MustParseAddr("10.77.4.6")
+		i.Network.First = netip.MustParseAddr("10.77.4.1")
+		i.Network.Last = netip.MustParseAddr("10.77.4.6")
 	})})
 	for range 2 { // the second time it has the address itself, and answers for it
 		if got := w.ask(pxeClass); !strings.Contains(got, "ACK from 10.77.0.1 address 10.77.4.6 ") ||

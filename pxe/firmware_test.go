@@ -26,7 +26,8 @@ const pxe6Support = "name=opt/org.tianocore/IPv6PXESupport,string="
 // arguments for QEMU.
 func (w *wire) power(httpOnly, bios, rom bool, more ...string) *firmware {
 	w.t.Helper()
-	hub, dir := w.name+"-hub", w.t.TempDir()
+	hub := w.name + "-hub"
+	dir := w.t.TempDir()
 	run(w.t, "ip", "-n", hub, "tuntap", "add", "machine", "mode", "tap")
 	run(w.t, "ip", "-n", hub, "link", "set", "machine", "master", "bridge", "up")
 	f := &firmware{serial: filepath.Join(dir, "serial")}
@@ -129,7 +130,8 @@ func (c course) boot(t *testing.T, image string) {
 		took = p.event(t, pxe.HTTPDone, 3*time.Minute).Took
 	} else {
 		done := p.event(t, pxe.TFTPDone, 3*time.Minute)
-		if took = done.Took; done.Bytes != info.Size() {
+		took = done.Took
+		if done.Bytes != info.Size() {
 			t.Errorf("sent %d bytes of %d", done.Bytes, info.Size())
 		}
 	}

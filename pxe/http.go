@@ -60,7 +60,8 @@ func (d *limiter) release(host netip.Addr) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.all--
-	if d.open[host]--; d.open[host] == 0 {
+	d.open[host]--
+	if d.open[host] == 0 {
 		delete(d.open, host)
 	}
 }
@@ -152,24 +153,31 @@ func (a *service) site(w http.ResponseWriter, r *http.Request, c Client) {
 
 // file serves one of the files of offer.
 func (a *service) file(w http.ResponseWriter, r *http.Request, c Client, offer *Offer) {
-	part, kind, section := File{}, "application/octet-stream", (func(*uki.Image) io.ReadSeeker)(nil)
+	part := File{}
+	kind := "application/octet-stream"
+	section := (func(*uki.Image) io.ReadSeeker)(nil)
 	switch r.URL.Path {
 	case routeUKI(offer):
-		part, kind = offer.UKI, "application/efi"
+		part = offer.UKI
+		kind = "application/efi"
 	case routeRoot(offer):
 		part = offer.Root
 	case routeVerity(offer):
 		part = offer.Verity
 	case routeScript(offer):
-		part, kind, section = offer.UKI, "text/plain; charset=utf-8",
-			func(image *uki.Image) io.ReadSeeker { return script(a.base(), offer, image) }
+		part = offer.UKI
+		kind = "text/plain; charset=utf-8"
+		section = func(image *uki.Image) io.ReadSeeker { return script(a.base(), offer, image) }
 	case routeChain(offer):
-		part, kind, section = offer.UKI, "text/plain; charset=utf-8",
-			func(image *uki.Image) io.ReadSeeker { return chain(a.base(), offer, image) }
+		part = offer.UKI
+		kind = "text/plain; charset=utf-8"
+		section = func(image *uki.Image) io.ReadSeeker { return chain(a.base(), offer, image) }
 	case routeKernel(offer):
-		part, section = offer.UKI, func(image *uki.Image) io.ReadSeeker { return image.Kernel() }
+		part = offer.UKI
+		section = func(image *uki.Image) io.ReadSeeker { return image.Kernel() }
 	case routeInitrd(offer):
-		part, section = offer.UKI, func(image *uki.Image) io.ReadSeeker { return image.Initrd() }
+		part = offer.UKI
+		section = func(image *uki.Image) io.ReadSeeker { return image.Initrd() }
 	default:
 		file, ok, err := offer.shimFile(r.URL.Path)
 		if err != nil {
@@ -180,7 +188,8 @@ func (a *service) file(w http.ResponseWriter, r *http.Request, c Client, offer *
 			http.Error(w, "no such file in the release assigned to this host", http.StatusNotFound)
 			return
 		}
-		part, kind = file, "application/efi"
+		part = file
+		kind = "application/efi"
 	}
 	content, err := part.Open()
 	if err != nil {
@@ -216,19 +225,23 @@ func (a *service) send(
 		e.Kind = HTTPStarted
 		a.emit(e)
 	}
-	counted, begun := &counter{ResponseWriter: w}, time.Now()
+	counted := &counter{ResponseWriter: w}
+	begun := time.Now()
 	http.ServeContent(counted, r, "", modified, body)
 	if r.Method != http.MethodGet {
 		return
 	}
-	e.Time, e.Bytes, e.Took = time.Time{}, counted.sent, time.Since(begun)
+	e.Time = time.Time{}
+	e.Bytes = counted.sent
+	e.Took = time.Since(begun)
 	log := a.config.Log.With("interface", a.iface.Name, "peer", r.RemoteAddr, "file", r.URL.Path, "bytes",
 		e.Bytes, "took", e.Took)
 	// A client may disconnect as soon as it has the last byte.
 	length, err := strconv.ParseInt(w.Header().Get("Content-Length"), 10, 64)
 	complete := err == nil && counted.sent == length
 	if err := counted.failed; err != nil || !complete && errors.Is(r.Context().Err(), context.Canceled) {
-		e.Kind, e.Reason = HTTPFailed, fmt.Sprint(errors.Join(err, r.Context().Err()))
+		e.Kind = HTTPFailed
+		e.Reason = fmt.Sprint(errors.Join(err, r.Context().Err()))
 		log.Warn("HTTP transfer failed", "error", e.Reason)
 	} else {
 		e.Kind = HTTPDone

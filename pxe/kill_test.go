@@ -51,7 +51,8 @@ func TestKilledServerGivesNoAddressTwice(t *testing.T) {
 		}
 		ctx, cancel := context.WithCancel(context.Background())
 		var work sync.WaitGroup
-		acknowledged, enough := 0, make(chan struct{})
+		acknowledged := 0
+		enough := make(chan struct{})
 		for n := range 150 {
 			work.Go(func() {
 				number := life*1000 + n
@@ -70,7 +71,8 @@ func TestKilledServerGivesNoAddressTwice(t *testing.T) {
 					t.Errorf("life %d: %s was given to machine %d and to machine %d", life, address, other, number)
 				}
 				owner[address] = number
-				if acknowledged++; acknowledged == 60 {
+				acknowledged++
+				if acknowledged == 60 {
 					close(enough)
 				}
 			})

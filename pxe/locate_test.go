@@ -34,7 +34,8 @@ func TestLocate(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w, want := newHub(t), "<nil>"
+			w := newHub(t)
+			want := "<nil>"
 			w.ip("client", "link set eth0 address 52:54:00:00:00:42")
 			if name == "IPv6" {
 				w.only6("server", "fd00:77::1")

@@ -84,7 +84,8 @@ func runErrand(text string) error {
 	if e.Ask != "" {
 		for acked, begun := false, time.Now(); !acked; {
 			var err error
-			if acked, err = ask(e.Ask, e.Keep, e.AskWait); err != nil {
+			acked, err = ask(e.Ask, e.Keep, e.AskWait)
+			if err != nil {
 				return err
 			}
 			if !e.AskOn || time.Since(begun) > time.Minute {
@@ -115,7 +116,8 @@ func runErrand(text string) error {
 		Assigner: roster{pxe.AssignAll(offer.Release), e.Hosts}, Ports: e.Ports, Leases: e.Leases, Probe: e.Probe,
 		Site: e.Site, Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}
 	if e.IPXE != "" {
-		if config.IPXE, err = os.ReadFile(e.IPXE); err != nil {
+		config.IPXE, err = os.ReadFile(e.IPXE)
+		if err != nil {
 			return err
 		}
 	}
@@ -318,7 +320,8 @@ func (w *wire) background(side string, arguments ...string) {
 	w.t.Helper()
 	command := w.in(side, arguments...)
 	log := &lockedBuffer{}
-	command.Stdout, command.Stderr = log, log
+	command.Stdout = log
+	command.Stderr = log
 	if err := command.Start(); err != nil {
 		w.t.Fatal(err)
 	}

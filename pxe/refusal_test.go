@@ -26,7 +26,8 @@ func TestFirmwareWithoutRelease(t *testing.T) {
 	}
 	for arch := range reasons {
 		m := r.machine(int(arch), arch)
-		m.Tries, m.Wait = 1, time.Second
+		m.Tries = 1
+		m.Wait = time.Second
 		if _, err := m.Load(t.Context()); !errors.Is(err, pxetest.ErrIgnored) {
 			t.Errorf("%s is answered: %v", arch, err)
 		}
@@ -53,7 +54,8 @@ func TestFromDisk(t *testing.T) {
 			return pxe.Verdict{Refuse: why, FromDisk: true}
 		})})
 	m := r.machine(1, iana.EFI_X86_64)
-	m.Tries, m.Wait = 1, time.Second
+	m.Tries = 1
+	m.Wait = time.Second
 	if _, err := m.Load(t.Context()); !errors.Is(err, pxetest.ErrIgnored) {
 		t.Errorf("it is answered: %v", err)
 	}

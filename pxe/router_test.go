@@ -119,7 +119,8 @@ func TestBesideRouter(t *testing.T) {
 	p = w.serve(e)
 	crowd := func(when string) {
 		got := w.mustAsk(errand{Crowd: 100})
-		ours, routers := strings.Count(got, "from 10.77.0.1\n"), strings.Count(got, "from 10.77.0.3\n")
+		ours := strings.Count(got, "from 10.77.0.1\n")
+		routers := strings.Count(got, "from 10.77.0.3\n")
 		if ours != 0 || routers != 100 {
 			t.Errorf("%s: %d offers from the boot server, and %d from the router", when, ours, routers)
 		}

@@ -50,10 +50,12 @@ func New(config Config) (*Server, error) {
 	var medium durable.Medium
 	var lock *os.File
 	if _, err := os.Stat(config.Leases); config.Leases != "" && (config.Records == nil || err == nil) {
-		if medium, err = durable.Disk(config.Leases, 0o644); err != nil {
+		medium, err = durable.Disk(config.Leases, 0o644)
+		if err != nil {
 			return nil, err
 		}
-		if lock, err = lockLeases(config.Leases); err != nil {
+		lock, err = lockLeases(config.Leases)
+		if err != nil {
 			return nil, err
 		}
 	}

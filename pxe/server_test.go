@@ -56,7 +56,8 @@ func (s shelf) stock(t testing.TB, version images.Version, size int) (*pxe.Offer
 	}
 	seed := uint64(len(s)) + 1
 	rootHash := images.DigestOf([]byte(version)).Hex()
-	kernel, initrd := random(seed, size/2), random(seed+100, size/2)
+	kernel := random(seed, size/2)
+	initrd := random(seed+100, size/2)
 	image, err := uki.Assemble(uki.Parts{Stub: stub, OSRelease: "ID=roost\n", CommandLine: "roothash=" + rootHash +
 		" panic=10",
 		Uname: "6.12", SBAT: "roost,1,Roost,edge,1,https://example.org\n", Kernel: kernel, Initrd: initrd})
@@ -160,7 +161,8 @@ func start(t testing.TB, config pxe.Config) *running {
 			Network: pxe.Network{First: netip.MustParseAddr("127.1.0.1"), Last: netip.MustParseAddr("127.1.31.254")}}}
 	}
 	var err error
-	if r.server, err = pxe.New(config); err != nil {
+	r.server, err = pxe.New(config)
+	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -172,7 +174,8 @@ func start(t testing.TB, config pxe.Config) *running {
 	})
 	r.stop = sync.OnceFunc(func() { cancel(); run.Wait() })
 	t.Cleanup(r.stop)
-	if r.relay, err = pxetest.NewRelay(loopback, netip.AddrPortFrom(loopback, r.ports.DHCP)); err != nil {
+	r.relay, err = pxetest.NewRelay(loopback, netip.AddrPortFrom(loopback, r.ports.DHCP))
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.relay.Close() })
@@ -359,7 +362,8 @@ func TestOneVerdict(t *testing.T) {
 		t.Errorf("refused host over HTTP: %s", got)
 	}
 	refused := r.machine(2, 7)
-	refused.Tries, refused.Wait = 2, 50*time.Millisecond
+	refused.Tries = 2
+	refused.Wait = 50 * time.Millisecond
 	if _, err := refused.Load(ctx); !errors.Is(err, pxetest.ErrIgnored) {
 		t.Errorf("refused host over DHCP: %v", err)
 	}
@@ -373,7 +377,8 @@ func TestOneVerdict(t *testing.T) {
 	}
 	decide(pxe.Verdict{Release: one.Release})
 	arm := r.machine(3, iana.EFI_ARM64)
-	arm.Tries, arm.Wait = 2, 50*time.Millisecond
+	arm.Tries = 2
+	arm.Wait = 50 * time.Millisecond
 	if _, err := arm.Load(ctx); !errors.Is(err, pxetest.ErrIgnored) {
 		t.Errorf("machine of another architecture: %v", err)
 	}
@@ -409,7 +414,8 @@ func (s stalled) Read(b []byte) (int, error) {
 func TestTransferKeepsItsLease(t *testing.T) {
 	releases := shelf{}
 	offer, content := releases.stock(t, "1", 10_000)
-	gate, open := make(chan struct{}), offer.Root.Open
+	gate := make(chan struct{})
+	open := offer.Root.Open
 	offer.Root.Open = func() (io.ReadSeekCloser, error) {
 		f, err := open()
 		return stalled{f, gate}, err
@@ -427,7 +433,8 @@ func TestTransferKeepsItsLease(t *testing.T) {
 		}
 		return time.Time{}
 	}
-	first, loaded := until(), make(chan error, 1)
+	first := until()
+	loaded := make(chan error, 1)
 	go func() {
 		got, err := b.Get(context.Background(),
 			fmt.Sprintf("http://127.0.0.1:%d/root/%s.erofs.zst", r.ports.HTTP, offer.RootHash))
@@ -477,7 +484,8 @@ func TestTroubleIsToldOnce(t *testing.T) {
 
 // TestOwnAddressIsKept has a range that holds the server's own address.
 func TestOwnAddressIsKept(t *testing.T) {
-	releases, dir := shelf{}, t.TempDir()
+	releases := shelf{}
+	dir := t.TempDir()
 	offer, _ := releases.stock(t, "1", 10_000)
 	config := pxe.Config{Catalog: releases, Assigner: pxe.AssignAll(offer.Release), Leases: dir,
 		Interfaces: []pxe.Interface{
@@ -491,7 +499,8 @@ func TestOwnAddressIsKept(t *testing.T) {
 		t.Errorf("the first machine gets %s, %v", got, err)
 	}
 	second := r.machine(2, 7)
-	second.Wait, second.Tries = 50*time.Millisecond, 2
+	second.Wait = 50 * time.Millisecond
+	second.Tries = 2
 	if got, err := second.Address(t.Context()); !errors.Is(err, pxetest.ErrIgnored) {
 		t.Errorf("the second machine gets %s, %v", got, err)
 	}
@@ -516,7 +525,8 @@ func TestOffServesTheLink(t *testing.T) {
 		t.Errorf("HTTP: %s", response.Status)
 	}
 	m := r.machine(1, 7)
-	m.Wait, m.Tries = 50*time.Millisecond, 2
+	m.Wait = 50 * time.Millisecond
+	m.Tries = 2
 	if _, err := m.Address(context.Background()); !errors.Is(err, pxetest.ErrIgnored) {
 		t.Errorf("DHCP answers in mode off: %v", err)
 	}
@@ -603,7 +613,8 @@ func TestBIOSGetsPartsOfTheUKI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kernel, initrd := base+"/boot/"+offer.Release.Hex()+"/vmlinuz", base+"/boot/"+offer.Release.Hex()+"/initrd"
+	kernel := base + "/boot/" + offer.Release.Hex() + "/vmlinuz"
+	initrd := base + "/boot/" + offer.Release.Hex() + "/initrd"
 	for _, want := range []string{
 		"#!ipxe\n", "\nkernel " + kernel + " roothash=" + offer.RootHash + " panic=10 ||",
 		"\ninitrd --name initrd " + initrd + " ||", "\nboot ",
@@ -681,12 +692,15 @@ func TestConfigIsChecked(t *testing.T) {
 		return pxe.Config{Catalog: releases, Assigner: everyone, Interfaces: []pxe.Interface{i}}
 	}
 	for want, config := range map[string]pxe.Config{
-		"":                       with(func(*pxe.Interface) {}),
-		"without Assigner":       {Catalog: releases, Interfaces: []pxe.Interface{own}},
-		"no interface":           {Catalog: releases, Assigner: everyone},
-		"a duplicate":            {Catalog: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
-		"not own, proxy or off":  with(func(i *pxe.Interface) { i.Mode = "both" }),
-		"need IPv4":              with(func(i *pxe.Interface) { i.Mode, i.Address = pxe.Proxy, netip.IPv6Loopback() }),
+		"":                      with(func(*pxe.Interface) {}),
+		"without Assigner":      {Catalog: releases, Interfaces: []pxe.Interface{own}},
+		"no interface":          {Catalog: releases, Assigner: everyone},
+		"a duplicate":           {Catalog: releases, Assigner: everyone, Interfaces: []pxe.Interface{own, own}},
+		"not own, proxy or off": with(func(i *pxe.Interface) { i.Mode = "both" }),
+		"need IPv4": with(func(i *pxe.Interface) {
+			i.Mode = pxe.Proxy
+			i.Address = netip.IPv6Loopback()
+		}),
 		"not an IPv4":            with(func(i *pxe.Interface) { i.Address = netip.MustParseAddr("::1") }),
 		"needs an address range": with(func(i *pxe.Interface) { i.Network = pxe.Network{} }),
 		"needs its prefix":       with(func(i *pxe.Interface) { i.Relayed = []pxe.Network{i.Network} }),

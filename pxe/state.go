@@ -89,6 +89,7 @@ func (r *clientTable) fromDisk() map[string]time.Time {
 
 // begin records the start of a new boot.
 func (v *session) begin(now time.Time) {
-	v.began, v.fetched = now, false
+	v.began = now
+	v.fetched = false
 	v.boots = append(v.boots[max(0, len(v.boots)-Repeats+1):], now)
 }

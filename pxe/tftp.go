@@ -85,7 +85,8 @@ func (a *service) transferred(t tftp.Transfer) {
 		a.clients.fetched(c)
 		log.Info("sent file by TFTP", "bytes", t.Sent, "window", t.Window, "repeats", t.Repeats, "took", t.Duration)
 	case tftp.Failed:
-		e.Kind, e.Reason = TFTPFailed, t.Err.Error()
+		e.Kind = TFTPFailed
+		e.Reason = t.Err.Error()
 		log.Warn("TFTP transfer failed", "bytes", t.Sent, "error", t.Err)
 	}
 	a.emit(e)

@@ -56,7 +56,8 @@ func TestThousandMachines(t *testing.T) {
 		work.Go(func() {
 			m := r.machine(n, []iana.Arch{iana.EFI_X86_64, iana.EFI_X86_64_HTTP}[n/2%2])
 			m.Wait = time.Second
-			want, offer := contents[n&1], offers[n&1]
+			want := contents[n&1]
+			offer := offers[n&1]
 			b, err := m.Load(ctx)
 			if err != nil { // firmware tries again too
 				retries.Add(1)
@@ -124,7 +125,8 @@ func startProcess(t *testing.T) (r *running, finish func() (memory int64, leases
 	if _, err := fmt.Fscanf(lines, "serving %d %d %d\n", &r.ports.DHCP, &r.ports.TFTP, &r.ports.HTTP); err != nil {
 		t.Fatal(err)
 	}
-	if r.relay, err = pxetest.NewRelay(loopback, netip.AddrPortFrom(loopback, r.ports.DHCP)); err != nil {
+	r.relay, err = pxetest.NewRelay(loopback, netip.AddrPortFrom(loopback, r.ports.DHCP))
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = r.relay.Close() })

@@ -194,7 +194,8 @@ func TestTrialLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	limit, unit := "", ""
+	limit := ""
+	unit := ""
 	for _, f := range r.Files {
 		if f.Path == "/usr/lib/roost/trial.conf" {
 			limit = string(f.Content)

@@ -150,7 +150,8 @@ func TestImportViolations(t *testing.T) {
 		"appliance/roostd appliance/control appliance/control/seed": "operator's commands",
 		"builder/pack appliance/api appliance/spec":                 "builder/pack → appliance/api → appliance/spec",
 	} {
-		g, packages := importGraph{}, strings.Fields(chain)
+		g := importGraph{}
+		packages := strings.Fields(chain)
 		for i, pkg := range packages[1:] {
 			g[packages[i]] = []string{module + pkg}
 		}
@@ -223,7 +224,8 @@ func (g importGraph) path(pkg string, patterns []string, seen map[string]bool) s
 	}
 	seen[pkg] = true
 	for _, name := range g[pkg] {
-		if name = strings.TrimPrefix(name, module); !seen[name] {
+		name = strings.TrimPrefix(name, module)
+		if !seen[name] {
 			if rest := g.path(name, patterns, seen); rest != "" {
 				return pkg + " → " + rest
 			}

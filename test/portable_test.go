@@ -20,7 +20,8 @@ import (
 func TestPortable(t *testing.T) {
 	for _, system := range []string{"windows", "darwin"} {
 		l := &loader{t: t, target: build.Default, set: token.NewFileSet(), loaded: map[string]*types.Package{}}
-		l.target.GOOS, l.target.CgoEnabled = system, false
+		l.target.GOOS = system
+		l.target.CgoEnabled = false
 		root, err := exec.Command("go", "env", "GOROOT").Output() // -trimpath hides it from package build
 		if err != nil {
 			t.Fatal(err)

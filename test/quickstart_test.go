@@ -20,7 +20,8 @@ func TestQuickStart(t *testing.T) {
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(first, -1) {
 		for line := range strings.Lines(block[1]) {
 			command, _, _ := strings.Cut(line, " # ")
-			if command = strings.TrimSpace(command); !strings.HasSuffix(command, "-- bash") { // an interactive shell
+			command = strings.TrimSpace(command)
+			if !strings.HasSuffix(command, "-- bash") { // an interactive shell
 				shown = append(shown, command)
 			}
 		}

@@ -98,7 +98,8 @@ func TestRouteClasses(t *testing.T) {
 		for id, line := range classes.flag {
 			verb, flag, _ := strings.Cut(line, " --")
 			_, section, _ := strings.Cut(string(commands), "# roost "+verb+"\n")
-			if section, _, _ = strings.Cut(section, "\n#"); !strings.Contains(section, "| `--"+flag) {
+			section, _, _ = strings.Cut(section, "\n#")
+			if !strings.Contains(section, "| `--"+flag) {
 				t.Errorf("%s: roost %s has no flag --%s", id, verb, flag)
 			}
 		}

@@ -14,7 +14,8 @@ import (
 // TestWords rejects the words of testdata/dialect.txt in file names, identifiers, comments, messages and the manual.
 // Names that a release has published are exempt: struct tags, code spans in Markdown, and lines marked "frozen:".
 func TestWords(t *testing.T) {
-	d, root := readDialect(t), os.DirFS("..")
+	d := readDialect(t)
+	root := os.DirFS("..")
 	checked := 0
 	err := fs.WalkDir(root, ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
@@ -139,7 +140,8 @@ func splitWords(line string) (words []string) {
 		if i > start {
 			words = append(words, strings.ToLower(line[start:i]))
 		}
-		if start = i; !letter {
+		start = i
+		if !letter {
 			start++
 		}
 	}

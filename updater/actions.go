@@ -179,7 +179,8 @@ func (u *Updater) check(ctx context.Context, s State) (Event, error) {
 	cancel()
 	// Not limited: a hanging gate would fail this check too, which in the baseline would exempt the trial from it.
 	results = append(results, u.checkUplink(ctx, s)...)
-	if facts, err = u.Host.Facts(ctx); err != nil {
+	facts, err = u.Host.Facts(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
@@ -397,7 +398,8 @@ func (u *Updater) machine(ctx context.Context) (Machine, error) {
 	}
 	m.Spare = slots[1-running]
 	err = u.Boot.Use(ctx, func(esp boot.ESP) error {
-		if m.Running, err = identify(esp, facts, list); err != nil {
+		m.Running, err = identify(esp, facts, list)
+		if err != nil {
 			return err
 		}
 		m.Running.Declaration = u.declare(m.Running.Declaration) // recorded when it becomes the fallback

@@ -113,7 +113,8 @@ func (r *addonRound) decide(ctx context.Context, unreachable error) (wait bool, 
 	case !name.Counted: // the commit was interrupted
 		return false, r.esp.CommitAddons(ctx, r.uki)
 	case !r.facts.Started.Addons:
-		failure.Reason, failure.Boot = fmt.Sprintf("the host did not come up in %d boot attempts", name.Done), ""
+		failure.Reason = fmt.Sprintf("the host did not come up in %d boot attempts", name.Done)
+		failure.Boot = ""
 	case len(unloaded) > 0:
 		failure.Reason = "the firmware did not load " + strings.Join(unloaded, ", ")
 	case unreachable == nil:

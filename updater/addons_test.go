@@ -68,7 +68,8 @@ func (m *machine) reconcile(t *testing.T, selection string) updater.AddonStatus 
 func (m *machine) choose(t *testing.T, selection string) (status updater.AddonStatus) {
 	t.Helper()
 	for range 6 {
-		switch status = m.reconcile(t, selection); {
+		status = m.reconcile(t, selection)
+		switch {
 		case status.Trial:
 			m.uptime += 10 * time.Minute
 		case !status.Pending && !status.Reboot:
@@ -104,10 +105,12 @@ func TestAddonsPowerCut(t *testing.T) {
 					m.on(t, 0)
 					for i, at := range []int{at, 1 + int(seed)} {
 						m.disk.CutAt(at, seed%2 == 1)
-						if m.choose(t, selection); i == 0 {
+						m.choose(t, selection)
+						if i == 0 {
 							interrupted = m.disk.Tick() != nil
 						}
-						if m.restart(seed); !m.on(t, seed) {
+						m.restart(seed)
+						if !m.on(t, seed) {
 							t.Fatalf("cut at %d, seed %d: nothing comes up:\n%s", at, seed, m.describe())
 						}
 						m.wantArguments(t, old, selection)
@@ -232,7 +235,8 @@ func TestAddonsRepairOriginal(t *testing.T) {
 		m.reconcile(t, selection)
 		m.on(t, 0)
 		m.esp.Put("edge_1.efi", []byte("damaged"))
-		if m.choose(t, selection); !slices.Equal(m.esp.Files()["edge_1.efi"], original) {
+		m.choose(t, selection)
+		if !slices.Equal(m.esp.Files()["edge_1.efi"], original) {
 			t.Errorf("%s: the UKI is still damaged", selection)
 		}
 	}

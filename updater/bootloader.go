@@ -67,7 +67,8 @@ func (t loaderTrial) decide(want images.Digest, boot string, unproven error) loa
 	case t.Boot != boot && unproven == nil:
 		t.Phase = loaderProven
 	case t.Boot != boot && t.Phase == loaderArmed:
-		t.Phase, t.Reason = loaderFailed, unproven.Error()
+		t.Phase = loaderFailed
+		t.Reason = unproven.Error()
 	default: // arming or the restart was interrupted
 		return loaderTrial{}
 	}
@@ -172,7 +173,9 @@ func (r *loaderRound) mounted(ctx context.Context, f func() error) error {
 		if err != nil {
 			return err
 		}
-		r.esp, r.uki, r.have = esp, ukiOf(running), loader.Read(esp, r.facts.Architecture)
+		r.esp = esp
+		r.uki = ukiOf(running)
+		r.have = loader.Read(esp, r.facts.Architecture)
 		return f()
 	})
 }
@@ -180,12 +183,14 @@ func (r *loaderRound) mounted(ctx context.Context, f func() error) error {
 func (r *loaderRound) status() LoaderStatus {
 	s := LoaderStatus{RescueReady: r.rescueReady, RescueBoot: r.fromRescue(r.facts) && !r.facts.Started.Loader}
 	if r.have != nil {
-		s.Version, s.Digest = r.have.Version(), r.have.Digest()
+		s.Version = r.have.Version()
+		s.Digest = r.have.Digest()
 	}
 	switch {
 	case r.want.Equal(r.have):
 	case r.trial.Phase == loaderFailed:
-		s.Refused, s.Reason = r.trial.Loader, r.trial.Reason
+		s.Refused = r.trial.Loader
+		s.Reason = r.trial.Reason
 	default:
 		s.Pending = r.trial.Phase != loaderProven
 	}

@@ -91,9 +91,11 @@ func cut(err error) bool {
 // the recovery (every 53rd pair; all in the scenario updater-crashes), with what survives picked at worst.
 // The machine must always come up, end on the right version with the right memory, and then take another update.
 func TestPowerCutAnywhere(t *testing.T) {
-	stride, seeds := 53, uint64(3)
+	stride := 53
+	seeds := uint64(3)
 	if scenario.Is("power-cut-model/updater") {
-		stride, seeds = 1, 12
+		stride = 1
+		seeds = 12
 	}
 	for name, b := range scenarios() {
 		t.Run(name, func(t *testing.T) {
@@ -116,7 +118,9 @@ func TestPowerCutAnywhere(t *testing.T) {
 }
 
 func set(m *machine, name string, b behaviour) {
-	m.behaviours["2"], m.behaviours["0.9"], m.behaviours["1.1"] = b, b, b
+	m.behaviours["2"] = b
+	m.behaviours["0.9"] = b
+	m.behaviours["1.1"] = b
 	if name == "kernel, full" {
 		uki, data := boottest.UKI("edge", "0.9")
 		m.esp.Put("edge_0.9.efi", data)
@@ -185,7 +189,8 @@ func judge(t *testing.T, m *machine, name string, b behaviour, where string) {
 	if err := m.updater.Update(context.Background(), "3", false); err != nil {
 		t.Fatalf("%s: next update: %v\n%s", where, err, m.describe())
 	}
-	if m.work(t); m.spoilt != "" || m.version != "3" || m.updater.Status().Phase != updater.Committed {
+	m.work(t)
+	if m.spoilt != "" || m.version != "3" || m.updater.Status().Phase != updater.Committed {
 		bad("the next update did not get in")
 	}
 }

@@ -125,7 +125,8 @@ func (dir deltaDir) openUKI(source *Source) (io.ReadCloser, error) {
 	if err != nil {
 		return nil, err
 	}
-	sum, want := sha256.New(), source.Release.UKI
+	sum := sha256.New()
+	want := source.Release.UKI
 	_, err = io.Copy(sum, io.NewSectionReader(f, 0, want.Size+1))
 	if err == nil && hex.EncodeToString(sum.Sum(nil)) != want.Digest.Hex() {
 		err = fmt.Errorf("it does not have the digest %s", want.Digest)

@@ -37,10 +37,14 @@ func newDeltaMachine(t *testing.T) *deltaMachine {
 	_, d.one.Parts[images.KindUKI] = boottest.UKI("edge", "1")
 	_, d.two.Parts[images.KindUKI] = boottest.UKI("edge", "2")
 	document := m.documents["2"]
-	document.Root, document.Verity = d.two.Document.Root, d.two.Document.Verity
-	m.documents["2"], d.two.Document = document, &document
+	document.Root = d.two.Document.Root
+	document.Verity = d.two.Document.Verity
+	m.documents["2"] = document
+	d.two.Document = &document
 	d.delta = d.two.DeltaFrom(t, d.one)
-	m.updater.Fetcher, m.updater.Slots, m.updater.Deltas = d, d, t.TempDir()
+	m.updater.Fetcher = d
+	m.updater.Slots = d
+	m.updater.Deltas = t.TempDir()
 	if err := m.updater.Update(t.Context(), "2", false); err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +64,8 @@ func (d *deltaMachine) Open(context.Context, string) (*updater.Source, error) {
 				return nil, nil
 			}
 			err := os.MkdirAll(dir, 0o700)
-			if p(10, 10, 1000); d.download != nil {
+			p(10, 10, 1000)
+			if d.download != nil {
 				err = d.download(ctx)
 			}
 			return d.delta, err
@@ -161,7 +166,8 @@ func TestDeltaFallsBack(t *testing.T) {
 func TestStageByDelta(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			d, dir := newDeltaMachine(t), filepath.Join(t.TempDir(), "staged")
+			d := newDeltaMachine(t)
+			dir := filepath.Join(t.TempDir(), "staged")
 			if damaged {
 				d.change(images.KindRoot, func(b []byte) []byte { return b[:len(b)-1] })
 			}
@@ -195,7 +201,8 @@ func other(t *testing.T, d *deltaMachine) *delta.Delta {
 func TestDeltaInterrupted(t *testing.T) {
 	d := newDeltaMachine(t)
 	u := d.machine.updater
-	stale, own := filepath.Join(u.Deltas, "aborted"), filepath.Join(u.Deltas, manifest("2").Hex())
+	stale := filepath.Join(u.Deltas, "aborted")
+	own := filepath.Join(u.Deltas, manifest("2").Hex())
 	if err := os.Mkdir(stale, 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +219,8 @@ func TestDeltaInterrupted(t *testing.T) {
 	if err := os.Truncate(filepath.Join(own, string(images.KindUKI)), 10); err != nil {
 		t.Fatal(err)
 	}
-	if d.advance(t, updater.Trial); !slices.Equal(d.full, []images.Kind{images.KindUKI}) {
+	d.advance(t, updater.Trial)
+	if !slices.Equal(d.full, []images.Kind{images.KindUKI}) {
 		t.Errorf("downloaded %v", d.full)
 	}
 }

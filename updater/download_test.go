@@ -49,10 +49,12 @@ func (l *thinLink) Read(p []byte) (int, error) {
 
 // TestRequestsDuringDownloadOfUKI repeats the request for an update, and then aborts it, which ends the download.
 func TestRequestsDuringDownloadOfUKI(t *testing.T) {
-	m, reads := start(t), 0
+	m := start(t)
+	reads := 0
 	link := &thinLink{machine: m, between: func() {
 		var err error
-		switch reads++; reads {
+		reads++
+		switch reads {
 		case 1:
 			err = m.updater.Update(t.Context(), "2", false)
 		case 2:
@@ -62,7 +64,8 @@ func TestRequestsDuringDownloadOfUKI(t *testing.T) {
 			t.Fatalf("request %d: %v", reads, err)
 		}
 	}}
-	m.updater.Fetcher, m.updater.Boot = link, link
+	m.updater.Fetcher = link
+	m.updater.Boot = link
 	if err := m.updater.Update(t.Context(), "2", false); err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +83,8 @@ func TestRetryReusesUKI(t *testing.T) {
 		m := start(t)
 		update := func() (downloaded bool) {
 			link := &thinLink{machine: m, between: func() {
-				if downloaded = true; !m.updater.Status().Downloading {
+				downloaded = true
+				if !m.updater.Status().Downloading {
 					t.Fatal("the status does not show the download")
 				}
 			}}
@@ -89,7 +93,8 @@ func TestRetryReusesUKI(t *testing.T) {
 			if err := errors.Join(u.Clear(manifest("2")), u.Update(t.Context(), "2", false)); err != nil {
 				t.Fatal(err)
 			}
-			if m.work(t); u.Status().Downloading {
+			m.work(t)
+			if u.Status().Downloading {
 				t.Error("the status shows a download that has ended")
 			}
 			want(t, m, "runs 2", "phase committed")

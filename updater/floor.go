@@ -32,7 +32,8 @@ func (s State) withFloorOf(recipe string) State {
 	floors := map[string]images.Version{}
 	maps.Copy(floors, s.Floors)
 	floors[recipe] = higher(floors[recipe], s.Floor)
-	s.Floor, s.Floors = "", floors
+	s.Floor = ""
+	s.Floors = floors
 	return s
 }
 

@@ -56,7 +56,8 @@ func TestGatesSurviveRollbacks(t *testing.T) {
 		if !requested {
 			m.behaviours["3"] = behaviour{failing: []string{"till"}}
 		}
-		if update(t, m, "3"); requested {
+		update(t, m, "3")
+		if requested {
 			if err := m.updater.Rollback(t.Context()); err != nil {
 				t.Fatal(err)
 			}

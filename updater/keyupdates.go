@@ -54,7 +54,8 @@ func (u *Updater) checkSignerOf(ctx context.Context, source *Source) error {
 			return err
 		}
 		defer loader.Close()
-		if signer, err = authenticode.Signer(loader); err != nil {
+		signer, err = authenticode.Signer(loader)
+		if err != nil {
 			return err
 		}
 	}

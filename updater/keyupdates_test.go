@@ -52,7 +52,8 @@ func (k *keyStore) attach(u *updater.Updater) {
 	if k == nil {
 		return
 	}
-	u.SecureBoot, u.Signers = k, k.m.documents[k.m.version].Signers
+	u.SecureBoot = k
+	u.Signers = k.m.documents[k.m.version].Signers
 	u.BeforeFirmwareChange = func(context.Context, string) error {
 		err := errors.Join(k.hookError, k.m.disk.Tick())
 		if err == nil {
@@ -95,7 +96,8 @@ func (m *machine) take(t *testing.T, step string) bool {
 	var err error
 	switch {
 	case step == "loader":
-		m.firmware.loader, m.firmware.rescue = m.updater.Signers.SecureBoot, m.updater.Signers.SecureBoot
+		m.firmware.loader = m.updater.Signers.SecureBoot
+		m.firmware.rescue = m.updater.Signers.SecureBoot
 	case step != "back":
 		err = errors.Join(m.updater.Clear(manifest(step)), m.updater.Update(t.Context(), step, true))
 	case m.updater.Status().Phase == updater.Committed:
@@ -110,9 +112,12 @@ func (m *machine) take(t *testing.T, step string) bool {
 // TestRotationResumes cuts the power at each durable operation of a rotation that rolls each phase back once. The
 // machine must boot, complete the rotation, and refuse the old key.
 func TestRotationResumes(t *testing.T) {
-	stride, seeds, runs := 11, uint64(1), 0
+	stride := 11
+	seeds := uint64(1)
+	runs := 0
 	if scenario.Is("power-cut-model/keys") {
-		stride, seeds = 1, 6
+		stride = 1
+		seeds = 6
 	}
 	for seed := range seeds {
 		for at, wasCut := 1, true; wasCut; at += stride {
@@ -122,8 +127,10 @@ func TestRotationResumes(t *testing.T) {
 			wasCut = false
 			for _, step := range strings.Fields("1.1 back 1.1 2 loader back loader 2 loader 3 back 3") {
 				for !m.take(t, step) {
-					wasCut, runs = true, runs+1
-					if m.restart(seed); !m.on(t, seed) {
+					wasCut = true
+					runs = runs + 1
+					m.restart(seed)
+					if !m.on(t, seed) {
 						t.Fatalf("cut at %d, seed %d: nothing boots:\n%s", at, seed, m.describe())
 					}
 				}
@@ -153,7 +160,8 @@ func TestKeyUpdatesAreSkipped(t *testing.T) {
 		{"2", nil, failure, "1", "the firmware refused"},
 	} {
 		m := newRotatingMachine(t)
-		m.firmware.hookError, m.firmware.writeError = c.hook, c.write
+		m.firmware.hookError = c.hook
+		m.firmware.writeError = c.write
 		m.on(t, 0)
 		if err := m.updater.Update(t.Context(), "0.9", true); !errors.Is(err, secureboot.ErrSigner) {
 			t.Errorf("an unknown signer gives %v", err)

@@ -100,7 +100,9 @@ func (f *firmware) update(t *testing.T, reference string, force bool) {
 	if !ok {
 		t.Fatal("nothing starts")
 	}
-	f.file, f.version, f.rebooting = file, version, false
+	f.file = file
+	f.version = version
+	f.rebooting = false
 	f.boots++
 	counted := ""
 	for _, name := range slices.Sorted(maps.Keys(f.esp.Files())) {
@@ -149,7 +151,8 @@ func TestCauseBehindNetwork(t *testing.T) {
 		want    string
 	}{{boot.Reset, false, "left: panic"}, {boot.Reset, true, "left: hang"}, {boot.Refused, false, "left: firmware"}} {
 		f := onFirmware(t, 1)
-		f.silent, f.behaviours["2"] = test.silent, behaviour{outcome: test.outcome}
+		f.silent = test.silent
+		f.behaviours["2"] = behaviour{outcome: test.outcome}
 		f.update(t, "2", false)
 		want(t, f.machine, "runs 1", "rolled-back", test.want)
 	}

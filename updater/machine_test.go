@@ -130,7 +130,10 @@ func (m *machine) on(t testing.TB, seed uint64) bool {
 		}
 		return m.behaviours[version].outcome
 	})
-	m.file, m.version, m.rebooting, m.uptime = file, version, false, 0
+	m.file = file
+	m.version = version
+	m.rebooting = false
+	m.uptime = 0
 	m.boots++
 	if !ok {
 		return false

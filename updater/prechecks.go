@@ -24,7 +24,8 @@ var (
 
 // precheck validates a request against the host and its history.
 func precheck(s State, r Request) error {
-	release, m := r.Release, r.Machine
+	release := r.Release
+	m := r.Machine
 	other := r.changesRecipe()
 	floor := s.floorOf(release.Name, other)
 	problem := func() error {
@@ -72,7 +73,8 @@ func spaceFor(uki images.Part) int64 {
 
 // fits checks the available space before anything is downloaded.
 func fits(r Request) error {
-	release, m := r.Release, r.Machine
+	release := r.Release
+	m := r.Machine
 	switch {
 	case m.Running.RootHash == release.RootHash: // the slot is not written
 	case release.Root.Size > m.Spare.Root:

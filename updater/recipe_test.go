@@ -14,7 +14,8 @@ import (
 func (m *machine) rename(version, recipe string) {
 	r := m.documents[version]
 	uki, _ := boottest.UKI(recipe, version)
-	r.Name, r.UKI = recipe, images.Part{Digest: uki.Digest, Size: uki.Size}
+	r.Name = recipe
+	r.UKI = images.Part{Digest: uki.Digest, Size: uki.Size}
 	m.documents[version] = r
 }
 

@@ -35,7 +35,8 @@ func (u *Updater) recoverPrimary(ctx context.Context) (formatted bool, err error
 		return false, err
 	}
 	repair := func(esp boot.ESP) error {
-		r.esp, r.have = esp, loader.Read(esp, facts.Architecture)
+		r.esp = esp
+		r.have = loader.Read(esp, facts.Architecture)
 		return r.repair(ctx)
 	}
 	if err = u.Boot.Use(ctx, repair); err == nil || r.esp.Volume != nil || ctx.Err() != nil {

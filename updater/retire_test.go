@@ -10,7 +10,8 @@ import (
 
 // TestRetire has a host's site come to depend on a feature that only the running release declares.
 func TestRetire(t *testing.T) {
-	m, ctx := start(t), t.Context()
+	m := start(t)
+	ctx := t.Context()
 	two := m.documents["2"]
 	two.Declaration = images.Declare([]images.Component{{Name: "8021x"}})
 	m.documents["2"] = two

@@ -85,7 +85,8 @@ func TestGrace(t *testing.T) {
 		return found
 	}
 	synctest.Test(t, func(t *testing.T) {
-		base, begun := m.updater.Now(), time.Now()
+		base := m.updater.Now()
+		begun := time.Now()
 		m.updater.Now = func() time.Time { return base.Add(time.Since(begun)) }
 		if err := m.updater.Start(t.Context()); err != nil { // its channels belong in here
 			t.Fatal(err)
@@ -118,7 +119,8 @@ func TestKeepUntilExtendsGrace(t *testing.T) {
 	}
 	m.work(t)
 	synctest.Test(t, func(t *testing.T) {
-		base, begun := m.updater.Now(), time.Now()
+		base := m.updater.Now()
+		begun := time.Now()
 		m.updater.Now = func() time.Time { return base.Add(time.Since(begun)) }
 		m.updater.KeepUntil = func() time.Time { return base.Add(5 * time.Hour) }
 		if err := m.updater.Start(t.Context()); err != nil {

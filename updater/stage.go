@@ -114,7 +114,8 @@ func (s *Stage) Set(order StageOrder) {
 	if s.order != nil && *s.order == order {
 		return
 	}
-	if s.order = &order; s.status.ID != order.ID && order.Reference != "" {
+	s.order = &order
+	if s.status.ID != order.ID && order.Reference != "" {
 		s.status = StageStatus{ID: order.ID}
 	}
 	select {
@@ -218,7 +219,8 @@ func (s *Stage) fill(ctx context.Context, order StageOrder) error {
 		part := source.Release.Part(kind)
 		progress.Size += part.Size
 		if i := slices.Index(others, part.Digest.Hex()); i >= 0 { // a file gets its name once it is verified
-			others, progress.Stored = slices.Delete(others, i, i+1), progress.Stored+part.Size
+			others = slices.Delete(others, i, i+1)
+			progress.Stored = progress.Stored + part.Size
 		} else {
 			missing = append(missing, kind)
 		}
@@ -240,7 +242,10 @@ func (s *Stage) fill(ctx context.Context, order StageOrder) error {
 			return err
 		}
 	}
-	s.report(order, func(status *StageStatus) { status.Stored, status.Complete = status.Size, true })
+	s.report(order, func(status *StageStatus) {
+		status.Stored = status.Size
+		status.Complete = true
+	})
 	return nil
 }
 

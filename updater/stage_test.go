@@ -60,7 +60,8 @@ func (s *staging) Open(_ context.Context, reference string) (*updater.Source, er
 		},
 		Open: func(ctx context.Context, kind images.Kind) (_ io.ReadCloser, err error) {
 			s.mu.Lock()
-			text, fault := content(kind), s.fault
+			text := content(kind)
+			fault := s.fault
 			s.downloads++
 			s.mu.Unlock()
 			if fault != nil && kind == images.KindUKI {
@@ -81,7 +82,8 @@ func (s *staging) change(f func()) {
 func (s *staging) want(state string, files, downloads int) {
 	s.t.Helper()
 	synctest.Wait()
-	status, got := s.Status(), "incomplete"
+	status := s.Status()
+	got := "incomplete"
 	if status.Complete && status.Stored == status.Size {
 		got = "complete"
 	}
@@ -161,7 +163,8 @@ func TestStageRetries(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newStaging(t)
-			s.free, s.fault = 210, fault
+			s.free = 210
+			s.fault = fault
 			s.Set(updater.StageOrder{ID: "a", Reference: "2"})
 			s.want("does not fit", 0, 0)
 			s.change(func() { s.free = 300 })

@@ -42,7 +42,8 @@ func (s State) started(e Started) State {
 		return s.firstStart(e, onTarget, onFrom)
 	case Trial, Healthy:
 		if onTarget && !restart {
-			s.Boot, s.Streak = e.Boot, 0
+			s.Boot = e.Boot
+			s.Streak = 0
 			s.Starts++
 		}
 		if onTarget {
@@ -74,7 +75,8 @@ func (s State) started(e Started) State {
 			if s.Left != nil {
 				left.Cause = s.Left.Cause
 			}
-			s.Left, s.Starts = &left, 0
+			s.Left = &left
+			s.Starts = 0
 			return s.enter(RollingBack).rollbackIncomplete(e)
 		}
 		return s
@@ -91,8 +93,10 @@ func (s State) started(e Started) State {
 // release was marked bad, or the loader found nothing else to boot. The release is marked again. To avoid an endless
 // reboot loop, the host stays on it after the release's number of tries plus two.
 func (s State) rollbackIncomplete(e Started) State {
-	s.Boot, s.Done = e.Boot, false
-	if s.Starts++; s.Starts > max(s.Target.Update.Tries, 1)+2 {
+	s.Boot = e.Boot
+	s.Done = false
+	s.Starts++
+	if s.Starts > max(s.Target.Update.Tries, 1)+2 {
 		s.Reason = fmt.Sprintf("cannot roll back %s (%s): no other version boots", s.Target.Version, s.Left.Cause)
 		s.From = nil
 		return s.enter(Failed)
@@ -104,7 +108,8 @@ func (s State) rollbackIncomplete(e Started) State {
 func (s State) firstStart(e Started, onTarget, onFrom bool) State {
 	switch {
 	case onTarget:
-		s.Boot, s.Starts = e.Boot, s.Starts+1
+		s.Boot = e.Boot
+		s.Starts = s.Starts + 1
 		return s.enter(Trial)
 	case !onFrom:
 		return s.unexpectedBoot(e)
@@ -132,7 +137,8 @@ func (s State) returned(e Started) State {
 		left.Cause = cause(s, e)
 	}
 	left.Detail = "" // triggers Gather
-	s.Left, s.Boot = &left, e.Boot
+	s.Left = &left
+	s.Boot = e.Boot
 	return s.enter(Returned)
 }
 

@@ -159,7 +159,9 @@ func (s State) next() Action {
 
 // enter returns the state at the start of a phase. It keeps the history and the details of the update.
 func (s State) enter(p Phase) State {
-	s.Phase, s.Done, s.Streak = p, false, 0
+	s.Phase = p
+	s.Done = false
+	s.Streak = 0
 	return s
 }
 
@@ -188,7 +190,9 @@ func (s State) request(r Request) (State, error) {
 	next := s.history(r.Machine.Running.Name, r.Release.Name)
 	next.Target = target(r)
 	running := r.Machine.Running
-	next.From, next.Boot, next.Option = &running, r.Machine.Boot, max(r.Machine.Option, 0)
+	next.From = &running
+	next.Boot = r.Machine.Boot
+	next.Option = max(r.Machine.Option, 0)
 	next.FromGates = s.GatesOf(running.RootHash)
 	switch r.Release.RootHash {
 	case running.RootHash: // the root is already running, so skip writing and verifying
@@ -235,8 +239,11 @@ func (s State) rollback(m Machine) (State, error) {
 	}
 	next := s.history(m.Running.Name, m.Fallback.Name)
 	fallback := *m.Fallback
-	next.Target, next.From, next.Boot = &Target{Installed: m.Running}, &fallback, m.Boot
-	next.Target.Gates, next.FromGates = s.GatesOf(m.Running.RootHash), s.GatesOf(fallback.RootHash)
+	next.Target = &Target{Installed: m.Running}
+	next.From = &fallback
+	next.Boot = m.Boot
+	next.Target.Gates = s.GatesOf(m.Running.RootHash)
+	next.FromGates = s.GatesOf(fallback.RootHash)
 	next.Left = &Evidence{Cause: CauseRequested, Boot: m.Boot}
 	return next.enter(RollingBack), nil
 }
@@ -293,7 +300,8 @@ func (s State) failure(f Failure) State {
 			s.Done = true // marking failed; the boot counters will run out instead
 			return s
 		}
-		s.Left, s.Reason = nil, f.Reason
+		s.Left = nil
+		s.Reason = f.Reason
 		return s.enter(Failed)
 	}
 	return s // commit and cleanup are retried
@@ -314,7 +322,8 @@ func (s State) round(r Round) State {
 	}
 	failing := s.failing(r.Results)
 	if len(failing) == 0 {
-		if s.Streak++; s.Streak >= requiredStreak {
+		s.Streak++
+		if s.Streak >= requiredStreak {
 			return s.enter(Healthy)
 		}
 		return s
@@ -354,7 +363,8 @@ func (s State) bootLogs(f BootLogs) State {
 		return s
 	}
 	left := *s.Left
-	left.Log, left.Pstore = f.Log, f.Pstore
+	left.Log = f.Log
+	left.Pstore = f.Pstore
 	// a pstore record proves that the kernel ran
 	if (left.Cause == CauseHang || left.Cause == CauseFirmware) && len(f.Pstore) > 0 {
 		left.Cause = CausePanic

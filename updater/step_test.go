@@ -20,7 +20,8 @@ import (
 // TestStep runs the files in testdata: an event in, the whole state and the next action out.
 func TestStep(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		s, running := updater.State{}, "1"
+		s := updater.State{}
+		running := "1"
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			if d.Cmd == "running" {
 				running = d.CmdArgs[0].Key
@@ -148,11 +149,15 @@ func startedEvent(arg func(string, string) string, number func(string, int) int,
 	e := updater.Started{Boot: arg("boot", s.Boot), Option: number("option", 0)}
 	switch on := arg("on", "from"); on {
 	case "from":
-		e.RootHash, e.File = s.From.RootHash, s.From.File
+		e.RootHash = s.From.RootHash
+		e.File = s.From.File
 	case "target":
-		e.RootHash, e.File, e.Trial = s.Target.RootHash, s.Target.File, arg("trial", "yes") == "yes"
+		e.RootHash = s.Target.RootHash
+		e.File = s.Target.File
+		e.Trial = arg("trial", "yes") == "yes"
 	default:
-		e.RootHash, e.File = "hash of "+on, "edge_"+on
+		e.RootHash = "hash of " + on
+		e.File = "edge_" + on
 	}
 	if arg("left", "") != "" {
 		e.Target = &boot.Name{Base: s.Target.File, Counted: true, Left: number("left", 0), Done: number("done", 0)}
@@ -187,7 +192,8 @@ func request(version, running string) updater.Request {
 func TestLatestRefused(t *testing.T) {
 	s := updater.State{}
 	for n := range 40 {
-		s.Phase, s.Left = updater.Returned, &updater.Evidence{Cause: updater.CauseGate, Detail: "a gate", Boot: "b"}
+		s.Phase = updater.Returned
+		s.Left = &updater.Evidence{Cause: updater.CauseGate, Detail: "a gate", Boot: "b"}
 		s.Target = &updater.Target{Installed: slot.Installed{Manifest: images.Digest(fmt.Sprint(n)),
 			Version: images.Version(fmt.Sprint(n))}}
 		s, _, _ = updater.Step(s, updater.Success{Action: updater.MarkBad})
@@ -200,7 +206,8 @@ func TestLatestRefused(t *testing.T) {
 // TestEveryEventInEveryState walks all states that any order of events reaches, and holds what must hold in each.
 func TestEveryEventInEveryState(t *testing.T) {
 	key := func(s updater.State) string { // what a decision may depend on
-		left, from := "", ""
+		left := ""
+		from := ""
 		if s.Left != nil {
 			left = fmt.Sprint(s.Left.Cause, s.Left.Detail != "", s.Left.Boot != "")
 		}
@@ -224,7 +231,8 @@ func TestEveryEventInEveryState(t *testing.T) {
 			edges++
 			next, action, err := updater.Step(s, e)
 			hold(t, s, e, next, action, err)
-			next.Starts, next.Streak = min(next.Starts, 6), min(next.Streak, 2)
+			next.Starts = min(next.Starts, 6)
+			next.Streak = min(next.Streak, 2)
 			if k := key(next); seen[k].Phase == "" {
 				seen[k] = next
 				queue = append(queue, next)

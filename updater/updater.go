@@ -146,7 +146,8 @@ func (u *Updater) Status() State {
 	defer u.mu.Unlock()
 	state := u.state
 	if state.Phase.Busy() {
-		state.Written, state.Saved = u.written.Load(), u.saved.Load()
+		state.Written = u.written.Load()
+		state.Saved = u.saved.Load()
 		state.Downloading = state.Phase == Armed && u.downloading.Load()
 	}
 	return state
@@ -160,7 +161,8 @@ func (u *Updater) Start(ctx context.Context) error {
 		return err
 	}
 	u.mu.Lock()
-	u.state, u.wake = state, make(chan struct{}, 1)
+	u.state = state
+	u.wake = make(chan struct{}, 1)
 	u.mu.Unlock()
 	u.saved.Store(state.Saved)
 	formatted, err := u.recoverPrimary(ctx)
@@ -267,7 +269,9 @@ func (u *Updater) request(ctx context.Context, r Request) error {
 			return fmt.Errorf("cannot update to %s %s: %w", source.Release.Name, source.Release.Version, err)
 		}
 	}
-	r.Manifest, r.Release, r.Machine = source.Manifest, source.Release, machine
+	r.Manifest = source.Manifest
+	r.Release = source.Release
+	r.Machine = machine
 	return u.handle(r)
 }
 
@@ -331,7 +335,8 @@ func (u *Updater) handleLocked(e Event) error {
 		return nil
 	}
 	next = u.stamp(next)
-	if next.Saved = 0; next.Target == u.state.Target {
+	next.Saved = 0
+	if next.Target == u.state.Target {
 		next.Saved = u.saved.Load()
 	}
 	data, err := json.MarshalIndent(next, "", "  ")

@@ -297,7 +297,8 @@ func (d *during) Write(ctx context.Context, id slot.ID, c slot.Content) error {
 func TestAnotherWhileWriting(t *testing.T) {
 	for name, broken := range map[string]error{"written": nil, "failed": errors.New("the line is cut")} {
 		t.Run(name, func(t *testing.T) {
-			m, ctx := start(t), context.Background()
+			m := start(t)
+			ctx := context.Background()
 			if err := m.updater.Update(ctx, "2", false); err != nil {
 				t.Fatal(err)
 			}
@@ -326,7 +327,8 @@ func (deaf) Facts(context.Context) (updater.Facts, error) {
 
 // TestTrialWithoutFacts: Run pauses after an error only. Without one it would ask again and again, as fast as it can.
 func TestTrialWithoutFacts(t *testing.T) {
-	m, ctx := start(t), context.Background()
+	m := start(t)
+	ctx := context.Background()
 	if err := m.updater.Update(ctx, "2", false); err != nil {
 		t.Fatal(err)
 	}

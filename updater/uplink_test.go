@@ -16,7 +16,9 @@ func TestUplinkGate(t *testing.T) {
 		checked bool
 		err     error
 	}
-	up, down, none := answer{checked: true}, answer{true, errors.New("no route to host")}, answer{}
+	up := answer{checked: true}
+	down := answer{true, errors.New("no route to host")}
+	none := answer{}
 	for name, test := range map[string]struct {
 		before, during answer
 		want           Phase
@@ -60,7 +62,8 @@ func TestUplinkAfterHangingGate(t *testing.T) {
 		u.Uplink = func(ctx context.Context, _ bool) (bool, error) { return true, ctx.Err() }
 		s := State{Phase: Verified, Target: &Target{Update: images.Update{GateSeconds: 60}}}
 		round, err := u.check(t.Context(), s)
-		if s, _, _ = Step(s, round); err != nil || !s.requiresUplink() {
+		s, _, _ = Step(s, round)
+		if err != nil || !s.requiresUplink() {
 			t.Errorf("the trial does not require the uplink: %+v, %v", s.Before, err)
 		}
 	})

@@ -57,7 +57,8 @@ func (o *Operator) Account() Account {
 		}
 		return '-'
 	}, strings.ToLower(o.Name))
-	if name = strings.Trim(name, "-"); name == "" {
+	name = strings.Trim(name, "-")
+	if name == "" {
 		name = "user"
 	}
 	return Account{User: fmt.Sprintf("%s-%x", name, sum[:4]), Role: o.Role}

@@ -8,7 +8,8 @@ import (
 )
 
 func TestCephMayRequireEncryption(t *testing.T) {
-	now, earlier := &api.Release{Declaration: images.Declare(nil)}, &api.Release{Declaration: &images.Declaration{}}
+	now := &api.Release{Declaration: images.Declare(nil)}
+	earlier := &api.Release{Declaration: &images.Declaration{}}
 	for name, test := range map[string]struct {
 		software api.Software
 		want     bool

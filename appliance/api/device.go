@@ -122,7 +122,8 @@ func (i *Inventory) actualUse(nic NIC) string {
 // configuredUse describes a use of a NIC that conflicts with a device; "" if there is none. With virtual functions, the
 // host keeps the NIC, so it may set its MTU or use it as an uplink.
 func (i *Inventory) configuredUse(c *spec.Config, d spec.Device, nic NIC) string {
-	links, leaves := c.AllLinks(), d.Functions == 0 && d.VFIO()
+	links := c.AllLinks()
+	leaves := d.Functions == 0 && d.VFIO()
 	for _, l := range links {
 		carries := func(upper *spec.Link) bool { return slices.Contains(upper.Lower, l.Name) }
 		selected := slices.ContainsFunc(i.Select(l.Match), func(other NIC) bool { return other.Name == nic.Name })

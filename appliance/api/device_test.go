@@ -17,7 +17,8 @@ func TestCheckDevice(t *testing.T) {
 		d *spec.Device
 	}
 	sameGroup := func(s setup, owner, other spec.Owner) {
-		s.PCI[1].Group, s.d.For = "1", owner
+		s.PCI[1].Group = "1"
+		s.d.For = owner
 		s.Devices = spec.Devices{{Name: "other", PCI: port, For: other}}
 	}
 	for _, test := range []struct {
@@ -27,33 +28,65 @@ func TestCheckDevice(t *testing.T) {
 		{"<nil>", func(setup) {}},
 		{"<nil>", func(s setup) { s.d.Functions = 7 }},
 		{"at most 7", func(s setup) { s.d.Functions = 8 }},
-		{"no SR-IOV", func(s setup) { s.d.PCI, s.d.Functions = port, 1 }},
+		{"no SR-IOV", func(s setup) {
+			s.d.PCI = port
+			s.d.Functions = 1
+		}},
 		{"watchdog", func(s setup) { s.PCI[0].Driver = "i6300ESB timer" }},
 		{"no device", func(s setup) { s.d.PCI = "0000:09:00.0" }},
 		{"set id to 8086:10c9", func(s setup) { s.d.ID = "8086:1521" }},
 		{"needs an IOMMU", func(s setup) { s.PCI[0].Group = "" }},
-		{"<nil>", func(s setup) { s.PCI[0].Group, s.d.Driver = "", spec.DriverKernel }},
-		{"no driver", func(s setup) { s.PCI[0].Driver, s.d.Driver = "", spec.DriverKernel }},
+		{"<nil>", func(s setup) {
+			s.PCI[0].Group = ""
+			s.d.Driver = spec.DriverKernel
+		}},
+		{"no driver", func(s setup) {
+			s.PCI[0].Driver = ""
+			s.d.Driver = spec.DriverKernel
+		}},
 		{"is a virtual function", func(s setup) { s.PCI[0].Parent = port }},
 
-		{"system disk", func(s setup) { s.d.PCI, s.Disks[0].Path = disk, "/dev/sda" }},
-		{"has data (gpt)", func(s setup) { s.d.PCI, s.Disks[0].Content = disk, "gpt" }},
-		{"OSD", func(s setup) { s.d.PCI, s.Ceph = disk, &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/sdb"}}} }},
+		{"system disk", func(s setup) {
+			s.d.PCI = disk
+			s.Disks[0].Path = "/dev/sda"
+		}},
+		{"has data (gpt)", func(s setup) {
+			s.d.PCI = disk
+			s.Disks[0].Content = "gpt"
+		}},
+		{"OSD", func(s setup) {
+			s.d.PCI = disk
+			s.Ceph = &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/sdb"}}}
+		}},
 		{"<nil>", func(s setup) { s.d.PCI = disk }},
 
-		{"host's address", func(s setup) { s.d.Functions, s.NICs[0].Addresses = 2, []string{"10.0.0.2/24"} }},
+		{"host's address", func(s setup) {
+			s.d.Functions = 2
+			s.NICs[0].Addresses = []string{"10.0.0.2/24"}
+		}},
 		{"bond b0", func(s setup) { s.Inventory.Links = []Link{{Name: "b0", Kind: "bond", Lower: []string{"a"}}} }},
-		{"configuration", func(s setup) { s.d.Functions, s.Interfaces = 2, []spec.Interface{{MAC: mac, DHCP: true}} }},
+		{"configuration", func(s setup) {
+			s.d.Functions = 2
+			s.Interfaces = []spec.Interface{{MAC: mac, DHCP: true}}
+		}},
 		{"configuration", func(s setup) { s.Interfaces = []spec.Interface{{MAC: mac, MTU: 9000}} }},
-		{"<nil>", func(s setup) { s.d.Functions, s.Interfaces = 2, []spec.Interface{{MAC: mac, MTU: 9000}} }},
+		{"<nil>", func(s setup) {
+			s.d.Functions = 2
+			s.Interfaces = []spec.Interface{{MAC: mac, MTU: 9000}}
+		}},
 		{"uplink", func(s setup) { s.OpenStack = &spec.OpenStack{Physical: map[string]string{"outside": mac}} }},
 		{"PTP", func(s setup) { s.PTP = &spec.PTP{Interface: "a"} }},
 		{"host's address", func(s setup) {
-			s.d.PCI, s.NICs[0].Bus, s.NICs[0].Addresses = usb, "2-1:1.0", []string{"10.0.0.2/24"}
+			s.d.PCI = usb
+			s.NICs[0].Bus = "2-1:1.0"
+			s.NICs[0].Addresses = []string{"10.0.0.2/24"}
 		}},
 
 		{"which the host uses", func(s setup) { s.PCI[1].Group = "1" }},
-		{"<nil>", func(s setup) { s.PCI[1].Group, s.PCI[1].Driver = "1", "" }},
+		{"<nil>", func(s setup) {
+			s.PCI[1].Group = "1"
+			s.PCI[1].Driver = ""
+		}},
 		{"of device other", func(s setup) { sameGroup(s, spec.ForVMs, spec.ForPods) }},
 		{"of device other", func(s setup) { sameGroup(s, spec.ForPods, spec.ForPods) }},
 		{"<nil>", func(s setup) { sameGroup(s, spec.ForVMs, spec.ForVMs) }},

@@ -37,7 +37,8 @@ func ParseFilter(text string, now time.Time, keys []string) (f Filter, err error
 		case !keyed:
 			f.terms = append(f.terms, filterTerm{not, "", value})
 		case key == "since" && !not:
-			if f.Since, err = parseSince(rest, now); err != nil {
+			f.Since, err = parseSince(rest, now)
+			if err != nil {
 				return Filter{}, err
 			}
 		case rest == "" || !slices.Contains(keys, key):

@@ -65,11 +65,14 @@ func TestOversee(t *testing.T) {
 	for i := range 250 {
 		a := &Alarm{ID: fmt.Sprint("a", i), State: Active, Name: fmt.Sprint("h", i%2),
 			Raised: now.Add(-time.Duration(i) * time.Minute)}
-		a.Severity, a.Entity = Minor, fmt.Sprint("host/", i%2, "/disk/", i)
+		a.Severity = Minor
+		a.Entity = fmt.Sprint("host/", i%2, "/disk/", i)
 		alarms = append(alarms, a)
 	}
-	alarms[200].Severity, alarms[1].Cause = Critical, "a200"
-	alarms[3].Shelved, alarms[5].State = &Annotation{Until: now.Add(time.Hour)}, Cleared
+	alarms[200].Severity = Critical
+	alarms[1].Cause = "a200"
+	alarms[3].Shelved = &Annotation{Until: now.Add(time.Hour)}
+	alarms[5].State = Cleared
 	all := Summarize(alarms, ShowActive, Filter{}, 0, 100, now)
 	if all.Active[Minor] != 246 || all.Urgent != 1 || all.Shelved != 1 || all.Cleared != 1 || all.Worst.ID != "a200" ||
 		all.Hosts["1"] != 124 || all.Found != 247 || len(all.Items) != 100 || all.Items[0].ID != "a200" ||

@@ -71,10 +71,12 @@ func (r ReleaseRef) String() string { return r.Name + " " + string(r.Version) }
 func (r *FleetReport) Behind(releases []ReleaseRef) []ReleaseRef {
 	var first, last []ReleaseRef
 	for _, release := range releases {
-		behind, controller := false, false
+		behind := false
+		controller := false
 		for _, h := range r.Hosts {
 			if h.Running != nil && h.Running.Name == release.Name && h.Running.Version.Compare(release.Version) < 0 {
-				behind, controller = true, controller || h.Controller
+				behind = true
+				controller = controller || h.Controller
 			}
 		}
 		if controller {

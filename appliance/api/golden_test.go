@@ -203,7 +203,8 @@ func fill(v reflect.Value, path string) {
 	case reflect.Interface:
 		v.Set(reflect.ValueOf(fmt.Sprintf("s%d", n)))
 	case reflect.Map:
-		key, value := reflect.New(v.Type().Key()).Elem(), reflect.New(v.Type().Elem()).Elem()
+		key := reflect.New(v.Type().Key()).Elem()
+		value := reflect.New(v.Type().Elem()).Elem()
 		fill(key, path+".key")
 		fill(value, path)
 		v.Set(reflect.MakeMap(v.Type()))

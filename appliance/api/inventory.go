@@ -137,9 +137,12 @@ func (i *Inventory) MACs() []string {
 
 // Describe copies the hardware summary into the host.
 func (i *Inventory) Describe(h *Host) {
-	h.Serial, h.Product = i.System.Serial, strings.TrimSpace(i.System.Vendor+" "+i.System.Product)
+	h.Serial = i.System.Serial
+	h.Product = strings.TrimSpace(i.System.Vendor + " " + i.System.Product)
 	h.MACs = i.MACs()
-	h.CPUs, h.Memory, h.Storage = i.CPU.Threads, i.Memory, 0
+	h.CPUs = i.CPU.Threads
+	h.Memory = i.Memory
+	h.Storage = 0
 	for _, disk := range i.Disks {
 		if stick := disk.Removable && disk.Bus == "usb"; !stick && !disk.ReadOnly && !disk.Remote() {
 			h.Storage += disk.Size

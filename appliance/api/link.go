@@ -111,14 +111,16 @@ func (i *Inventory) Select(m spec.Match) []NIC {
 // CompareLinks returns the links of a valid configuration, followed by the machine's other links. It returns none for a
 // release that reports no links.
 func (i *Inventory) CompareLinks(c *spec.Config) []LinkStatus {
-	list, others := []LinkStatus{}, slices.Clone(i.Links)
+	list := []LinkStatus{}
+	others := slices.Clone(i.Links)
 	if len(others) == 0 {
 		return list
 	}
 	for _, desired := range i.desiredLinks(c) {
 		s := LinkStatus{Name: desired.Name, Desired: &desired, Differences: []string{"missing"}}
 		if n := slices.IndexFunc(others, func(l Link) bool { return l.Name == desired.Name }); n >= 0 {
-			s.Actual, s.Differences = new(others[n]), desired.differences(&others[n])
+			s.Actual = new(others[n])
+			s.Differences = desired.differences(&others[n])
 			others = slices.Delete(others, n, n+1)
 		}
 		list = append(list, s)

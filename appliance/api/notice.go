@@ -64,7 +64,9 @@ var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._:@/-]*$`)
 
 // ReadNotice reads the next notice. After an error of kind [Invalid], the following notice can still be read.
 func ReadNotice(r *bufio.Reader) (*Notice, error) {
-	n, size, seen := &Notice{}, 0, map[string]bool{}
+	n := &Notice{}
+	size := 0
+	seen := map[string]bool{}
 	var invalid error
 	for {
 		line, length, err := readLine(r)
@@ -72,7 +74,8 @@ func ReadNotice(r *bufio.Reader) (*Notice, error) {
 			return nil, err
 		}
 		key, value, isPair := strings.Cut(line, "=")
-		switch size += length; {
+		size += length
+		switch {
 		case invalid != nil:
 		case size > maxNotice:
 			invalid = Invalid.Errorf("cannot read notice: it has more than %d bytes", maxNotice)
@@ -110,7 +113,8 @@ func readLine(r *bufio.Reader) (line string, length int, err error) {
 	var b []byte
 	for {
 		part, err := r.ReadSlice('\n')
-		if length += len(part); len(b) <= maxNotice {
+		length += len(part)
+		if len(b) <= maxNotice {
 			b = append(b, part...)
 		}
 		if !errors.Is(err, bufio.ErrBufferFull) {
@@ -125,7 +129,8 @@ func (n *Notice) set(key, value string) (err error) {
 		if n.Verb != "" {
 			return errors.New("it has " + n.Verb + " and " + key)
 		}
-		if n.Verb = key; key == Log {
+		n.Verb = key
+		if key == Log {
 			n.Text = value
 		} else {
 			n.Name = value
@@ -141,12 +146,14 @@ func (n *Notice) set(key, value string) (err error) {
 	case "REMEDY":
 		n.Remedy = value
 	case "EXPIRES":
-		if n.Expires, err = time.ParseDuration(value); err != nil {
+		n.Expires, err = time.ParseDuration(value)
+		if err != nil {
 			err = errors.New("EXPIRES wants a time with its unit, such as 24h")
 		}
 	case "SINCE":
 		n.Since, err = time.Parse(time.RFC3339, value)
-		if n.Since = n.Since.UTC().Truncate(time.Second); err != nil {
+		n.Since = n.Since.UTC().Truncate(time.Second)
+		if err != nil {
 			err = errors.New("SINCE wants a time such as 2026-12-20T03:00:00Z")
 		}
 	default:
@@ -164,7 +171,8 @@ func (n *Notice) Validate() error {
 		n.Severity = Major
 	}
 	n.Title = Sanitize(n.Title, maxName)
-	n.Text, n.Remedy = Sanitize(n.Text, maxText), Sanitize(n.Remedy, maxText)
+	n.Text = Sanitize(n.Text, maxText)
+	n.Remedy = Sanitize(n.Remedy, maxText)
 	switch {
 	case n.Verb == "":
 		return Invalid.Errorf("cannot read notice: it has none of RAISE, CLEAR, LOG and LIST")

@@ -138,11 +138,13 @@ func (p *Placement) Clone() *Placement {
 	for _, role := range out.Roles() {
 		*role = slices.Clone(*role)
 	}
-	out.Storage, out.Departures = slices.Clone(p.Storage), slices.Clone(p.Departures)
+	out.Storage = slices.Clone(p.Storage)
+	out.Departures = slices.Clone(p.Departures)
 	out.Isolations = slices.Clone(p.Isolations)
 	if p.Cloud != nil {
 		out.Cloud = new(*p.Cloud)
-		out.Cloud.Evacuations, out.Cloud.Absent = slices.Clone(p.Cloud.Evacuations), slices.Clone(p.Cloud.Absent)
+		out.Cloud.Evacuations = slices.Clone(p.Cloud.Evacuations)
+		out.Cloud.Absent = slices.Clone(p.Cloud.Absent)
 	}
 	return &out
 }

@@ -10,7 +10,8 @@ import (
 // while its store is reachable and no restart of its host is pending. The only voter of a site is not reported as a
 // risk, because waiting would not help.
 func (h *Host) QuorumRisk(hosts []*Host, votes []*Member) string {
-	voters, needed := 0, false
+	voters := 0
+	needed := false
 	var missing []string
 	for _, v := range votes {
 		if v.State != Voter {

@@ -21,14 +21,24 @@ func TestQuorumRisk(t *testing.T) {
 		"rollback":     {func(b *Host, _ []*Member) { b.Software.Rollback = "1" }, "b is rolling back"},
 		"trial":        {func(b *Host, _ []*Member) { b.Software.Trial = true }, "b is being updated"},
 		"two voters":   {func(_ *Host, v []*Member) { v[1].State = Learner }, "1 of 2 voters"},
-		"only voter":   {func(_ *Host, v []*Member) { v[0].State, v[1].State = Learner, Learner }, ""},
-		"no vote":      {func(b *Host, v []*Member) { b.Availability, v[2].State = Offline, Learner }, ""},
-		"down already": {func(b *Host, v []*Member) { b.Restart, v[2].UnreachableSince = &Restart{}, silent }, ""},
+		"only voter": {func(_ *Host, v []*Member) {
+			v[0].State = Learner
+			v[1].State = Learner
+		}, ""},
+		"no vote": {func(b *Host, v []*Member) {
+			b.Availability = Offline
+			v[2].State = Learner
+		}, ""},
+		"down already": {func(b *Host, v []*Member) {
+			b.Restart = &Restart{}
+			v[2].UnreachableSince = silent
+		}, ""},
 	} {
 		var hosts []*Host
 		var votes []*Member
 		for _, id := range []string{"a", "b", "w"} {
-			hosts, votes = append(hosts, &Host{ID: id, Name: id}), append(votes, &Member{Host: id, State: Voter})
+			hosts = append(hosts, &Host{ID: id, Name: id})
+			votes = append(votes, &Member{Host: id, State: Voter})
 		}
 		test.change(hosts[1], votes)
 		if got := hosts[2].QuorumRisk(hosts, votes); !strings.Contains(got, test.want) || test.want == "" && got != "" {

@@ -194,7 +194,8 @@ func (r *Receiver) Public() *Receiver {
 	if u, err := url.Parse(r.URL); err == nil {
 		out.Address = u.Scheme + "://" + u.Host
 	}
-	out.URL, out.Secret = "", ""
+	out.URL = ""
+	out.Secret = ""
 	return &out
 }
 

@@ -29,16 +29,29 @@ func TestReceiver(t *testing.T) {
 		"an unknown level":  {func(r *Receiver) { r.Severity = "severe" }, `"severe" is not a severity`},
 		"a bad authority":   {func(r *Receiver) { r.Authority = "x" }, "no PEM certificate"},
 		"a secret of lines": {func(r *Receiver) { r.Secret = "hunter2\nx" }, "a secret of one line"},
-		"a token in clear":  {func(r *Receiver) { r.Type, r.URL = Ntfy, "http://h/alarms" }, "sent in clear text"},
-		"a relay with path": {func(r *Receiver) { r.Type, r.URL = Mail, "smtp://h/hunter2" }, "smtp://HOST"},
+		"a token in clear": {func(r *Receiver) {
+			r.Type = Ntfy
+			r.URL = "http://h/alarms"
+		}, "sent in clear text"},
+		"a relay with path": {func(r *Receiver) {
+			r.Type = Mail
+			r.URL = "smtp://h/hunter2"
+		}, "smtp://HOST"},
 		"letters to nobody": {func(r *Receiver) {
-			r.Type, r.URL, r.User = Mail, "smtp://h", "u"
+			r.Type = Mail
+			r.URL = "smtp://h"
+			r.User = "u"
 		}, "recipient addresses"},
 		"a bad address": {func(r *Receiver) {
-			r.Type, r.URL, r.User, r.To = Mail, "smtp://h", "u", []string{"a@b\r\nBcc: c@d"}
+			r.Type = Mail
+			r.URL = "smtp://h"
+			r.User = "u"
+			r.To = []string{"a@b\r\nBcc: c@d"}
 		}, "is not an address"},
 		"letters by SNMP": {func(r *Receiver) {
-			r.Type, r.URL, r.To = SNMP, "snmp://h", []string{"a@b"}
+			r.Type = SNMP
+			r.URL = "snmp://h"
+			r.To = []string{"a@b"}
 		}, "only receivers of type mail"},
 		"a signed heartbeat": {func(r *Receiver) { r.Type = Heartbeat }, "takes no secret"},
 	} {

@@ -33,7 +33,8 @@ func (i *Inventory) Fits(r *spec.Resources, platform int64) error {
 			return Invalid.Errorf("cannot reserve huge pages of %s%s: the machine has no such node",
 				h.Size, h.Where())
 		}
-		if onNode[*h.Node] += bytes; onNode[*h.Node] > i.NUMA[n].Memory {
+		onNode[*h.Node] += bytes
+		if onNode[*h.Node] > i.NUMA[n].Memory {
 			return Invalid.Errorf("cannot reserve %d MiB of huge pages%s: it has %d MiB",
 				onNode[*h.Node]>>20, h.Where(), i.NUMA[n].Memory>>20)
 		}

@@ -23,9 +23,13 @@ func TestResources(t *testing.T) {
 	machine := &Inventory{
 		Memory: 8 << 30, NUMA: []NUMANode{{ID: 0, CPUs: "0-1", Memory: 4 << 30}, {ID: 2, CPUs: "4-5", Memory: 4 << 30}},
 	}
-	machine.CPU.Architecture, machine.CPU.Threads, machine.CPU.Flags = "amd64", 4, []string{"pdpe1gb"}
+	machine.CPU.Architecture = "amd64"
+	machine.CPU.Threads = 4
+	machine.CPU.Flags = []string{"pdpe1gb"}
 	small := &Inventory{Memory: 8 << 30}
-	small.CPU.Architecture, small.CPU.Threads, small.CPU.Flags = "amd64", 1, []string{"aes"}
+	small.CPU.Architecture = "amd64"
+	small.CPU.Threads = 1
+	small.CPU.Flags = []string{"aes"}
 	for _, test := range []struct {
 		name     string
 		platform spec.CPUs

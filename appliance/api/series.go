@@ -89,7 +89,8 @@ func CheckInstall(release *Release, hosts []*Host) *Problem {
 
 // hint returns the next step after a release was refused for the series of a component.
 func (d SiteData) hint(release *Release, component string, depot []Release) string {
-	from, to := d.Series[component], release.Declaration.Of(component)
+	from := d.Series[component]
+	to := release.Declaration.Of(component)
 	if to.Name.Compare(from) < 0 || to.Accepts(from) || len(to.Follows) == 0 {
 		return fmt.Sprintf("use a release with %s %s", component, from)
 	}

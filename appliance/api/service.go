@@ -59,7 +59,8 @@ type Service struct {
 
 // Risk describes in a few words what the loss of one more host would do to the service.
 func (s Service) Risk() string {
-	stops, loses := anyOf(s.StopsWithout), anyOf(s.LosesDataWithout)
+	stops := anyOf(s.StopsWithout)
+	loses := anyOf(s.LosesDataWithout)
 	switch {
 	case loses != "" && stops == loses:
 		return "stops and can lose data without " + stops

@@ -76,7 +76,8 @@ func (h *Host) staging() HostStaging {
 	out := HostStaging{Host: h.ID, Name: h.Name, Order: *s.Stage, State: StageWaiting}
 	reported := s.Staged != nil && s.Staged.ID == s.Stage.ID
 	if reported {
-		out.Size, out.Progress = s.Staged.Size, s.Staged.Progress
+		out.Size = s.Staged.Size
+		out.Progress = s.Staged.Progress
 	}
 	switch {
 	case s.Wanted != nil && s.Wanted.Digest == s.Stage.Release:
@@ -88,7 +89,8 @@ func (h *Host) staging() HostStaging {
 	case s.Wanted != nil || s.Updating():
 		out.Note = "an update or rollback is in progress"
 	case reported && s.Staged.Error != "":
-		out.State, out.Note = StageFailed, s.Staged.Error
+		out.State = StageFailed
+		out.Note = s.Staged.Error
 	case reported:
 		out.State = StageDownloading
 	}

@@ -11,17 +11,35 @@ func TestDataRisk(t *testing.T) {
 	}{
 		{func(a, b *Host) {}, ""},
 		{func(a, b *Host) { b.Restart = &Restart{} }, turn + "is restarting"},
-		{func(a, b *Host) { b.Restart, a.Components = &Restart{}, nil }, ""},
-		{func(a, b *Host) { b.Restart, b.Components = &Restart{}, nil }, ""},
+		{func(a, b *Host) {
+			b.Restart = &Restart{}
+			a.Components = nil
+		}, ""},
+		{func(a, b *Host) {
+			b.Restart = &Restart{}
+			b.Components = nil
+		}, ""},
 		{func(a, b *Host) { b.Restart = &Restart{Off: true} }, turn + "is shutting down"},
-		{func(a, b *Host) { b.Restart, b.Availability = &Restart{Off: true}, Offline }, ""},
+		{func(a, b *Host) {
+			b.Restart = &Restart{Off: true}
+			b.Availability = Offline
+		}, ""},
 		{func(a, b *Host) { b.Software.Rollback = "1" }, turn + "is rolling back"},
 		{func(a, b *Host) { b.Software.Wanted = &Release{} }, turn + "is being updated"},
-		{func(a, b *Host) { b.Components, b.Findings = nil, []Finding{{Kind: GateFinding, Name: "ceph"}} },
+		{func(a, b *Host) {
+			b.Components = nil
+			b.Findings = []Finding{{Kind: GateFinding, Name: "ceph"}}
+		},
 			turn + "is starting Ceph"},
-		{func(a, b *Host) { a.Components[0].State, b.Components[0].State = Starting, Starting }, ""},
+		{func(a, b *Host) {
+			a.Components[0].State = Starting
+			b.Components[0].State = Starting
+		}, ""},
 		{func(a, b *Host) { a.Stop = blocked }, ""},
-		{func(a, b *Host) { a.Stop, b.Availability = blocked, Offline },
+		{func(a, b *Host) {
+			a.Stop = blocked
+			b.Availability = Offline
+		},
 			"too few copies, and Ceph has failed or is offline on b"},
 	} {
 		var hosts []*Host

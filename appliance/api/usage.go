@@ -147,10 +147,12 @@ func (g *Graphs) Summary(gauge string) (last, mean, peak float64, ok bool) {
 	n := 0.0
 	for _, p := range g.Points {
 		if value, measured := p.Mean[gauge]; measured {
-			if n++; n == 1 || p.Peak[gauge] > peak {
+			n++
+			if n == 1 || p.Peak[gauge] > peak {
 				peak = p.Peak[gauge]
 			}
-			last, mean = value, mean+(value-mean)/n
+			last = value
+			mean = mean + (value-mean)/n
 		}
 	}
 	return last, mean, peak, n > 0

@@ -93,9 +93,11 @@ type WorkloadSource struct {
 
 // Warning describes why the list of this kind is missing, stale or incomplete. It is empty if the list is current.
 func (s WorkloadSource) Warning(now time.Time) string {
-	noun, command := "pods", "kubectl get pods --all-namespaces"
+	noun := "pods"
+	command := "kubectl get pods --all-namespaces"
 	if s.Kind == WorkloadVM {
-		noun, command = "VMs", "openstack server list --all-projects"
+		noun = "VMs"
+		command = "openstack server list --all-projects"
 	}
 	switch {
 	case s.Error != "" && s.Updated.IsZero():

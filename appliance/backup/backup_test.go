@@ -36,7 +36,8 @@ func newSite(t testing.TB, name string) *site {
 	t.Helper()
 	s := &site{rootKey: newKey(t), node: newKey(t)}
 	var err error
-	if s.root, err = trust.NewRoot(name, s.rootKey, day); err != nil {
+	s.root, err = trust.NewRoot(name, s.rootKey, day)
+	if err != nil {
 		t.Fatal(err)
 	}
 	key := newKey(t)
@@ -44,7 +45,8 @@ func newSite(t testing.TB, name string) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s.controller, err = trust.OpenAuthority([]byte(chain+s.root.RootPEM()), key); err != nil {
+	s.controller, err = trust.OpenAuthority([]byte(chain+s.root.RootPEM()), key)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -57,7 +59,8 @@ func (s *site) backup(t testing.TB) []byte {
 	var out bytes.Buffer
 	m := &Manifest{Site: s.root.Site(), Host: "controller-0", Time: day}
 	err := Write(&out, m, s.controller, []crypto.PublicKey{s.node.Public()}, func(w io.Writer, m *Manifest) error {
-		m.Revision, m.Engine = 7, "3.7.3"
+		m.Revision = 7
+		m.Engine = "3.7.3"
 		_, err := io.WriteString(w, strings.Repeat(secret, 100))
 		return err
 	})
@@ -107,7 +110,8 @@ func TestBackup(t *testing.T) {
 
 // TestPass gives a backup to a controller that is yet to be, as a seed does.
 func TestPass(t *testing.T) {
-	s, next := newSite(t, "one"), newKey(t)
+	s := newSite(t, "one")
+	next := newKey(t)
 	b, err := s.open(s.backup(t))
 	if err != nil {
 		t.Fatal(err)
@@ -120,7 +124,8 @@ func TestPass(t *testing.T) {
 	if err := b.AddRecipient(&out, key, s.root, next.Public()); err != nil {
 		t.Fatal(err)
 	}
-	if b, err = s.open(out.Bytes()); err != nil {
+	b, err = s.open(out.Bytes())
+	if err != nil {
 		t.Fatal(err)
 	}
 	if text, err := content(b, next); err != nil || !strings.HasPrefix(text, secret) {

@@ -31,7 +31,9 @@ func (d *staleDumps) Latest(context.Context) (*os.File, *api.CloudDump, error) {
 }
 
 func TestDumpInBackup(t *testing.T) {
-	k, ctx, secret := keep(t), t.Context(), bytes.Repeat([]byte("a password "), 300_000)
+	k := keep(t)
+	ctx := t.Context()
+	secret := bytes.Repeat([]byte("a password "), 300_000)
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -66,7 +68,8 @@ func TestDumpInBackup(t *testing.T) {
 	_, err = k.Repair(ctx, "test") // reads store.age as earlier releases do, without regard to the dump
 	check(err)
 
-	k.full, dumps.dump.Size = errors.New("full"), memoryLimit
+	k.full = errors.New("full")
+	dumps.dump.Size = memoryLimit
 	small, err := k.Fetch(ctx, "test")
 	check(err)
 	defer small.Close()
@@ -98,13 +101,16 @@ func (d *lateDumps) Latest(context.Context) (*os.File, *api.CloudDump, error) {
 }
 
 func TestBackupFollowsFirstDump(t *testing.T) {
-	k, dumps := keep(t), &lateDumps{path: filepath.Join(t.TempDir(), "dump")}
+	k := keep(t)
+	dumps := &lateDumps{path: filepath.Join(t.TempDir(), "dump")}
 	k.config.Dumps = dumps
 	for _, step := range []struct {
 		failure string
 		copies  int
 	}{{"no response", 1}, {"MariaDB is starting", 1}, {"", 2}, {"", 2}} {
-		if k.now, dumps.err = k.now.Add(time.Minute), nil; step.failure != "" {
+		k.now = k.now.Add(time.Minute)
+		dumps.err = nil
+		if step.failure != "" {
 			dumps.err = errors.New(step.failure)
 		}
 		n := k.copies(t)

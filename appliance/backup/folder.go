@@ -78,7 +78,8 @@ func verify(in folder, name string, content *io.SectionReader) error {
 		return err
 	}
 	defer file.Close()
-	want, got := sha256.New(), sha256.New()
+	want := sha256.New()
+	got := sha256.New()
 	if _, err := io.Copy(want, rewound(content)); err != nil {
 		return err
 	}

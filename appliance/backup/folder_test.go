@@ -33,8 +33,10 @@ func TestSharedDirectory(t *testing.T) {
 
 // testSharedFolder has site one prune a target, at dir, that also holds the files of others.
 func testSharedFolder(t *testing.T, target *spec.BackupTarget, dir string) {
-	k, namesake := keep(t), keep(t)
-	k.target, namesake.target = target, target
+	k := keep(t)
+	namesake := keep(t)
+	k.target = target
+	namesake.target = target
 	early := day.AddDate(0, -1, 0)
 	if status := namesake.round(t, early); status.TargetError != "" {
 		t.Fatal(status.TargetError)
@@ -91,7 +93,8 @@ func testSharedFolder(t *testing.T, target *spec.BackupTarget, dir string) {
 // TestBackupsOfAnotherHistory has a target hold a full set of this site's backups with higher revisions, as a test of a
 // restore leaves them. They stay, and do not displace the backups of the site that runs.
 func TestBackupsOfAnotherHistory(t *testing.T) {
-	drill, dir := keep(t), mounted(t)
+	drill := keep(t)
+	dir := mounted(t)
 	k := keep(t)
 	k.config.Authority = drill.config.Authority
 	drill.target = &spec.BackupTarget{Directory: dir}
@@ -138,7 +141,8 @@ func (f lossyFile) Write(b []byte) (int, error) {
 }
 
 func TestDepositIsReadBack(t *testing.T) {
-	k, dir := keep(t), t.TempDir()
+	k := keep(t)
+	dir := t.TempDir()
 	content := io.NewSectionReader(strings.NewReader("backup"), 0, 6)
 	err := k.storeIn(lossy{directory(dir)}, day, content)
 	if names := fileNames(t, dir); err == nil || !strings.Contains(err.Error(), "read back") || len(names) > 0 {
@@ -152,7 +156,8 @@ func TestDepositIsReadBack(t *testing.T) {
 }
 
 func TestDamagedCopyIsNotSent(t *testing.T) {
-	k, dir := keep(t), mounted(t)
+	k := keep(t)
+	dir := mounted(t)
 	k.copies(t)
 	if err := os.Truncate(filepath.Join(k.dir, day.Format(stamp)+suffix), 100); err != nil {
 		t.Fatal(err)
@@ -165,7 +170,8 @@ func TestDamagedCopyIsNotSent(t *testing.T) {
 
 // TestHangingDirectory abandons a call that does not return, reports it, and sends again when it has returned.
 func TestHangingDirectory(t *testing.T) {
-	k, dir := keep(t), mounted(t)
+	k := keep(t)
+	dir := mounted(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	resume := make(chan struct{})
 	err := k.withDirectory(ctx, dir, &k.sender.copying, func(folder) error {

@@ -295,7 +295,8 @@ type limitedWriter struct {
 }
 
 func (l *limitedWriter) Write(b []byte) (int, error) {
-	if l.left -= len(b); l.left < 0 {
+	l.left -= len(b)
+	if l.left < 0 {
 		return 0, unix.ENOSPC
 	}
 	return l.Writer.Write(b)
@@ -309,7 +310,8 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 		if site == nil {
 			return errors.New("cannot create backup: the site has no record yet")
 		}
-		manifest.Site, manifest.Controllers = site.Name, site.Controllers
+		manifest.Site = site.Name
+		manifest.Controllers = site.Controllers
 		if h := store.Hosts().Get(tx, m.config.Authority.Host()); h != nil {
 			manifest.Host = h.Name
 		}
@@ -322,7 +324,8 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 		return err
 	}
 	from := payload{snapshot: func(w io.Writer, manifest *Manifest) (err error) {
-		if manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w); err != nil {
+		manifest.Revision, manifest.Engine, err = m.config.Store.Snapshot(ctx, w)
+		if err != nil {
 			return err
 		}
 		manifest.SiteKey, err = m.config.Store.SiteKey(ctx)
@@ -336,7 +339,8 @@ func (m *Manager) write(ctx context.Context, w io.Writer, reason string) error {
 		defer file.Close()
 		// In memory, a large dump must not displace the store.
 		if memory, limited := w.(*limitedWriter); !limited || dump.Size < int64(memory.left/2) {
-			manifest.OpenStack, from.dump = dump, file
+			manifest.OpenStack = dump
+			from.dump = file
 		}
 	}
 	var recipients []crypto.PublicKey
@@ -404,9 +408,11 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, full := m.config.Now(), m.config.Full()
+	now := m.config.Now()
+	full := m.config.Full()
 	newest, _ := latest(copies, now)
-	out.Backup.Kept, out.Backup.Newest = len(copies), newest.Time
+	out.Backup.Kept = len(copies)
+	out.Backup.Newest = newest.Time
 	m.mu.Lock()
 	if failure := cmp.Or(full, m.lastErr); failure != nil {
 		out.Backup.LastError = failure.Error()
@@ -429,7 +435,8 @@ func (m *Manager) Status(ctx context.Context) (*api.SiteStatus, error) {
 				out.Backup.DataTarget = target.Data.Target().String()
 			}
 		}
-		out.Restored, out.Backup.Data = restorations().Get(tx, last), store.DataBackupSummary(tx)
+		out.Restored = restorations().Get(tx, last)
+		out.Backup.Data = store.DataBackupSummary(tx)
 		for _, id := range []string{fetched, sent} {
 			c := offsite().Get(tx, id)
 			if c != nil && !c.Time.After(now) && (out.Backup.Offsite == nil || c.Time.After(out.Backup.Offsite.Time)) {

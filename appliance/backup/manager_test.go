@@ -38,7 +38,8 @@ func TestSurplus(t *testing.T) {
 	if len(copies) != hourly+daily {
 		t.Fatalf("%d copies", len(copies))
 	}
-	newest, oldest := copies[0].Time, copies[len(copies)-1].Time
+	newest := copies[0].Time
+	oldest := copies[len(copies)-1].Time
 	if newest.Sub(copies[hourly-1].Time) != (hourly-1)*time.Hour || newest.Sub(oldest) < 6*24*time.Hour {
 		t.Errorf("copies %+v", copies)
 	}
@@ -55,7 +56,8 @@ type kept struct {
 
 func keep(t *testing.T) *kept {
 	t.Helper()
-	s, k := newSite(t, "one"), &kept{now: day}
+	s := newSite(t, "one")
+	k := &kept{now: day}
 	dir := t.TempDir()
 	records, err := store.Open(t.Context(), store.Config{Dir: dir, Name: "c", Unlock: unlocks("old")})
 	if err != nil {
@@ -111,7 +113,8 @@ func TestEnsure(t *testing.T) {
 	if n := k.copies(t); n != 6 {
 		t.Errorf("%d copies after one more", n)
 	}
-	k.full, k.now = errors.New("full"), k.now.Add(2*time.Hour)
+	k.full = errors.New("full")
+	k.now = k.now.Add(2 * time.Hour)
 	if n := k.copies(t); n != lowSpace {
 		t.Errorf("%d copies on a full disk", n)
 	}
@@ -251,11 +254,13 @@ func TestSendToDirectory(t *testing.T) {
 	wrong := k.target
 	k.target = nil
 	k.Send(t.Context())
-	if status, err = k.Status(t.Context()); err != nil || status.Backup.TargetError != "" {
+	status, err = k.Status(t.Context())
+	if err != nil || status.Backup.TargetError != "" {
 		t.Errorf("without %s: %+v, %v", wrong, status, err)
 	}
 	dir := mounted(t)
-	k.target, k.now = &spec.BackupTarget{Directory: dir}, k.now.Add(sendRetry)
+	k.target = &spec.BackupTarget{Directory: dir}
+	k.now = k.now.Add(sendRetry)
 	k.Send(t.Context())
 	if _, err := os.Stat(filepath.Join(dir, "one-20261220T160000.000Z.backup")); err != nil {
 		t.Error(err)

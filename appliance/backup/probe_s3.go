@@ -93,7 +93,8 @@ func (p *bucketProbe) permissions(ctx context.Context) (missing []string, occupa
 		return failure == nil
 	}
 	occupant, listErr := p.occupant(ctx)
-	if try("s3:ListBucket", listErr); err != nil {
+	try("s3:ListBucket", listErr)
+	if err != nil {
 		return nil, "", err
 	}
 	if try("s3:PutObject", p.put(ctx)) {

@@ -177,11 +177,13 @@ func TestProbeNamesPermissionOfBucket(t *testing.T) {
 		_, err := probeService(t, b)
 		wantRefusal(t, err, want)
 	}
-	b.denied, b.objects["harbour/data/"+probeName] = []string{"GetObject harbour/site/"}, nil
+	b.denied = []string{"GetObject harbour/site/"}
+	b.objects["harbour/data/"+probeName] = nil
 	if found, err := probeService(t, b); err != nil || found.Occupant != "" || len(b.objects) != 1 {
 		t.Errorf("%+v, %v; the bucket has %v", found, err, b.objects)
 	}
-	b.denied, b.objects["harbour/data/x"] = []string{"DeleteObject harbour/site/"}, nil
+	b.denied = []string{"DeleteObject harbour/site/"}
+	b.objects["harbour/data/x"] = nil
 	if found, err := probeService(t, b); err != nil || found.Occupant != "x" {
 		t.Errorf("%+v, %v", found, err)
 	}

@@ -23,7 +23,8 @@ const uploadLimit = 5 << 30
 
 // Upload receives a backup from an operator and checks it. The caller closes the file.
 func (m *Manager) Upload(r io.Reader) (b *Backup, file *os.File, err error) {
-	if file, err = m.anonymousFile(); err != nil {
+	file, err = m.anonymousFile()
+	if err != nil {
 		return nil, nil, err
 	}
 	size, err := io.Copy(file, io.LimitReader(r, uploadLimit+1))
@@ -111,7 +112,8 @@ func (m *Manager) staging() string { return filepath.Join(m.config.Dir, "restori
 func (m *Manager) stage(
 	ctx context.Context, b *Backup, key string, by store.Actor,
 ) (restored *store.Store, out *api.Restoration, err error) {
-	if key, err = m.unlock(b, key); err != nil {
+	key, err = m.unlock(b, key)
+	if err != nil {
 		return nil, nil, err
 	}
 	config := store.Config{
@@ -128,7 +130,8 @@ func (m *Manager) stage(
 	if err := m.unpack(ctx, config, b, key); err != nil {
 		return nil, nil, err
 	}
-	if restored, err = store.Open(ctx, config); err != nil {
+	restored, err = store.Open(ctx, config)
+	if err != nil {
 		return nil, nil, err
 	}
 	out = &api.Restoration{Time: m.config.Now().UTC(), From: b.Time, Revision: b.Revision, By: by.Name}
@@ -237,7 +240,8 @@ func (m *Manager) repairFrom(ctx context.Context, path, reason string) (*api.Res
 	if err != nil {
 		return nil, err
 	}
-	if b.Seed = filepath.Base(path) == FromSeed+suffix; b.Seed {
+	b.Seed = filepath.Base(path) == FromSeed+suffix
+	if b.Seed {
 		reason = "this controller replaces one that was lost"
 	}
 	return m.Restore(ctx, b, "", store.Actor{Name: siteActor}, reason)

@@ -18,7 +18,8 @@ const (
 func latest(copies []Copy, now time.Time) (out Copy, found bool) {
 	for _, c := range copies {
 		if !c.Time.After(now) && (!found || c.Time.After(out.Time)) {
-			out, found = c, true
+			out = c
+			found = true
 		}
 	}
 	return out, found

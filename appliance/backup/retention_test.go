@@ -61,7 +61,8 @@ func fileNames(t *testing.T, dir string) []string {
 // TestWrongClocks has the clock fall back, run ahead, and be corrected. Each backup is kept and sent, and the status
 // shows the current one.
 func TestWrongClocks(t *testing.T) {
-	k, dir := keep(t), mounted(t)
+	k := keep(t)
+	dir := mounted(t)
 	k.target = &spec.BackupTarget{Directory: dir}
 	k.fillRetention(t, day)
 	var made []string
@@ -76,7 +77,8 @@ func TestWrongClocks(t *testing.T) {
 			t.Fatalf("at %v: %+v, outside %+v", now, status, status.Offsite)
 		}
 		made = append(made, now.Format(stamp)+suffix)
-		local, remote := fileNames(t, k.dir), fileNames(t, dir)
+		local := fileNames(t, k.dir)
+		remote := fileNames(t, dir)
 		for _, name := range made {
 			if !slices.Contains(local, name) || !slices.Contains(remote, "one-"+name) {
 				t.Fatalf("at %v, %s is missing in %q or %q", now, name, local, remote)

@@ -36,7 +36,8 @@ func (m *Manager) Send(ctx context.Context) {
 	var target *spec.BackupTarget
 	var before *api.OffsiteBackup
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		target, before = m.config.Target(tx), offsite().Get(tx, sent)
+		target = m.config.Target(tx)
+		before = offsite().Get(tx, sent)
 		return nil
 	})
 	var copies []Copy
@@ -47,7 +48,9 @@ func (m *Manager) Send(ctx context.Context) {
 		newest, found := latest(copies, m.config.Now())
 		if found && m.sender.due(target, newest, before, m.config.Now()) {
 			err = m.send(ctx, target, newest)
-			m.sender.target, m.sender.at, m.sender.failed = target, m.config.Now(), err != nil
+			m.sender.target = target
+			m.sender.at = m.config.Now()
+			m.sender.failed = err != nil
 		} else if m.sender.failed {
 			return
 		} else if found {
@@ -61,7 +64,8 @@ func (m *Manager) Send(ctx context.Context) {
 	if err != nil {
 		m.config.Log.Warn("cannot send a backup out of the site", "error", err)
 	} else if target == nil {
-		m.sender.target, m.sender.failed = nil, false
+		m.sender.target = nil
+		m.sender.failed = false
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -53,10 +53,13 @@ func write(w io.Writer, m *Manifest, by *trust.Authority, recipients []crypto.Pu
 	if err != nil {
 		return fmt.Errorf("cannot write backup: %w", err)
 	}
-	m.Schema, m.Level = schema, plainLevel
-	m.ID, m.Keys = images.DigestOf(by.Root().Raw).Hex(), map[images.Digest][]byte{}
+	m.Schema = schema
+	m.Level = plainLevel
+	m.ID = images.DigestOf(by.Root().Raw).Hex()
+	m.Keys = map[images.Digest][]byte{}
 	for _, to := range append([]crypto.PublicKey{by.Root().PublicKey}, recipients...) {
-		if m.Keys[trust.Fingerprint(to)], err = trust.Seal(sealPurpose, []byte(key.String()), to); err != nil {
+		m.Keys[trust.Fingerprint(to)], err = trust.Seal(sealPurpose, []byte(key.String()), to)
+		if err != nil {
 			return fmt.Errorf("cannot write backup: %w", err)
 		}
 	}
@@ -130,11 +133,13 @@ func add(archive *zip.Writer, name string, m *Manifest, write func(io.Writer) er
 	if err != nil {
 		return err
 	}
-	digest, size := sha256.New(), counter(0)
+	digest := sha256.New()
+	size := counter(0)
 	if err := write(io.MultiWriter(entry, digest, &size)); err != nil {
 		return err
 	}
-	m.Size, m.Digest = int64(size), images.Digest("sha256:"+hex.EncodeToString(digest.Sum(nil)))
+	m.Size = int64(size)
+	m.Digest = images.Digest("sha256:" + hex.EncodeToString(digest.Sum(nil)))
 	return nil
 }
 

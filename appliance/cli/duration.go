@@ -16,7 +16,9 @@ func ParseDuration(text string) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
-		if total, rest = time.Duration(n)*24*time.Hour, after; rest == "" {
+		total = time.Duration(n) * 24 * time.Hour
+		rest = after
+		if rest == "" {
 			return total, nil
 		}
 	}

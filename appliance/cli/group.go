@@ -19,7 +19,8 @@ func Group(parent *cobra.Command, title string, commands ...*cobra.Command) {
 		if c.Annotations == nil {
 			c.Annotations = map[string]string{}
 		}
-		c.GroupID, c.Annotations[position] = title, fmt.Sprintf("%03d", i)
+		c.GroupID = title
+		c.Annotations[position] = fmt.Sprintf("%03d", i)
 	}
 	parent.AddCommand(commands...)
 }

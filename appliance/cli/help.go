@@ -73,7 +73,8 @@ func writeHelp(w io.Writer, c *cobra.Command) {
 func writeUsage(w io.Writer, c *cobra.Command) error {
 	var b strings.Builder
 	section := func(title, text string) {
-		if text = strings.TrimRight(text, "\n "); text != "" {
+		text = strings.TrimRight(text, "\n ")
+		if text != "" {
 			fmt.Fprintf(&b, "%s:\n%s\n\n", title, text)
 		}
 	}
@@ -122,7 +123,8 @@ func listCommands(commands []*cobra.Command) string {
 // wrap wraps paragraphs and indents all lines but the first. Lines that are already indented are left unchanged.
 func wrap(text string, indent int) string {
 	var b strings.Builder
-	at, margin := indent, "\n"+strings.Repeat(" ", indent)
+	at := indent
+	margin := "\n" + strings.Repeat(" ", indent)
 	begin := true // at the start of a paragraph
 	for line := range strings.SplitSeq(strings.TrimSpace(text), "\n") {
 		if line == "" || line[0] == ' ' || line[0] == '\t' {
@@ -149,7 +151,8 @@ func wrap(text string, indent int) string {
 				at++
 			}
 			b.WriteString(word)
-			at, begin = at+size, false
+			at = at + size
+			begin = false
 		}
 	}
 	return b.String()

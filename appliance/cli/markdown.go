@@ -115,7 +115,8 @@ func (p *page) text(text string) {
 	for paragraph := range strings.SplitSeq(text, "\n\n") {
 		lines := strings.Split(strings.Trim(paragraph, "\n"), "\n")
 		for len(lines) > 0 && lines[0] != "" {
-			code, n := isPreformatted(lines[0]), 1
+			code := isPreformatted(lines[0])
+			n := 1
 			for n < len(lines) && isPreformatted(lines[n]) == code {
 				n++
 			}

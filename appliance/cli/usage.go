@@ -166,7 +166,8 @@ func checkRequiredFlags(c *cobra.Command) error {
 
 func conform(c *cobra.Command) {
 	if c.HasSubCommands() && !c.Runnable() {
-		c.Args, c.RunE = NoArgs, printHelp
+		c.Args = NoArgs
+		c.RunE = printHelp
 	}
 	acceptTimeout(c)
 	if check := c.Args; check != nil {

@@ -39,7 +39,8 @@ func (w *Wait) takeTimeout(args []string, valid func([]string) bool) []string {
 	if err != nil || limit < 0 || !valid(rest) {
 		return args
 	}
-	w.On, w.Timeout = limit > 0, limit
+	w.On = limit > 0
+	w.Timeout = limit
 	return rest
 }
 
@@ -54,13 +55,16 @@ func (w *Wait) String() string {
 }
 
 func (w *Wait) Set(word string) (err error) {
-	if w.bare = word == "true" && w.flags != nil; w.bare {
+	w.bare = word == "true" && w.flags != nil
+	if w.bare {
 		w.next = w.flags.NArg()
 	}
-	if w.On, err = strconv.ParseBool(word); err == nil {
+	w.On, err = strconv.ParseBool(word)
+	if err == nil {
 		return nil
 	}
-	if w.Timeout, err = time.ParseDuration(word); err != nil || w.Timeout < 0 {
+	w.Timeout, err = time.ParseDuration(word)
+	if err != nil || w.Timeout < 0 {
 		return errors.New("want a duration, for example --wait 20m, or --wait alone")
 	}
 	w.On = w.Timeout > 0
@@ -73,7 +77,9 @@ func acceptTimeout(c *cobra.Command) {
 	if flag == nil {
 		return
 	}
-	w, check, run := flag.Value.(*Wait), c.Args, c.RunE
+	w := flag.Value.(*Wait)
+	check := c.Args
+	run := c.RunE
 	valid := func(args []string) bool { return check(c, args) == nil }
 	c.Args = func(c *cobra.Command, args []string) error {
 		err := check(c, w.takeTimeout(args, valid))

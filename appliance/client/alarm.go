@@ -18,7 +18,8 @@ func (c *Client) Alarms(ctx context.Context, all bool) ([]api.Alarm, int64, erro
 
 // AlarmsOn is like [Client.Alarms], for one entity and its parts. An empty entity matches all.
 func (c *Client) AlarmsOn(ctx context.Context, entity string, all bool) ([]api.Alarm, int64, error) {
-	path, query := "/v1/alarms", url.Values{}
+	path := "/v1/alarms"
+	query := url.Values{}
 	if all {
 		query.Set("all", "true")
 	}

@@ -28,7 +28,8 @@ func (c *Client) SelectDataBackups(ctx context.Context, f api.DataBackupFilter) 
 	all := &api.DataBackups{}
 	for {
 		page, err := callFor[api.DataBackups](ctx, c, http.MethodGet, "/v1/backups?"+query.Encode(), nil)
-		all.Items, all.Incomplete = append(all.Items, page.Items...), page.Incomplete
+		all.Items = append(all.Items, page.Items...)
+		all.Incomplete = page.Incomplete
 		if err != nil || page.Next == "" {
 			return all.Select(f), err // during an update, the active controller may ignore the filter
 		}

@@ -111,14 +111,16 @@ func (a *authority) serve(name string, root bool, handler http.Handler) *httptes
 func site(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"schema":1,"name":"lab"}`) }
 
 func TestWhoIsBelieved(t *testing.T) {
-	own, other := newAuthority(t), newAuthority(t)
+	own := newAuthority(t)
+	other := newAuthority(t)
 	pin := images.DigestOf(own.cert.Raw)
 	good := own.serve(ServerName, true, http.HandlerFunc(site)).URL
 	bare := own.serve(ServerName, false, http.HandlerFunc(site)).URL
 	foreign := other.serve(ServerName, true, http.HandlerFunc(site)).URL
 	own.from = time.Now().Add(30 * time.Minute)
 	later := own.serve(ServerName, true, http.HandlerFunc(site)).URL
-	own.from, own.life = time.Time{}, -3*365*24*time.Hour
+	own.from = time.Time{}
+	own.life = -3 * 365 * 24 * time.Hour
 	earlier := own.serve(ServerName, true, http.HandlerFunc(site)).URL
 	own.life = time.Hour
 	misnamed := own.serve("worker.roost.internal", true, http.HandlerFunc(site)).URL
@@ -189,7 +191,8 @@ func (l lines) Addr() net.Addr { return &net.TCPAddr{} }
 // is made.
 func TestDeadConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, far := newAuthority(t), make(lines)
+		a := newAuthority(t)
+		far := make(lines)
 		server := &http.Server{Handler: http.HandlerFunc(site), TLSConfig: a.settings(ServerName, true)}
 		go server.ServeTLS(far, "", "")
 		var cut *atomic.Bool // the newest connection

@@ -107,7 +107,8 @@ func Open(name string) (*Client, error) {
 
 // Load loads the named context, and returns its path.
 func Load(name string) (c *Context, path string, err error) {
-	if path, err = ContextPath(name); err != nil {
+	path, err = ContextPath(name)
+	if err != nil {
 		return nil, "", err
 	}
 	b, err := os.ReadFile(path)

@@ -123,7 +123,8 @@ func (c *controllers) dial(ctx context.Context, conf *tls.Config, address string
 		err      error
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	results, running := make(chan result), 0
+	results := make(chan result)
+	running := 0
 	defer func() {
 		cancel()
 		for ; running > 0; running-- {

@@ -105,7 +105,8 @@ func TestAnotherControllerAnswers(t *testing.T) {
 // TestNoControllerAnswers: the error names all that were tried, and why each was not good enough.
 func TestNoControllerAnswers(t *testing.T) {
 	a := newAuthority(t)
-	gone, foreign := a.gone(), newAuthority(t).controller(site)
+	gone := a.gone()
+	foreign := newAuthority(t).controller(site)
 	_, err := newClient(t, a, gone, foreign.url).Site(t.Context())
 	for _, part := range []string{
 		"cannot reach controller", gone + ": ", "refused", foreign.url + ": ", "certificate",
@@ -195,7 +196,8 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 	enough := errors.New("enough")
 	var after []string
 	err := newClient(t, a, first.URL, second.url).Watch(t.Context(), 5, nil, func(e api.Event) error {
-		if after = append(after, e.ID); len(after) == 2 {
+		after = append(after, e.ID)
+		if len(after) == 2 {
 			return enough
 		}
 		go first.Close()
@@ -273,17 +275,20 @@ func TestControllersAreKept(t *testing.T) {
 // TestCloseLeavesBusyConnections: a connection that is in use, and may be dead, gets no request after Close.
 func TestCloseLeavesBusyConnections(t *testing.T) {
 	a := newAuthority(t)
-	from, release := make(chan string, 2), make(chan struct{})
+	from := make(chan string, 2)
+	release := make(chan struct{})
 	defer close(release)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if from <- r.RemoteAddr; r.Method == http.MethodPut {
+		from <- r.RemoteAddr
+		if r.Method == http.MethodPut {
 			<-release
 		}
 		if r.ProtoMajor == 2 { // in HTTP/1 no two requests share a connection anyway
 			site(w, r)
 		}
 	}))
-	server.TLS, server.EnableHTTP2 = a.settings(ServerName, true), true
+	server.TLS = a.settings(ServerName, true)
+	server.EnableHTTP2 = true
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	c := newClient(t, a, server.URL)
@@ -302,7 +307,8 @@ func TestCloseLeavesBusyConnections(t *testing.T) {
 // has learned of.
 func TestSiblingFindsAddedControllers(t *testing.T) {
 	a := newAuthority(t)
-	first, added := a.gone(), a.controller(site)
+	first := a.gone()
+	added := a.controller(site)
 	reports := newClient(t, a, first)
 	idle, err := New(Config{URL: first, Root: a.pem(), Sibling: reports})
 	if err != nil {

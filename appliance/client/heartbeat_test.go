@@ -28,7 +28,9 @@ type reporter struct {
 }
 
 func newReporter(t *testing.T) *reporter {
-	a, far, r := newAuthority(t), make(lines), &reporter{}
+	a := newAuthority(t)
+	far := make(lines)
+	r := &reporter{}
 	server := &http.Server{Handler: r, TLSConfig: a.settings(ServerName, true)}
 	go server.ServeTLS(far, "", "")
 	dial := func(context.Context, string, string) (net.Conn, error) {
@@ -40,7 +42,8 @@ func newReporter(t *testing.T) *reporter {
 		return line{here, r.cut}, nil
 	}
 	var err error
-	if r.Client, err = New(Config{URL: "https://10.0.0.1:7443", Root: a.pem(), Dial: dial}); err != nil {
+	r.Client, err = New(Config{URL: "https://10.0.0.1:7443", Root: a.pem(), Dial: dial})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -54,10 +57,12 @@ func newReporter(t *testing.T) *reporter {
 func (r *reporter) ServeHTTP(w http.ResponseWriter, request *http.Request) {
 	io.Copy(io.Discard, request.Body) // a pipe holds nothing
 	r.mu.Lock()
-	takes, refuses := r.takes, r.refuses
+	takes := r.takes
+	refuses := r.refuses
 	r.versions = append(r.versions, request.ProtoMajor)
 	r.mu.Unlock()
-	if time.Sleep(takes); refuses {
+	time.Sleep(takes)
+	if refuses {
 		w.WriteHeader(http.StatusGone)
 		fmt.Fprint(w, `{"status":410,"kind":"gone","detail":"no such host"}`)
 		return

@@ -6,7 +6,8 @@ import "testing"
 func TestControllerWithoutQuorum(t *testing.T) {
 	t.Parallel()
 	a := newAuthority(t)
-	isolated, active := a.controller(refer("")), a.controller(site)
+	isolated := a.controller(refer(""))
+	active := a.controller(site)
 	c := newClient(t, a, isolated.url, a.gone(), active.url)
 	if _, err := c.SetCurrent(t.Context(), "x"); err != nil || c.URL() != active.url {
 		t.Errorf("the client is at %s: %v", c.URL(), err)

@@ -35,7 +35,8 @@ func (c *Client) Journal(
 		}
 		resumed = false
 		if !line.Time.Equal(newest) {
-			newest, seen = line.Time, nil
+			newest = line.Time
+			seen = nil
 		}
 		seen = append(seen, line.Message)
 		return each(line)
@@ -48,7 +49,9 @@ func (c *Client) Journal(
 			return err
 		}
 		if !newest.IsZero() {
-			query.Since, query.Lines, resumed = newest, 0, true
+			query.Since = newest
+			query.Lines = 0
+			resumed = true
 		}
 	}
 }

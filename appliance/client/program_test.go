@@ -35,7 +35,8 @@ func TestProgram(t *testing.T) {
 
 // TestUserAgent: a controller is told which program asks.
 func TestUserAgent(t *testing.T) {
-	a, asked := newAuthority(t), ""
+	a := newAuthority(t)
+	asked := ""
 	server := a.serve(ServerName, true, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked = r.UserAgent()
 		fmt.Fprint(w, `{}`)

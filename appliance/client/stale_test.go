@@ -23,7 +23,9 @@ func TestStaleOnlyWithoutQuorum(t *testing.T) {
 			t.Errorf("the other controller is %s: the client is at %s, %v", name, url, err)
 		}
 	}
-	first, second, warnings := a.controller(staleSite), a.controller(staleSite), 0
+	first := a.controller(staleSite)
+	second := a.controller(staleSite)
+	warnings := 0
 	c := newClient(t, a, first.url, a.gone(), second.url)
 	c.OnStale(func() { warnings++ })
 	for range 2 {

@@ -95,14 +95,16 @@ func (t *transport) CloseIdleConnections() {
 // RoundTrip implements [http.RoundTripper].
 func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	endpoints := t.endpoints()
-	to, failedOver := endpoint(r.URL.String()), false
+	to := endpoint(r.URL.String())
+	failedOver := false
 	if slices.Contains(endpoints, to) {
 		to = endpoints[0]
 	}
 	var named []string // controllers named as active since the last backoff
 	backoff := sleep.Backoff{First: minBackoff, Max: maxBackoff}
 	retries := 0
-	limit, isolated := time.Now().Add(searchTimeout), time.Now().Add(electionTime)
+	limit := time.Now().Add(searchTimeout)
+	isolated := time.Now().Add(electionTime)
 	untried := endpoints[1:]
 	for again := false; ; again = true {
 		response, err := t.send(r, to, again)
@@ -133,21 +135,25 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		case !repeatable(r) || time.Now().After(limit):
 			return response, nil
 		case active != "" && !slices.Contains(named, active):
-			named, to = append(named, active), active
+			named = append(named, active)
+			to = active
 		case active == "" && len(untried) > 0 && time.Now().After(isolated):
-			to, untried = untried[0], untried[1:]
+			to = untried[0]
+			untried = untried[1:]
 		case !backoff.Wait(r.Context(), retries):
 			return response, nil
 		default:
 			retries++
-			named, to = nil, t.endpoints()[0]
+			named = nil
+			to = t.endpoints()[0]
 		}
 	}
 }
 
 func (t *transport) send(r *http.Request, to string, again bool) (*http.Response, error) {
 	request := r.Clone(r.Context())
-	request.URL.Host, request.Host = to, ""
+	request.URL.Host = to
+	request.Host = ""
 	if again && r.GetBody != nil {
 		body, err := r.GetBody()
 		if err != nil {

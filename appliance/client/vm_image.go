@@ -36,7 +36,8 @@ func (c *Client) AddVMImage(ctx context.Context, request *api.VMImageRequest) (*
 
 // WriteVMImage sends the next part of a file, of at most 16 MiB, to the import with the given ID.
 func (c *Client) WriteVMImage(ctx context.Context, id string, offset int64, part []byte) (*api.VMImage, error) {
-	out, path := &api.VMImage{}, fmt.Sprintf("%s/%s/file?offset=%d", vmImagesPath, url.PathEscape(id), offset)
+	out := &api.VMImage{}
+	path := fmt.Sprintf("%s/%s/file?offset=%d", vmImagesPath, url.PathEscape(id), offset)
 	if err := c.putBytes(ctx, path, part, out); err != nil {
 		return nil, err
 	}

@@ -79,7 +79,8 @@ func (c *Client) stream(ctx context.Context, after *int64, kinds []string, each 
 			return &stopped{err}
 		}
 		if last {
-			*after, last = event.Revision, false
+			*after = event.Revision
+			last = false
 		}
 	}
 	return lines.Err()

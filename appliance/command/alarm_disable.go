@@ -60,7 +60,8 @@ func setAlarmDisabled(c *cobra.Command, kind, host, reason string) error {
 		return err
 	}
 	defer site.Close()
-	ctx, where := c.Context(), "the entire site"
+	ctx := c.Context()
+	where := "the entire site"
 	shared, err := site.SiteConfig(ctx, 0)
 	if err != nil {
 		return err
@@ -103,7 +104,8 @@ func withDisabled(alarms spec.Alarms, kind, reason string, keep bool) spec.Alarm
 	}
 	change := out[kind]
 	change.Off = reason
-	if out[kind] = change; change == (spec.AlarmKind{}) && !keep {
+	out[kind] = change
+	if change == (spec.AlarmKind{}) && !keep {
 		delete(out, kind)
 	}
 	return out

@@ -110,7 +110,8 @@ func (s siteResults[T]) print(c *cobra.Command, format string, table func([]T) c
 	merged := table(nil)
 	merged.Head = append([]string{"SITE"}, merged.Head...)
 	merged.Rows = nil
-	records, failed := []siteRecord{}, []siteRecord{}
+	records := []siteRecord{}
+	failed := []siteRecord{}
 	missing := &cli.PartialError{Sites: len(s)}
 	for _, a := range s {
 		if a.err != nil {

@@ -38,7 +38,8 @@ func TestAllSitesQueryIsBounded(t *testing.T) {
 		if took := time.Since(begin); took != siteTimeout {
 			t.Errorf("it takes %s", took)
 		}
-		c, out := &cobra.Command{}, &strings.Builder{}
+		c := &cobra.Command{}
+		out := &strings.Builder{}
 		c.SetOut(out)
 		var missing *cli.PartialError
 		if err := found.print(c, "table", hostTable); !errors.As(err, &missing) || len(missing.Missing) != 6 ||

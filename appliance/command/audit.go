@@ -46,7 +46,8 @@ func auditTable(records []api.Record) cli.Table {
 	}
 	names := hostNames(records)
 	for _, r := range records {
-		r.Actor, r.Subject = cmp.Or(names[r.Actor], r.Actor), cmp.Or(names[r.Subject], r.Subject)
+		r.Actor = cmp.Or(names[r.Actor], r.Actor)
+		r.Subject = cmp.Or(names[r.Subject], r.Subject)
 		t.Rows = append(t.Rows, []string{
 			r.Time.Format(time.RFC3339), r.Actor, dash(r.Source), api.AuditLabel(r.Action), r.Subject, r.Result,
 			dash(r.Detail),

@@ -69,7 +69,8 @@ func dataBackupTable(all *api.DataBackups) cli.Table {
 		Wide: []string{"DISKS", "UUID"}, Value: all,
 	}
 	for _, b := range all.Items {
-		size, disks := "-", []string{}
+		size := "-"
+		disks := []string{}
 		if b.Kind != spec.DataSite {
 			size = bytesize.Decimal(b.Size)
 		}

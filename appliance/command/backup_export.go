@@ -32,7 +32,8 @@ func backupExportCommand(reader recovery.BackupReader) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		target, password := &from.Target, from.Password
+		target := &from.Target
+		password := from.Password
 		switch {
 		case *show:
 			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(password))

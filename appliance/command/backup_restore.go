@@ -41,7 +41,8 @@ func backupRestoreCommand(reader recovery.BackupReader) *cobra.Command {
 	recovery.DefineAcceptUnsigned(c)
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return onBackups(c, func(site *client.Client, args []string) (err error) {
-		in.Backup, in.Name = append(args, "")[0], append(args, "", "")[1]
+		in.Backup = append(args, "")[0]
+		in.Name = append(args, "", "")[1]
 		switch {
 		case in.All == (in.Backup != "") || !in.All && in.Name == "" && !in.Replace:
 			return cli.Usage(c, errors.New("cannot restore: want BACKUP NAME, BACKUP --replace, or --all"))

@@ -135,9 +135,12 @@ func (l *locationFlags) location(c *cobra.Command, text string) (*spec.BackupTar
 	case to.Directory == "" && l.passwordFile == "" && cli.Terminal(c) == nil:
 		return nil, errors.New("cannot ask for the password without a terminal; add --password-file")
 	case to.SMB != nil:
-		to.SMB.Username, to.SMB.Domain = l.username, l.domain
+		to.SMB.Username = l.username
+		to.SMB.Domain = l.domain
 	case to.S3 != nil:
-		to.S3.Endpoint, to.S3.Region, to.S3.AccessKey = l.endpoint, l.region, l.accessKey
+		to.S3.Endpoint = l.endpoint
+		to.S3.Region = l.region
+		to.S3.AccessKey = l.accessKey
 	}
 	if l.caFile != "" {
 		authority, err := os.ReadFile(l.caFile)

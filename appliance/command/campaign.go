@@ -37,7 +37,8 @@ type campaignFlags struct {
 }
 
 func defineCampaign(c *cobra.Command) *campaignFlags {
-	o, f := &campaignFlags{format: cli.OutputFlag(c)}, c.Flags()
+	o := &campaignFlags{format: cli.OutputFlag(c)}
+	f := c.Flags()
 	f.IntSliceVar(&o.Waves, "waves", nil,
 		"size of each wave between the canaries and the rest, in percent (default 1,10)")
 	f.Var(&o.soak, "soak", "time that a site must run without a new major alarm (default: 1h, for orders 10m)")
@@ -52,7 +53,9 @@ func defineCampaign(c *cobra.Command) *campaignFlags {
 func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request api.CampaignRequest) error {
 	seconds := func(d cli.Duration) int { return int((time.Duration(d) + time.Second - 1) / time.Second) }
 	request.CampaignOptions = o.CampaignOptions
-	request.SoakSeconds, request.LostSeconds, request.StallSeconds = seconds(o.soak), seconds(o.lost), seconds(o.stall)
+	request.SoakSeconds = seconds(o.soak)
+	request.LostSeconds = seconds(o.lost)
+	request.StallSeconds = seconds(o.stall)
 	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Minute) // for thousands of orders
 	defer cancel()
 	var started api.Campaign
@@ -60,7 +63,8 @@ func (o *campaignFlags) start(c *cobra.Command, hub *hubclient.Client, request a
 		return err
 	}
 	if request.DryRun {
-		started.ID, started.State = "(dry run)", "planned"
+		started.ID = "(dry run)"
+		started.State = "planned"
 		return printCampaign(c.OutOrStdout(), *o.format, &started)
 	}
 	return awaitCampaign(c, hub, &started, o.wait, *o.format)
@@ -158,7 +162,8 @@ func campaignStartCommand() *cobra.Command {
 		Example: "  roost campaign start 2.0.0 --select group=shops --dry-run\n  roost campaign start 2.0.0 --soak 4h",
 		Args:    cli.Exact(1),
 	}
-	options, selector := defineCampaign(c), selectFlag(c)
+	options := defineCampaign(c)
+	selector := selectFlag(c)
 	c.Flags().BoolVar(&request.DryRun, "dry-run", false, "only show the waves")
 	c.Flags().BoolVar(&options.StageOnly, "stage-only", false, "only copy the releases to the sites")
 	c.Flags().IntVar(&options.StageParallelism, "downloads", 0, "number of sites that download at once (default 50)")
@@ -167,7 +172,8 @@ func campaignStartCommand() *cobra.Command {
 		if err != nil {
 			return cli.Usage(c, fmt.Errorf("%w; a campaign has all recipes of a version", err))
 		}
-		request.Version, request.Select = version, *selector
+		request.Version = version
+		request.Select = *selector
 		printNotes(c, campaignNote(c.Context(), hub, request))
 		return options.start(c, hub, request)
 	})
@@ -200,7 +206,8 @@ func campaignListCommand() *cobra.Command {
 func campaignStatusCommand() *cobra.Command {
 	var wait cli.Wait
 	c := &cobra.Command{Use: "status [ID]", Short: "Show a campaign, by default the newest", Args: cli.AtMostOne}
-	format, sites := cli.OutputFlag(c), c.Flags().Bool("sites", false, "list its sites, and why each one waits")
+	format := cli.OutputFlag(c)
+	sites := c.Flags().Bool("sites", false, "list its sites, and why each one waits")
 	wait.Define(c, "wait until the campaign is done, and fail if it stops or a site has failed")
 	c.MarkFlagsMutuallyExclusive("sites", "wait")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {

@@ -42,7 +42,8 @@ func Ceph() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if dir, err = filepath.Abs(dir); err != nil {
+		dir, err = filepath.Abs(dir)
+		if err != nil {
 			return fmt.Errorf("cannot write Ceph credentials: %w", err)
 		}
 		files, err := access.NewCeph(credentials, dir)

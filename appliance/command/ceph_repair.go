@@ -59,7 +59,8 @@ func cephRepairCommand(c *cobra.Command, question, done string) *cobra.Command {
 		c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	}
 	c.Long += "\n\nThe command waits for the host's result. It needs the role operator."
-	c.Args, c.ValidArgsFunction = cli.Exact(strings.Count(c.Use, " ")), cli.FirstArg(completeHosts)
+	c.Args = cli.Exact(strings.Count(c.Use, " "))
+	c.ValidArgsFunction = cli.FirstArg(completeHosts)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		request := api.CephRepairRequest{Schema: 1, Action: c.Name(), Host: args[0], OSD: strings.Join(args[1:], "")}
 		if err := request.Validate(); err != nil {

@@ -71,7 +71,8 @@ func applyConfigFile[T spec.Config | spec.SiteConfig, P configuration[T]](
 		if err != nil {
 			return err
 		}
-		if want, err = P(have).Patched(changes); err != nil {
+		want, err = P(have).Patched(changes)
+		if err != nil {
 			return err
 		}
 		warnOfEmptySections(c, have, changes)

@@ -41,9 +41,11 @@ func (e *settingEdit) define(c *cobra.Command) {
 
 // parse reads the arguments and the files. No error repeats a value, which may be a password.
 func (e *settingEdit) parse(c *cobra.Command, args []string) error {
-	verb, want := "set", "PATH=VALUE"
+	verb := "set"
+	want := "PATH=VALUE"
 	if e.unset {
-		verb, want = "unset", "PATH"
+		verb = "unset"
+		want = "PATH"
 	}
 	if len(args)+len(e.files) == 0 {
 		return cli.Usage(c, errors.New("want at least one "+want))

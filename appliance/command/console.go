@@ -174,7 +174,8 @@ func renderQR(code *qr.Code) string {
 	var b strings.Builder
 	for y := -margin; y < code.Size+margin; y += 2 {
 		for x := -margin; x < code.Size+margin; x++ {
-			upper, lower := light(x, y), light(x, y+1) && y+1 < code.Size+margin
+			upper := light(x, y)
+			lower := light(x, y+1) && y+1 < code.Size+margin
 			switch {
 			case upper && lower:
 				b.WriteRune('█')

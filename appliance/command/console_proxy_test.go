@@ -45,7 +45,8 @@ func TestConsoleProxyWithFalseSite(t *testing.T) {
 	} {
 		response := httptest.NewRecorder()
 		request := httptest.NewRequest(http.MethodPost, "http://"+host+"/enter/ticket", nil)
-		if consoleProxy(site, "shop.localhost:1").ServeHTTP(response, request); response.Code != want {
+		consoleProxy(site, "shop.localhost:1").ServeHTTP(response, request)
+		if response.Code != want {
 			t.Errorf("%s: got %d, want %d: %s", host, response.Code, want, response.Body)
 		}
 	}

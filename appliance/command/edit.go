@@ -32,7 +32,8 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 	if err != nil {
 		return err
 	}
-	text, applyErr := b.Bytes(), error(nil)
+	text := b.Bytes()
+	applyErr := error(nil)
 	for {
 		edited, err := openEditor(c, path, subject, text, applyErr)
 		if err != nil {
@@ -46,7 +47,8 @@ func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply fu
 			fmt.Fprintln(c.ErrOrStderr(), "Nothing was changed.")
 			return os.Remove(path)
 		}
-		text, applyErr = edited, applyText(c, edited, apply)
+		text = edited
+		applyErr = applyText(c, edited, apply)
 		if applyErr == nil {
 			return os.Remove(path)
 		}
@@ -97,7 +99,9 @@ func openEditor(c *cobra.Command, path, subject string, text []byte, applyErr er
 	}
 	editor := cmp.Or(os.Getenv("VISUAL"), os.Getenv("EDITOR"), defaultEditor)
 	run := editorCommand(c.Context(), editor, path)
-	run.Stdin, run.Stdout, run.Stderr = cli.RawInput(c), c.OutOrStdout(), c.ErrOrStderr()
+	run.Stdin = cli.RawInput(c)
+	run.Stdout = c.OutOrStdout()
+	run.Stderr = c.ErrOrStderr()
 	if err := run.Run(); err != nil {
 		return nil, fmt.Errorf("cannot edit configuration with %s: %w; set EDITOR to an installed editor", editor, err)
 	}

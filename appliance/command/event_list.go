@@ -127,12 +127,14 @@ func eventTable(events []api.Entry, format string, width int) cli.Table {
 		Value: events,
 	}
 	for _, e := range events {
-		entity, summary := cli.Printable(e.Name), strings.Join(strings.Fields(cli.Printable(eventText(e))), " ")
+		entity := cli.Printable(e.Name)
+		summary := strings.Join(strings.Fields(cli.Printable(eventText(e))), " ")
 		if format == "table" {
 			entity, _, _ = strings.Cut(entity, "/")
 		}
 		if format == "table" && width > 0 {
-			entity, summary = shorten(entity, nameWidth), shorten(summary, width-eventOffset)
+			entity = shorten(entity, nameWidth)
+			summary = shorten(summary, width-eventOffset)
 		}
 		t.Rows = append(t.Rows, []string{e.Time.Local().Format("Jan _2 15:04"), dash(entity), summary, dash(e.Kind),
 			dash(cmp.Or(e.ByName, e.By))})
@@ -178,7 +180,8 @@ func eventText(e api.Entry) string {
 
 // auditText summarizes an audited request. It omits the parts of the detail that repeat the action or the entity.
 func auditText(e api.Entry, entity string) string {
-	action, detail := api.AuditLabel(e.Change), e.Text
+	action := api.AuditLabel(e.Change)
+	detail := e.Text
 	entity = strings.TrimSuffix(entity, " (forgotten)")
 	if e.Result != "" {
 		detail = strings.TrimPrefix(detail, "cannot "+action+": ")

@@ -24,11 +24,17 @@ func TestEventTable(t *testing.T) {
 		return e
 	}
 	raised := entry(3, "raised", "", "worker-0: disk S6X\x1b[2J has 4 % of its spare blocks left, its limit is 10 %")
-	raised.Alarm, raised.Severity, raised.Kind, raised.Name = "1", api.Major, "disk-failing", "worker-0/disk/S6X"
+	raised.Alarm = "1"
+	raised.Severity = api.Major
+	raised.Kind = "disk-failing"
+	raised.Name = "worker-0/disk/S6X"
 	taken := entry(2, "acknowledged", "operator/ann", "worker-0: a disk")
-	taken.Alarm, taken.Kind, taken.Note = "1", "disk-failing", "new disk"
+	taken.Alarm = "1"
+	taken.Kind = "disk-failing"
+	taken.Note = "new disk"
 	refused := entry(1, "lock host", "operator/bob", "it is locked")
-	refused.Result, refused.Name = "conflict", "a-host-with-a-very-long-name"
+	refused.Result = "conflict"
+	refused.Name = "a-host-with-a-very-long-name"
 	var out strings.Builder
 	last, err := printEvents(&out, []api.Entry{raised, taken, refused}, "table", 80, "")
 	if err == nil {

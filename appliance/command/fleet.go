@@ -64,7 +64,8 @@ func severityCounts(counts map[api.Severity]int) string {
 
 func fleetStatusCommand() *cobra.Command {
 	c := &cobra.Command{Use: "status", Short: "Count the fleet's sites, alarms and releases", Args: cli.Exact(0)}
-	format, selector := cli.OutputFlag(c), selectFlag(c)
+	format := cli.OutputFlag(c)
+	selector := selectFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		s, err := hubclient.Get[api.FleetStatus](c.Context(), hub, "/v1/status?select="+url.QueryEscape(*selector))
 		if err != nil {
@@ -92,7 +93,8 @@ func fleetStatusCommand() *cobra.Command {
 
 func fleetSitesCommand() *cobra.Command {
 	c := &cobra.Command{Use: "sites", Short: "List the fleet's sites", Args: cli.Exact(0)}
-	format, selector := cli.WideFlag(c), selectFlag(c)
+	format := cli.WideFlag(c)
+	selector := selectFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		sites, err := hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", url.Values{"select": {*selector}})
 		if err != nil {
@@ -230,7 +232,8 @@ func fleetRemoveCommand() *cobra.Command {
 
 func fleetAuditCommand() *cobra.Command {
 	c := &cobra.Command{Use: "audit", Short: "List the hub's audit log, newest first", Args: cli.Exact(0)}
-	format, limit := cli.WideFlag(c), c.Flags().Int("limit", 100, "number of records to list")
+	format := cli.WideFlag(c)
+	limit := c.Flags().Int("limit", 100, "number of records to list")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		records := []api.Record{}
 		for after := ""; len(records) < *limit; {
@@ -239,7 +242,9 @@ func fleetAuditCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if records, after = append(records, page.Items...), page.Next; after == "" {
+			records = append(records, page.Items...)
+			after = page.Next
+			if after == "" {
 				break
 			}
 		}

@@ -28,7 +28,8 @@ func fleetAlarmsCommand() *cobra.Command {
 			return cli.Exact(0)(c, args)
 		},
 	}
-	format, selector := cli.WideFlag(c), selectFlag(c)
+	format := cli.WideFlag(c)
+	selector := selectFlag(c)
 	kind := c.Flags().String("kind", "", "only alarms of this kind")
 	all := c.Flags().Bool("all", false, "include alarms that are shelved at the hub")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
@@ -70,7 +71,8 @@ func markCommand(verb, short string, until func() time.Time) *cobra.Command {
 		Use: verb + " ID", Short: short, Args: cli.Exact(1),
 		Long: short + ". The site and its own receivers are not affected. roost fleet alarms -o wide shows the IDs.",
 	}
-	format, note := cli.WideFlag(c), c.Flags().String("note", "", "note for other users")
+	format := cli.WideFlag(c)
+	note := c.Flags().String("note", "", "note for other users")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		var a api.FleetAlarm
 		path := "/v1/alarms/" + url.PathEscape(args[0]) + "/" + verb
@@ -117,7 +119,8 @@ func fleetReceiverCommand() *cobra.Command {
 			return err
 		}
 		t := receiverTable(nil)
-		t.Head, t.Value = append(t.Head, "SITES"), receivers
+		t.Head = append(t.Head, "SITES")
+		t.Value = receivers
 		for _, r := range receivers {
 			t.Rows = append(t.Rows, append(receiverTable([]api.Receiver{r.Receiver}).Rows[0], cmp.Or(r.Select, "all")))
 		}

@@ -28,7 +28,9 @@ func fleetApplyCommand() *cobra.Command {
 		Example: "  roost fleet apply fleet --dry-run\n  roost fleet apply fleet --select group=shops --wait",
 		Args:    cli.Exact(1),
 	}
-	f, options, selector := c.Flags(), defineCampaign(c), selectFlag(c)
+	f := c.Flags()
+	options := defineCampaign(c)
+	selector := selectFlag(c)
 	f.BoolVar(&dryRun, "dry-run", false, "only show the changes")
 	f.BoolVar(&plan.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&plan.Overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")

@@ -29,7 +29,8 @@ func fleetBackupsCommand() *cobra.Command {
 		Example: "  roost fleet backups berlin-1\n  roost fleet backups berlin-1 --file berlin-1.backup",
 		Args:    cli.Exact(1),
 	}
-	format, file := cli.OutputFlag(c), c.Flags().String("file", "", "download a backup to this new file")
+	format := cli.OutputFlag(c)
+	file := c.Flags().String("file", "", "download a backup to this new file")
 	name := c.Flags().String("backup", "latest", "name of the backup to download")
 	removed := c.Flags().Bool("removed", false, "use a removed site, although another one has its name now")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {

@@ -62,7 +62,8 @@ func personAddCommand() *cobra.Command {
 	c.MarkFlagsOneRequired("group", "all-groups")
 	c.MarkFlagsMutuallyExclusive("group", "all-groups")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		if p.Name = args[0]; len(p.Groups) == 0 && !*all {
+		p.Name = args[0]
+		if len(p.Groups) == 0 && !*all {
 			return fmt.Errorf("cannot add %s: want --group or --all-groups", p.Name)
 		}
 		for _, other := range hub.Fleet.People.People {

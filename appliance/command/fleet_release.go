@@ -77,7 +77,8 @@ func fleetFindCommand() *cobra.Command {
 		Example: "  roost fleet find 'openssl<3.5.4'\n  roost fleet find 'golang.org/x/net<0.38.0' -o wide",
 		Args:    cli.Exact(1),
 	}
-	format, selector := cli.WideFlag(c), selectFlag(c)
+	format := cli.WideFlag(c)
+	selector := selectFlag(c)
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		query := url.Values{"q": args, "select": {*selector}}
 		found, err := hubclient.Get[api.PackageSearch](c.Context(), hub, "/v1/packages?"+query.Encode())

@@ -81,7 +81,8 @@ func sealRootKey(c *cobra.Command, s *ledger.Site, rootKey, recoveryKey string) 
 	if err != nil {
 		return err
 	}
-	if s.Escrow.RootKey, err = s.Hub.Fleet.SealRootKey(key); err != nil {
+	s.Escrow.RootKey, err = s.Hub.Fleet.SealRootKey(key)
+	if err != nil {
 		return err
 	}
 	return s.Save(c.Context())
@@ -93,7 +94,8 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 	if err == nil {
 		s, err = ledger.Open(hub, listed, name)
 	} else if last, _ := ledger.LastSigned(hub, name); api.NotFound.In(err) && last != nil { // it was removed long ago
-		s, err = &ledger.Site{Admission: last}, nil
+		s = &ledger.Site{Admission: last}
+		err = nil
 	}
 	if err != nil {
 		return err
@@ -106,7 +108,8 @@ func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryK
 	if err != nil {
 		return err
 	}
-	if text, err = rootkey.OfferPassphrase(c, text); err != nil {
+	text, err = rootkey.OfferPassphrase(c, text)
+	if err != nil {
 		return err
 	}
 	if err = filesystem.MkdirAll(dir, 0o700); err == nil {
@@ -133,7 +136,8 @@ func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string)
 		return err
 	}
 	var errs []error
-	count, want := 0, slices.Sorted(slices.Values(hub.Fleet.Charter.RecoveryKeys))
+	count := 0
+	want := slices.Sorted(slices.Values(hub.Fleet.Charter.RecoveryKeys))
 	for _, listed := range sites {
 		s, err := ledger.Open(hub, listed, listed.Name)
 		if err == nil && s.Escrow != nil && (s.Entry.Admission != listed.Documents.Admission ||
@@ -187,7 +191,8 @@ func editRecoveryKeys(c *cobra.Command, hub *hubclient.Client, next *api.Charter
 	if len(next.RecoveryKeys) > 0 && !slices.Equal(keys, next.RecoveryKeys) {
 		fmt.Fprintln(c.ErrOrStderr(), "Afterwards, run roost fleet root-key reseal with a previous recovery key.")
 	}
-	if next.RecoveryKeys = keys; len(remove) == 0 {
+	next.RecoveryKeys = keys
+	if len(remove) == 0 {
 		return nil
 	}
 	sites, err := hubclient.ListWithDocuments(c.Context(), hub, "")

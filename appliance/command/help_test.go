@@ -34,7 +34,8 @@ func TestTablesFit(t *testing.T) {
 		ID: "18f2e90f035ed22b01", Release: release, State: api.Running, Started: now, By: "operator/ann",
 		Hosts: []api.HostUpdate{{Name: "controller-0", State: "running", Phase: "committed"}},
 	}
-	host.Software.Running, host.Software.Slot = &release, "a"
+	host.Software.Running = &release
+	host.Software.Slot = "a"
 	for name, table := range map[string]cli.Table{
 		"hosts": hostTable([]api.Host{host}), "releases": releaseTable([]api.Release{release}),
 		"updates": updatesTable([]api.Update{update}),

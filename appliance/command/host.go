@@ -88,7 +88,8 @@ func hostTable(hosts []api.Host) cli.Table {
 		return cmp.Or(images.Version(a.Name).Compare(images.Version(b.Name)), strings.Compare(a.Name, b.Name))
 	}
 	for _, h := range slices.SortedFunc(slices.Values(hosts), byName) {
-		release, update := "-", "-"
+		release := "-"
+		update := "-"
 		if r := h.Software.Running; r != nil {
 			release = r.Name + " " + string(r.Version)
 		}

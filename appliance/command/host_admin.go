@@ -68,7 +68,8 @@ func (a adminVerb) command() *cobra.Command {
 			wait.On = false
 		}
 		if wait.On {
-			if h, err = awaitHost(c, &wait, site, h, a.done); err != nil {
+			h, err = awaitHost(c, &wait, site, h, a.done)
+			if err != nil {
 				return err
 			}
 		} else if a.accepted != nil && !response.Unchanged {

@@ -45,13 +45,15 @@ func hostApproveCommand() *cobra.Command {
 				approval.Resources = resources
 			}
 			var err error
-			if approval.Fingerprint, err = parseFingerprint(fingerprint); err != nil {
+			approval.Fingerprint, err = parseFingerprint(fingerprint)
+			if err != nil {
 				return nil, cli.Usage(c, err)
 			}
 			if rootKey != "" && !approval.Personality.RunsControlPlane() {
 				return nil, cli.Usage(c, errors.New("--root-key requires --personality controller"))
 			}
-			if approval.Release, err = findRelease(c, site, install); err != nil {
+			approval.Release, err = findRelease(c, site, install)
+			if err != nil {
 				return nil, err
 			}
 			if approval.Release != "" {
@@ -60,7 +62,8 @@ func hostApproveCommand() *cobra.Command {
 				}
 			}
 			if rootKey != "" {
-				if approval.Authority, err = signAuthority(c, site, host, rootKey, approval.Fingerprint); err != nil {
+				approval.Authority, err = signAuthority(c, site, host, rootKey, approval.Fingerprint)
+				if err != nil {
 					return nil, err
 				}
 			}

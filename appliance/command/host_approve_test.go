@@ -9,13 +9,23 @@ import (
 
 func TestInstallationStep(t *testing.T) {
 	for want, set := range map[string]func(*api.Host){
-		"w: approved (enrolling)":       func(h *api.Host) { h.Phase, h.Reason = api.Approved, "enrolling" },
-		"w: installing to vda":          func(h *api.Host) { h.Reason = "installing to vda" },
-		"w: installing, offline (lost)": func(h *api.Host) { h.Availability, h.Reason = api.Offline, "lost" },
-		"w: in-service, available":      func(h *api.Host) { h.Phase, h.Availability = api.InService, api.Available },
+		"w: approved (enrolling)": func(h *api.Host) {
+			h.Phase = api.Approved
+			h.Reason = "enrolling"
+		},
+		"w: installing to vda": func(h *api.Host) { h.Reason = "installing to vda" },
+		"w: installing, offline (lost)": func(h *api.Host) {
+			h.Availability = api.Offline
+			h.Reason = "lost"
+		},
+		"w: in-service, available": func(h *api.Host) {
+			h.Phase = api.InService
+			h.Availability = api.Available
+		},
 	} {
 		h := &api.Host{Name: "w"}
-		h.Phase, h.Availability = api.Installing, api.Online
+		h.Phase = api.Installing
+		h.Availability = api.Online
 		set(h)
 		if got := installationStep(h); got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -31,7 +31,8 @@ func hostBMCCommand() *cobra.Command {
 			"  roost host bmc worker-0 --check",
 		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	format, f := cli.WideFlag(c), c.Flags()
+	format := cli.WideFlag(c)
+	f := c.Flags()
 	f.StringVar(&o.access.Address, "address", "", "address of the BMC; https:// selects Redfish, and ipmi:// IPMI")
 	f.StringVar(&o.access.User, "user", "", "name of a user who may control the power")
 	f.StringVar(&o.passwordFile, "password-file", "", "file with the password; - reads standard input")
@@ -79,7 +80,8 @@ func (o *bmcOptions) request(c *cobra.Command, host string) (*api.BMC, error) {
 	case o.remove:
 		return site.RemoveBMC(c.Context(), host)
 	case c.Flags().Changed("password-file"):
-		if o.access.Password, err = readLine(c.InOrStdin(), o.passwordFile); err != nil {
+		o.access.Password, err = readLine(c.InOrStdin(), o.passwordFile)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -122,7 +122,8 @@ func (h *hostChange) define(c *cobra.Command) {
 	c.Flags().BoolVarP(&h.dry, "dry-run", "n", false, "only show the changes and restarts")
 	c.Flags().BoolVar(&h.force, "force", false, "change interfaces or vote even if the site needs this host for quorum")
 	c.Flags().BoolVar(&h.yes, "yes", false, "do not ask before the host loses a component or a protection")
-	h.command, h.format = c, cli.OutputFlag(c)
+	h.command = c
+	h.format = cli.OutputFlag(c)
 }
 
 func (h *hostChange) connect(host string) (err error) {
@@ -159,7 +160,8 @@ func (h *hostChange) replaceNetwork(own *spec.HostNetwork) error {
 		if !own.Network.IsEmpty() && own.Network.Subnets == nil {
 			own.Network.Subnets = cmp.Or(want.Network, site.Network, &spec.Network{}).Subnets
 		}
-		if want.Network = cmp.Or(own.Network, want.Network); own.SubnetAddresses != nil {
+		want.Network = cmp.Or(own.Network, want.Network)
+		if own.SubnetAddresses != nil {
 			want.SubnetAddresses = own.SubnetAddresses
 		}
 		return nil

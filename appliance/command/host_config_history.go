@@ -23,7 +23,8 @@ func hostConfigHistoryCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		var revision int64
 		if len(args) > 1 {
-			if revision, err = parseRevision(c, args[1], "host config history "+args[0]); err != nil {
+			revision, err = parseRevision(c, args[1], "host config history "+args[0])
+			if err != nil {
 				return err
 			}
 		}

@@ -36,7 +36,8 @@ func editHostSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 	change := hostChange{partial: true}
 	change.define(c)
 	edit.define(c)
-	c.Args, c.ValidArgsFunction = cobra.ArbitraryArgs, cli.FirstArg(completeHosts)
+	c.Args = cobra.ArbitraryArgs
+	c.ValidArgsFunction = cli.FirstArg(completeHosts)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if len(args) == 0 {
 			return cli.Usage(c, errors.New("want a host, and then its settings"))

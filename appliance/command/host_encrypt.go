@@ -32,7 +32,8 @@ func hostEncryptCommand() *cobra.Command {
 			"  roost host encrypt worker-0 --new-recovery-key",
 		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	format, f := cli.WideFlag(c), c.Flags()
+	format := cli.WideFlag(c)
+	f := c.Flags()
 	root.define(c)
 	f.BoolVar(&newKey, "new-recovery-key", false, "replace the recovery key of an encrypted host")
 	f.BoolVar(&bridge, "bridge", false, "let the next boot of an encrypted host unseal with any firmware settings")
@@ -84,7 +85,8 @@ func hostEncryptCommand() *cobra.Command {
 		if err := cli.Confirm(c, yes || !converts, "Encrypt it?"); err != nil {
 			return err
 		}
-		if want.DryRun = false; converts || done != "" {
+		want.DryRun = false
+		if converts || done != "" {
 			h, err = requestEncryption(c, &wait, site, h, want)
 		}
 		if err == nil && done != "" {

@@ -14,7 +14,8 @@ import (
 
 // testFence drains a host and cycles its power. A new boot shows that the BMC really switches this host.
 func testFence(c *cobra.Command, site *client.Client, name string) error {
-	ctx, wait := c.Context(), &cli.Wait{On: true, Timeout: 30 * time.Minute}
+	ctx := c.Context()
+	wait := &cli.Wait{On: true, Timeout: 30 * time.Minute}
 	checked, err := site.Power(ctx, name, api.PowerRequest{Action: api.PowerReset, DryRun: true})
 	if err != nil {
 		return err

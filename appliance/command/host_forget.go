@@ -28,7 +28,8 @@ func hostForgetCommand() *cobra.Command {
 			"  roost host forget storage-0 --keep-disks",
 		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	format, f := cli.WideFlag(c), c.Flags()
+	format := cli.WideFlag(c)
+	f := c.Flags()
 	f.BoolVar(&want.Drain, "drain", false, "first move its workloads, data and roles to other hosts")
 	f.BoolVar(&want.KeepDisks, "keep-disks", false, "leave its OSDs in Ceph, for a reinstallation under the same name")
 	f.BoolVar(&want.DryRun, "dry-run", false, "only show any blockers")

@@ -70,13 +70,16 @@ func hardwareVerb(name, summary string, table func(*topology.Topology) cli.Table
 }
 
 func readHardware(ctx context.Context, site *client.Client, host string) (r topology.Records, err error) {
-	if r.Host, err = site.Host(ctx, host); err != nil {
+	r.Host, err = site.Host(ctx, host)
+	if err != nil {
 		return r, err
 	}
-	if r.Inventory, err = site.Inventory(ctx, host); err != nil {
+	r.Inventory, err = site.Inventory(ctx, host)
+	if err != nil {
 		return r, err
 	}
-	if r.Config, err = site.Config(ctx, host); err != nil && !api.NotFound.In(err) { // none before its approval
+	r.Config, err = site.Config(ctx, host)
+	if err != nil && !api.NotFound.In(err) { // none before its approval
 		return r, err
 	}
 	r.Alarms, _, err = site.AlarmsOn(ctx, "host/"+r.Host.ID, true)
@@ -84,7 +87,8 @@ func readHardware(ctx context.Context, site *client.Client, host string) (r topo
 }
 
 func cpuTable(t *topology.Topology) cli.Table {
-	out, sets := cli.Table{Head: []string{"NUMA", "CPUS", "COUNT", "USED BY"}}, []topology.CPUSet{}
+	out := cli.Table{Head: []string{"NUMA", "CPUS", "COUNT", "USED BY"}}
+	sets := []topology.CPUSet{}
 	for _, n := range t.Nodes {
 		for _, s := range n.CPUSets {
 			sets = append(sets, s)
@@ -115,7 +119,8 @@ func diskTable(t *topology.Topology) cli.Table {
 		Head: []string{"DISK", "NUMA", "SIZE", "BUS", "MODEL", "SERIAL", "ID", "USED BY", "ALARMS"},
 	}
 	for _, d := range t.Disks {
-		size, alarms := "", []string{}
+		size := ""
+		alarms := []string{}
 		if d.Size > 0 {
 			size = bytesize.Decimal(d.Size)
 		}

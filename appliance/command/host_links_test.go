@@ -33,7 +33,8 @@ func TestLinkMAC(t *testing.T) {
 		{hostLinksCommand(), "worker-0", `MTU +NEIGHBOR.*\nbr0 .* 1500 +- `},
 		{hostShowCommand(), "worker-0", `(?s)\nlinks:.* mac: "?` + mac},
 	} {
-		c, out := test.command, &strings.Builder{}
+		c := test.command
+		out := &strings.Builder{}
 		c.Flags().String("site", site, "")
 		c.SetArgs(strings.Fields(test.args))
 		c.SetOut(out)

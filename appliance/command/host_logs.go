@@ -52,10 +52,12 @@ func hostLogsCommand() *cobra.Command {
 	cli.Offer(c, "priority", cobra.FixedCompletions(api.Priorities(), cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) error {
 		var err error
-		if query.Since, err = cli.ParseSince(since, time.Now()); err != nil {
+		query.Since, err = cli.ParseSince(since, time.Now())
+		if err != nil {
 			return cli.Usage(c, err)
 		}
-		if query.Until, err = cli.ParseTime("--until", until, time.Now()); err != nil {
+		query.Until, err = cli.ParseTime("--until", until, time.Now())
+		if err != nil {
 			return cli.Usage(c, err)
 		}
 		if c.Flags().Changed("boot") {

@@ -32,7 +32,8 @@ func hostPowerCommand() *cobra.Command {
 	c.Flags().BoolVar(&want.DryRun, "dry-run", false, "only show the impact and any blockers")
 	c.Flags().BoolVar(&want.Force, "force", false, "override blockers")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if want.Action = api.Power(args[1]); !slices.Contains([]string{"on", "off", "reset", "status"}, args[1]) {
+		want.Action = api.Power(args[1])
+		if !slices.Contains([]string{"on", "off", "reset", "status"}, args[1]) {
 			return cli.Usage(c, fmt.Errorf("unknown action %q: want on, off, reset or status after the host", args[1]))
 		}
 		site, err := connect(c)

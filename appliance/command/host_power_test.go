@@ -29,7 +29,8 @@ func serveSite(t *testing.T, handler http.HandlerFunc) string {
 		t.Fatal(err)
 	}
 	server := httptest.NewUnstartedServer(handler)
-	server.EnableHTTP2, server.TLS = true, &tls.Config{Certificates: []tls.Certificate{*own}}
+	server.EnableHTTP2 = true
+	server.TLS = &tls.Config{Certificates: []tls.Certificate{*own}}
 	server.StartTLS()
 	t.Cleanup(server.Close)
 	path := filepath.Join(t.TempDir(), "lab.json")
@@ -46,7 +47,8 @@ func TestPowerStatus(t *testing.T) {
 	refusal := func(kind api.Kind, status int) *api.Problem {
 		return &api.Problem{Kind: kind, Status: status, Detail: "refused: " + string(kind)}
 	}
-	on, off := &api.BMC{State: api.BMCOK, Power: api.PowerOn}, &api.BMC{State: api.BMCOK, Power: api.PowerOff}
+	on := &api.BMC{State: api.BMCOK, Power: api.PowerOn}
+	off := &api.BMC{State: api.BMCOK, Power: api.PowerOff}
 	silent := &api.BMC{State: api.BMCUnreachable, Power: api.PowerOn, Problem: "no response"}
 	for name, test := range map[string]struct {
 		stored, polled any
@@ -71,7 +73,8 @@ func TestPowerStatus(t *testing.T) {
 			}
 			json.NewEncoder(w).Encode(response)
 		})
-		c, out := hostPowerCommand(), &strings.Builder{}
+		c := hostPowerCommand()
+		out := &strings.Builder{}
 		c.Flags().String("site", site, "")
 		c.SetArgs([]string{"worker-0", "status"})
 		c.SetOut(out)

@@ -46,7 +46,8 @@ func hostRecoverCommand() *cobra.Command {
 			"  roost host recover controller-0 --site hub:harbor --recovery-key recovery.key",
 		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}}
-	c, f := r.c, r.c.Flags()
+	c := r.c
+	f := r.c.Flags()
 	r.format = cli.WideFlag(c)
 	r.root.define(c)
 	f.StringVar(&r.keyFile, "key-file", "", "file with the output of roost host recovery-key")
@@ -58,13 +59,16 @@ func hostRecoverCommand() *cobra.Command {
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if r.keyFile != "" {
 			var saved string
-			if r.keys, saved, err = readRecoveryKeys(r.keyFile); err != nil {
+			r.keys, saved, err = readRecoveryKeys(r.keyFile)
+			if err != nil {
 				return err
 			}
 			r.words = cmp.Or(r.words, saved)
 		}
-		if r.name = args[0]; r.words != "" {
-			if r.words, err = setup.ParseFingerprint(r.words); err != nil {
+		r.name = args[0]
+		if r.words != "" {
+			r.words, err = setup.ParseFingerprint(r.words)
+			if err != nil {
 				return cli.Usage(c, err)
 			}
 		} else if r.keyFile != "" && !r.dry {
@@ -93,7 +97,8 @@ func (r *hostRecovery) approve(h *api.SealedHost, send func() error) error {
 	if err := t.Print(r.c.OutOrStdout(), *r.format); err != nil {
 		return err
 	}
-	if fmt.Fprint(r.c.ErrOrStderr(), recoveryWarning); r.dry {
+	fmt.Fprint(r.c.ErrOrStderr(), recoveryWarning)
+	if r.dry {
 		return nil
 	}
 	if err := cli.Confirm(r.c, r.yes, "Send the recovery key?"); err != nil {
@@ -144,7 +149,8 @@ func (r *hostRecovery) directly() error {
 	var h *api.SealedHost
 	if own.Call != nil && r.address == "" {
 		var hub *hubclient.Client
-		if hub, err = connectHub(r.c); err != nil {
+		hub, err = connectHub(r.c)
+		if err != nil {
 			return err
 		}
 		defer hub.Close()
@@ -214,10 +220,13 @@ func (r *hostRecovery) dial(ctx context.Context, addresses []string) (*setup.Cli
 		machine, err := setup.DialSealed(ctx, address)
 		if err == nil {
 			var h *api.SealedHost
-			if h, err = machine.Sealed(ctx); err == nil && h.Name == r.name {
+			h, err = machine.Sealed(ctx)
+			if err == nil && h.Name == r.name {
 				h.Address = address
 				return machine, h, nil
-			} else if machine.Close(); err == nil {
+			}
+			machine.Close()
+			if err == nil {
 				err = errors.New("this is host " + h.Name)
 			}
 		}

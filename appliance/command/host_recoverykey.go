@@ -54,11 +54,13 @@ func (r *rootFlags) open(c *cobra.Command, own *client.Context) (*ecdsa.PrivateK
 				"roost host recover --key-file", err)
 		}
 		defer hub.Close()
-		if s, err = ledger.Find(c.Context(), hub, own.Site); err != nil {
+		s, err = ledger.Find(c.Context(), hub, own.Site)
+		if err != nil {
 			return nil, err
 		}
 	}
-	s.Name, s.Root = own.Site, own.Root
+	s.Name = own.Site
+	s.Root = own.Root
 	_, key, err := s.OpenRoot(c, r.rootKey, r.recoveryKey)
 	return key, err
 }
@@ -82,8 +84,11 @@ func hostRecoveryKeyCommand() *cobra.Command {
 		var site *client.Client
 		if token != "" {
 			keys, err = openToken(c, token, rootKey, args[0])
-		} else if site, err = connect(c); err == nil {
-			keys, err = site.RecoveryKeys(c.Context(), args[0])
+		} else {
+			site, err = connect(c)
+			if err == nil {
+				keys, err = site.RecoveryKeys(c.Context(), args[0])
+			}
 		}
 		if err != nil {
 			return err

@@ -23,7 +23,8 @@ func hostResetCommand() *cobra.Command {
 		Example: "  roost host reset worker-0 --dry-run\n  roost host reset worker-0 --wait",
 		Args:    cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	format, f := cli.WideFlag(c), c.Flags()
+	format := cli.WideFlag(c)
+	f := c.Flags()
 	f.BoolVar(&want.DryRun, "dry-run", false, "only show the impact and any blockers")
 	f.BoolVar(&want.Force, "force", false, "override blockers, and delete pods immediately")
 	f.BoolVar(&yes, "yes", false, "do not ask for confirmation")
@@ -51,7 +52,8 @@ func hostResetCommand() *cobra.Command {
 		if err := cli.Confirm(c, yes, "Erase host "+h.Name+"? This cannot be undone."); err != nil {
 			return err
 		}
-		if result, err = site.Reset(c.Context(), h.ID, want); err != nil {
+		result, err = site.Reset(c.Context(), h.ID, want)
+		if err != nil {
 			return err
 		}
 		message := "Host %s erases its disks, and powers off when that is complete.\n"

@@ -8,7 +8,8 @@ import (
 
 // TestRolledBack: the wait for a rollback ends when the other release runs, and when it never will.
 func TestRolledBack(t *testing.T) {
-	one, two := &api.Release{Name: "edge", Version: "1"}, &api.Release{Name: "edge", Version: "2"}
+	one := &api.Release{Name: "edge", Version: "1"}
+	two := &api.Release{Name: "edge", Version: "2"}
 	before := &api.Host{
 		Software:   api.Software{Running: two, Fallback: one},
 		HostStatus: api.HostStatus{BootID: "a", Availability: api.Available},

@@ -15,7 +15,8 @@ func hostSensorsCommand() *cobra.Command {
 			"roost host bmc HOST --check reads them now.",
 		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeHosts),
 	}
-	format, log := cli.WideFlag(c), c.Flags().Bool("log", false, "list the newest entries of the BMC's log instead")
+	format := cli.WideFlag(c)
+	log := c.Flags().Bool("log", false, "list the newest entries of the BMC's log instead")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		site, err := connect(c)
 		if err != nil {
@@ -31,7 +32,8 @@ func hostSensorsCommand() *cobra.Command {
 			t.Rows = append(t.Rows, []string{s.Name, s.Kind, dash(s.Reading()), s.Health})
 		}
 		if *log {
-			t.Head, t.Rows = []string{"ID", "TIME", "SEVERITY", "MESSAGE"}, nil
+			t.Head = []string{"ID", "TIME", "SEVERITY", "MESSAGE"}
+			t.Rows = nil
 			for _, e := range reading.Events {
 				t.Rows = append(t.Rows, []string{e.ID, ago(e.Time), dash(string(e.Severity)), e.Text})
 			}

@@ -204,10 +204,13 @@ func sparkline(graphs *api.Graphs, g api.Gauge) string {
 	for _, p := range graphs.Points {
 		i := graphs.StepOf(p.Time) * sparkWidth / max(graphs.Steps(), 1)
 		if value, ok := p.Mean[g.Name]; ok && i >= 0 && i < sparkWidth {
-			cells[i].value, cells[i].measured, top = max(cells[i].value, value), true, max(top, value)
+			cells[i].value = max(cells[i].value, value)
+			cells[i].measured = true
+			top = max(top, value)
 		}
 	}
-	bars, line := []rune("▁▂▃▄▅▆▇█"), []rune(strings.Repeat("·", sparkWidth))
+	bars := []rune("▁▂▃▄▅▆▇█")
+	line := []rune(strings.Repeat("·", sparkWidth))
 	for i, c := range cells {
 		if c.measured {
 			line[i] = bars[int(math.Round(c.value/top*float64(len(bars)-1)))]

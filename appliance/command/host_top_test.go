@@ -97,7 +97,8 @@ func TestTopContinuesThroughAFailover(t *testing.T) {
 		var stderr strings.Builder
 		results := []error{nil, io.EOF, api.Misdirected.Errorf("standby"), nil, api.Denied.Errorf("removed")}
 		err := repeatTop(t.Context(), &stderr, func() (err error) {
-			err, results = results[0], results[1:]
+			err = results[0]
+			results = results[1:]
 			return err
 		})
 		if !api.Denied.In(err) || strings.Count(stderr.String(), "retrying") != 2 {

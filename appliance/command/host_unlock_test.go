@@ -10,10 +10,12 @@ import (
 func TestUnlockWaitsForWorkloads(t *testing.T) {
 	h := &api.Host{}
 	h.Availability = api.Available
-	if h.Cordoned = true; resumed(h).Done || disksMoved(h).Done {
+	h.Cordoned = true
+	if resumed(h).Done || disksMoved(h).Done {
 		t.Error("the wait ends before the host has followed the unlock")
 	}
-	if h.Cordoned = false; !resumed(h).Done || !disksMoved(h).Done {
+	h.Cordoned = false
+	if !resumed(h).Done || !disksMoved(h).Done {
 		t.Error("the wait does not end")
 	}
 }

@@ -145,9 +145,11 @@ func resumeLogin(old *hubclient.Login, offered api.FleetDocuments, force bool, h
 	case !force:
 		return nil, errors.New("cannot log in: a newer charter replaces that of this hub, which may be stolen; " + hint)
 	case old.Documents.People.Version().Charter > offered.Charter.Version().Charter: // it would block later lists
-		old.Documents.People, old.Changes = nil, nil
+		old.Documents.People = nil
+		old.Changes = nil
 	}
-	old.Fleet, old.Documents.Charter = offered.Charter.Key, offered.Charter
+	old.Fleet = offered.Charter.Key
+	old.Documents.Charter = offered.Charter
 	return old.Open()
 }
 

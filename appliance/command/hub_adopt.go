@@ -40,7 +40,8 @@ func findSigned(c *cobra.Command, hub *hubclient.Client, next api.Charter, adopt
 	for _, admin := range next.Admins {
 		adopt = append(adopt, admin.Key)
 	}
-	out, f := &signedByAdmins{void: map[string][]string{}}, hub.Fleet.Trusting(adopt, offered.People)
+	out := &signedByAdmins{void: map[string][]string{}}
+	f := hub.Fleet.Trusting(adopt, offered.People)
 	if list := offered.People; f.People.Fleet == "" && len(charter.Content[api.People](list).People) > 0 {
 		out.void[list.Key] = []string{"the list of people (lost with the next one)"}
 	}

@@ -20,7 +20,8 @@ func hubBackupsCommand() *cobra.Command {
 		Example: "  roost hub backups\n  roost hub backups --file hub.backup",
 		Args:    cli.Exact(0),
 	}
-	format, file := cli.OutputFlag(c), c.Flags().String("file", "", "download a backup to this new file")
+	format := cli.OutputFlag(c)
+	file := c.Flags().String("file", "", "download a backup to this new file")
 	name := c.Flags().String("backup", "latest", "name of the backup to download")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, _ []string) error {
 		if *file != "" {

@@ -43,7 +43,8 @@ func hubCharterCommand() *cobra.Command {
 			"  roost hub charter --fleet-key fleet.key --new-fleet-key next.key --spare-key spare.key",
 		Args: cli.Exact(0),
 	}
-	format, f := cli.OutputFlag(c), c.Flags()
+	format := cli.OutputFlag(c)
+	f := c.Flags()
 	f.StringVar(&change.keyFile, "fleet-key", "", "file with the private fleet key, or with the spare key")
 	f.StringSliceVar(&change.urls, "url", nil, "replace the URLs of the hub; repeat it for alternatives")
 	f.StringToStringVar(&change.add, "add-admin", nil, "add an admin, as NAME=KEY")
@@ -129,9 +130,11 @@ func (h *charterChange) run(c *cobra.Command, hub *hubclient.Client) (err error)
 	if !h.changesCharter() && len(h.adopt) == 0 {
 		return nil
 	}
-	next, keys := hub.Fleet.Charter, (*fleetKeys)(nil)
+	next := hub.Fleet.Charter
+	keys := (*fleetKeys)(nil)
 	if h.changesCharter() {
-		if next, keys, err = h.edit(c, hub); err != nil {
+		next, keys, err = h.edit(c, hub)
+		if err != nil {
 			return err
 		}
 	}
@@ -150,7 +153,8 @@ func (h *charterChange) run(c *cobra.Command, hub *hubclient.Client) (err error)
 	}
 	f := hub.Fleet
 	if keys != nil {
-		if f, err = keys.sign(next, hub.Fleet); err != nil {
+		f, err = keys.sign(next, hub.Fleet)
+		if err != nil {
 			return err
 		}
 	}
@@ -162,10 +166,12 @@ func (h *charterChange) run(c *cobra.Command, hub *hubclient.Client) (err error)
 
 // edit returns the next charter, and the keys for it.
 func (h *charterChange) edit(c *cobra.Command, hub *hubclient.Client) (next api.Charter, keys *fleetKeys, err error) {
-	if next, err = editCharter(hub.Fleet.Charter, h.add, h.remove); err != nil {
+	next, err = editCharter(hub.Fleet.Charter, h.add, h.remove)
+	if err != nil {
 		return next, nil, err
 	}
-	if keys, err = readFleetKeys(c, &next, h.keyFile, h.newKeyFile, h.spareKeyFile); err != nil {
+	keys, err = readFleetKeys(c, &next, h.keyFile, h.newKeyFile, h.spareKeyFile)
+	if err != nil {
 		return next, nil, err
 	}
 	if own := trust.ShowKey(&hub.Key.PublicKey); !charter.IsAdmin(next, own) {
@@ -176,7 +182,8 @@ func (h *charterChange) edit(c *cobra.Command, hub *hubclient.Client) (next api.
 		return next, nil, err
 	}
 	if len(h.urls) > 0 {
-		next.URLs, err = h.urls, checkURLs(c, hub.Fleet, h.urls)
+		next.URLs = h.urls
+		err = checkURLs(c, hub.Fleet, h.urls)
 	}
 	if err == nil && !h.force && removesURL(hub.Fleet.Charter, next) {
 		err = checkSitesFollow(c, hub)
@@ -250,11 +257,13 @@ func warnOfSingleKeys(c *cobra.Command, f *charter.Fleet) {
 // signCharter signs the successor of a charter, and returns the fleet with it and with the people of a login.
 func signCharter(next api.Charter, key *ecdsa.PrivateKey, login hubclient.Login) (*charter.Fleet, error) {
 	serial := max(next.Version.Serial+1, time.Now().Unix())
-	next.Fleet, next.Version = trust.ShowKey(&key.PublicKey), api.DocumentVersion{Charter: serial, Serial: serial}
+	next.Fleet = trust.ShowKey(&key.PublicKey)
+	next.Version = api.DocumentVersion{Charter: serial, Serial: serial}
 	signed, err := charter.Sign(&next, key)
 	if err != nil {
 		return nil, err
 	}
-	login.Fleet, login.Documents.Charter = next.Fleet, signed
+	login.Fleet = next.Fleet
+	login.Documents.Charter = signed
 	return login.Open()
 }

@@ -59,7 +59,8 @@ func hubInitCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if next.Name = cmp.Or(name, next.Name); len(urls) > 0 {
+		next.Name = cmp.Or(name, next.Name)
+		if len(urls) > 0 {
 			next.URLs = urls
 		}
 		if next.Name == "" || len(next.URLs) == 0 {
@@ -110,7 +111,8 @@ func initialCharter(
 	c *cobra.Command, keyFile, charterFile, admin string, reset bool,
 ) (next api.Charter, login hubclient.Login, err error) {
 	if stored, err := loadLogin(charterFile); err == nil {
-		next, login = charter.Content[api.Charter](stored.Documents.Charter), *stored
+		next = charter.Content[api.Charter](stored.Documents.Charter)
+		login = *stored
 		if _, err := useFleetKey(c, &next, keyFile); err != nil {
 			return next, login, fmt.Errorf("cannot create hub: you are logged in to a fleet with another key (%w); "+
 				"for a second fleet, set XDG_CONFIG_HOME to another directory", err)

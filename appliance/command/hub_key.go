@@ -68,7 +68,8 @@ func (k *fleetKeys) sign(next api.Charter, present *charter.Fleet) (*charter.Fle
 		if err == nil {
 			err = charter.ReplaceKey(&next, signer, &key.PublicKey)
 		}
-		if signer = key; err != nil {
+		signer = key
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -89,7 +90,8 @@ func readOrCreateFleetKey(path string) (*ecdsa.PrivateKey, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return key, err
 	}
-	if key, err = certificate.NewKey(); err != nil {
+	key, err = certificate.NewKey()
+	if err != nil {
 		return nil, err
 	}
 	text, err := trust.EncodeKey(key)

@@ -42,7 +42,8 @@ func withKeySet(run func(*cobra.Command, *keys.Set, []string) error) func(*cobra
 func sameFlags(c *cobra.Command, names ...string) (text string) {
 	for _, name := range names {
 		if f := c.Flag(name); f != nil && f.Changed {
-			if text += " --" + name; f.Value.Type() != "bool" {
+			text += " --" + name
+			if f.Value.Type() != "bool" {
 				text += " " + f.Value.String()
 			}
 		}

@@ -23,7 +23,8 @@ func keysRotateStatusCommand() *cobra.Command {
 		Short: "Show the keys of each host's slots and boot loader, and the next command",
 		Args:  cli.Exact(0),
 	}
-	scope, format := defineRotationScope(c), cli.OutputFlag(c)
+	scope := defineRotationScope(c)
+	format := cli.OutputFlag(c)
 	c.RunE = withKeySet(func(c *cobra.Command, set *keys.Set, _ []string) error {
 		if set.Rotation().Phase == "" {
 			fmt.Fprintln(c.ErrOrStderr(), "No rotation is in progress.")

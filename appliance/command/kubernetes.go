@@ -46,7 +46,8 @@ func Kubernetes() *cobra.Command {
 			return err
 		}
 		if own.Call != nil {
-			credentials.Address, credentials.Alternatives = "https://localhost:6443", nil
+			credentials.Address = "https://localhost:6443"
+			credentials.Alternatives = nil
 			fmt.Fprintf(c.ErrOrStderr(), "The kubeconfig works while this runs: roost site forward kubernetes --site hub:%s\n",
 				own.Site)
 		}

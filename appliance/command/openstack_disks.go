@@ -76,7 +76,8 @@ func moveDisks(c *cobra.Command, host string, flags *diskMoveFlags) error {
 	if !flags.wait.On {
 		return printAccepted(c, h, "Host "+h.Name+" is moving its disks.", *flags.format)
 	}
-	if h, err = awaitHost(c, &flags.wait, site, h, disksMoved); err != nil {
+	h, err = awaitHost(c, &flags.wait, site, h, disksMoved)
+	if err != nil {
 		return err
 	}
 	return printHost(c, h, *flags.format)

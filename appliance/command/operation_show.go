@@ -40,7 +40,8 @@ func printOperation(w io.Writer, format string, op *api.Operation) error {
 		return cli.Table{Value: op}.Print(w, format)
 	}
 	const layout = "2006-01-02 15:04:05"
-	ended, cancelable := "", ""
+	ended := ""
+	cancelable := ""
 	switch {
 	case op.HasEnded():
 		ended = op.Ended.Local().Format(layout)

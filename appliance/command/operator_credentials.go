@@ -32,7 +32,8 @@ func operatorRotateCommand() *cobra.Command {
 		if err := confirmRetirement(c, o, *yes); err != nil {
 			return err
 		}
-		if o, err = site.RotateCredentials(c.Context(), o.Fingerprint); err != nil {
+		o, err = site.RotateCredentials(c.Context(), o.Fingerprint)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(c.OutOrStdout(), "The personal credentials of %s are being replaced. roost ceph access and "+

@@ -71,7 +71,10 @@ func suggestURL(ctx context.Context, own *client.Context) (base, note string) {
 	responds := func(base string) bool {
 		ctx, cancel := context.WithTimeout(ctx, siteAddressTimeout)
 		defer cancel()
-		site, err := own.Client(func(c *client.Config) { c.URL, c.URLs = base, nil })
+		site, err := own.Client(func(c *client.Config) {
+			c.URL = base
+			c.URLs = nil
+		})
 		if err != nil {
 			return false
 		}
@@ -91,7 +94,8 @@ func findActive(ctx context.Context, own *client.Context) (active string, addres
 		return "", nil, err
 	}
 	defer site.Close()
-	if active, err = site.Active(ctx); err != nil {
+	active, err = site.Active(ctx)
+	if err != nil {
 		return "", nil, err
 	}
 	if config, err := site.SiteConfig(ctx, 0); err == nil { // a seed has none

@@ -62,7 +62,8 @@ func loadOrCreateKey() (*ecdsa.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = trust.EncodeKey(key); err != nil {
+	text, err = trust.EncodeKey(key)
+	if err != nil {
 		return nil, err
 	}
 	if err := filesystem.MkdirAll(filepath.Dir(path), 0o700); err != nil {

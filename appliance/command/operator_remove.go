@@ -44,7 +44,8 @@ func operatorRemoveCommand() *cobra.Command {
 		if err := confirmRetirement(c, o, *yes || *dryRun); err != nil || *dryRun {
 			return err
 		}
-		if o, err = site.RemoveOperator(c.Context(), o.Fingerprint); err != nil {
+		o, err = site.RemoveOperator(c.Context(), o.Fingerprint)
+		if err != nil {
 			return err
 		}
 		fmt.Fprintf(c.OutOrStdout(), "%s no longer has access to site %s.\n", o.Name, own.Site)

@@ -30,7 +30,8 @@ func operatorRenewCommand() *cobra.Command {
 				return err
 			}
 			defer site.Close()
-			if own.Certificate, err = site.RenewOperator(c.Context()); err != nil {
+			own.Certificate, err = site.RenewOperator(c.Context())
+			if err != nil {
 				return err
 			}
 			if err := own.Save(path); err != nil {

@@ -35,7 +35,8 @@ func TestRetirementIsAnnounced(t *testing.T) {
 			changes <- struct{}{}
 			json.NewEncoder(w).Encode(api.Operator{Name: "bob"})
 		})
-		c, out := test.command, &strings.Builder{}
+		c := test.command
+		out := &strings.Builder{}
 		c.Flags().String("site", site, "")
 		c.SetIn(strings.NewReader(""))
 		c.SetOut(out)

@@ -52,7 +52,8 @@ func describe(change api.FieldChange) string {
 	if change.Field == "siteAddresses" { // a host's copy of the site's setting
 		change.Field = "addresses"
 	}
-	before, after := shortJSON(change.Before), shortJSON(change.After)
+	before := shortJSON(change.Before)
+	after := shortJSON(change.After)
 	var items string
 	if before != asJSON(change.Before) || after != asJSON(change.After) {
 		items = onlyIn(change.Before, change.After, "removed") + onlyIn(change.After, change.Before, "added")

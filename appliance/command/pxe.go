@@ -50,30 +50,36 @@ func PXE(reader recovery.BackupReader) *cobra.Command {
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			var site *trust.SiteFile
-			if seedFile, err = checkRestoreFlags(c, restore, seedFile); err != nil {
+			seedFile, err = checkRestoreFlags(c, restore, seedFile)
+			if err != nil {
 				return err
 			}
 			if seedFile != "" {
-				if restore.Site, server.Seed, err = recovery.ReadSeed(c, seedFile, rootKey, state); err != nil {
+				restore.Site, server.Seed, err = recovery.ReadSeed(c, seedFile, rootKey, state)
+				if err != nil {
 					return err
 				}
 				defer restore.Close()
 				if err := restore.Prepare(c, server.Seed); err != nil {
 					return err
 				}
-				site, state = server.Seed.Site, server.Seed.Dir
+				site = server.Seed.Site
+				state = server.Seed.Dir
 			} else if len(interfaces) == 0 {
 				return &cli.UsageError{Command: c, Err: errors.New("want an interface to serve on: -i NIC")}
 			}
-			if server.PXE.Interfaces, err = seed.BootInterfaces(interfaces, defaults, site); err != nil {
+			server.PXE.Interfaces, err = seed.BootInterfaces(interfaces, defaults, site)
+			if err != nil {
 				return err
 			}
 			if ipxe != "" {
-				if server.PXE.IPXE, err = os.ReadFile(ipxe); err != nil {
+				server.PXE.IPXE, err = os.ReadFile(ipxe)
+				if err != nil {
 					return fmt.Errorf("cannot read iPXE: %w", err)
 				}
 			}
-			if selector, err = restore.SelectRelease(c, server.Depot, selector); err != nil {
+			selector, err = restore.SelectRelease(c, server.Depot, selector)
+			if err != nil {
 				return err
 			}
 			return depotarg.WithRelease(c, server.Depot, selector, func(r *depot.Release) error {
@@ -119,7 +125,8 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, r
 			return err
 		}
 	}
-	server.Release, server.PXE.OnEvent = r.Manifest.Digest, printBoot(c.OutOrStdout())
+	server.Release = r.Manifest.Digest
+	server.PXE.OnEvent = printBoot(c.OutOrStdout())
 	server.Log = slog.New(bootWarnings{w: c.ErrOrStderr()})
 	fmt.Fprintf(c.OutOrStdout(), "Serving %s %s on %s. Press Ctrl-C to stop.\n",
 		r.Document.Name, r.Document.Version, seed.DescribeServing(server.PXE.Interfaces))
@@ -128,7 +135,8 @@ func serveRelease(c *cobra.Command, server *seed.BootServer, r *depot.Release, r
 		return nil
 	}
 	if err == nil && server.Seed != nil {
-		site, serves := server.Seed.Site, "now serves new machines itself"
+		site := server.Seed.Site
+		serves := "now serves new machines itself"
 		if cmp.Or(site.Config.PXE, "off") == "off" && site.Config.Network.SubnetOf(spec.RoleProvisioning) == "" {
 			serves = "serves no new machines, because pxe is off"
 		}
@@ -145,7 +153,8 @@ func runFromLayout(ctx context.Context, server seed.BootServer, r *depot.Release
 		server.Depot = ref.Path
 		return server.Run(ctx)
 	}
-	if server.Depot, err = os.MkdirTemp("", "roost-depot-"); err != nil {
+	server.Depot, err = os.MkdirTemp("", "roost-depot-")
+	if err != nil {
 		return fmt.Errorf("cannot unpack the release: %w", err)
 	}
 	defer os.RemoveAll(server.Depot)

@@ -83,7 +83,10 @@ func newReceiverAdd(set func(*cobra.Command, api.Receiver) (*api.Receiver, error
 	cli.Offer(c, "severity",
 		cobra.FixedCompletions([]string{"critical", "major", "minor", "warning"}, cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		r.Name, r.Type, r.URL, r.Severity = args[0], args[1], args[2], api.Severity(severity)
+		r.Name = args[0]
+		r.Type = args[1]
+		r.URL = args[2]
+		r.Severity = api.Severity(severity)
 		r.Delays = map[api.Severity]string{}
 		for severity, delay := range delays {
 			r.Delays[api.Severity(severity)] = delay
@@ -93,12 +96,14 @@ func newReceiverAdd(set func(*cobra.Command, api.Receiver) (*api.Receiver, error
 				errors.New("cannot read both URL and secret from standard input; give the secret in a file"))
 		}
 		if r.URL == "-" {
-			if r.URL, err = readLine(c.InOrStdin(), "-"); err != nil {
+			r.URL, err = readLine(c.InOrStdin(), "-")
+			if err != nil {
 				return err
 			}
 		}
 		if secret != "" {
-			if r.Secret, err = readLine(c.InOrStdin(), secret); err != nil {
+			r.Secret, err = readLine(c.InOrStdin(), secret)
+			if err != nil {
 				return err
 			}
 		}

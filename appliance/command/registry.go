@@ -76,7 +76,8 @@ func imageTable(list *api.RegistryImages) cli.Table {
 		Value: list,
 	}
 	for _, i := range list.Items {
-		name, inUse := i.Name(), "no"
+		name := i.Name()
+		inUse := "no"
 		if len(i.Tags) > 1 {
 			name += "," + strings.Join(i.Tags[1:], ",")
 		}

@@ -28,14 +28,17 @@ func releaseDiffCommand() *cobra.Command {
 		Args:              cli.Exact(2),
 		ValidArgsFunction: completeReleasesOrFiles,
 	}
-	format, key := cli.WideFlag(c), releaseKeyFlag(c)
+	format := cli.WideFlag(c)
+	key := releaseKeyFlag(c)
 	data.define(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		var r diffReport
-		if r.From, err = readDocuments(c, args[0], *key, nil); err != nil {
+		r.From, err = readDocuments(c, args[0], *key, nil)
+		if err != nil {
 			return err
 		}
-		if r.To, err = readDocuments(c, args[1], *key, r.From.sbom); err != nil {
+		r.To, err = readDocuments(c, args[1], *key, r.From.sbom)
+		if err != nil {
 			return err
 		}
 		r.Diff = diff.Compare(r.From.release, r.To.release)
@@ -84,7 +87,8 @@ func (r *diffReport) addVulnerabilities(c *cobra.Command, data *securityData) er
 	if err != nil {
 		return err
 	}
-	a, b := reports[0], reports[1]
+	a := reports[0]
+	b := reports[1]
 	r.Vulnerabilities = &vulnerabilityDiff{data, a.Without(b), b.Without(a), len(important(b.Findings)), b.NotAssessed}
 	return nil
 }
@@ -111,9 +115,11 @@ func (r diffReport) write(s *sections) {
 	s.counted("Go modules", r.Modules, "were added or removed", func(c diff.Change) bool { return c.Kind != "changed" })
 	s.files(r.Diff)
 	if v := r.Vulnerabilities; v != nil {
-		fixed, introduced := v.Fixed, v.Introduced
+		fixed := v.Fixed
+		introduced := v.Introduced
 		if !s.wide {
-			fixed, introduced = important(fixed), important(introduced)
+			fixed = important(fixed)
+			introduced = important(introduced)
 		}
 		s.findings("Fixed by "+r.To.release.String(), fixed)
 		s.findings("Introduced by "+r.To.release.String(), introduced)
@@ -165,8 +171,11 @@ func (s *sections) files(d *diff.Diff) {
 	kernel := slices.ContainsFunc(d.System, func(c diff.Change) bool { return c.Name == "kernel" })
 	list := slices.Clone(d.Files)
 	for i := range list {
-		if list[i].From, list[i].To = "", ""; s.wide { // in place of the checksums
-			list[i].From, list[i].To = list[i].Package, list[i].Package
+		list[i].From = ""
+		list[i].To = ""
+		if s.wide { // in place of the checksums
+			list[i].From = list[i].Package
+			list[i].To = list[i].Package
 		}
 	}
 	s.counted("Files", list, "changed with packages", func(c diff.Change) bool {
@@ -177,7 +186,8 @@ func (s *sections) files(d *diff.Diff) {
 
 // counted appends changes of which the format table only counts the routine ones.
 func (s *sections) counted(heading string, all []diff.Change, routine string, isRoutine func(diff.Change) bool) {
-	heading, shown := heading+": "+countKinds(all), all
+	heading = heading + ": " + countKinds(all)
+	shown := all
 	if !s.wide {
 		shown = slices.DeleteFunc(slices.Clone(all), isRoutine)
 	}

@@ -38,10 +38,13 @@ func reviewed(t *testing.T) (tracker []byte) {
 	putFile(t, "tracker.json", tracker)
 	putFile(t, "release.pub", releasetest.PEM(t, &key.PublicKey))
 	for i, v := range [][2]string{{}, {"6.12.117", "3.5.6-1"}, {"6.12.121", "3.5.7-1~deb13u2"}} {
-		kernel, ssl := v[0], v[1]
+		kernel := v[0]
+		ssl := v[1]
 		p := depottest.Publication(t, imagestest.Release("edge", images.Version(fmt.Sprint(i))), nil)
-		if p.Attachments = nil; i > 0 {
-			p.Signer, p.Document.Kernel = key, kernel
+		p.Attachments = nil
+		if i > 0 {
+			p.Signer = key
+			p.Document.Kernel = kernel
 			p.Attachments = map[string][]byte{
 				images.MediaTypeContents: []byte(`{"schema":1}`),
 				images.MediaTypeSBOM: sbomtest.Document(t, "deb/debian base-files 13.8", "deb/debian bash 5.2-3",

@@ -57,14 +57,17 @@ func readDocuments(c *cobra.Command, ref, keyFile string, baseSBOM []byte) (d *d
 	var attached map[string][]byte
 	err = withAnyRelease(c, ref, func(r *depot.Release) (err error) {
 		d = &documents{Name: r.Document.Name, Version: r.Document.Version, Digest: r.Manifest.Digest}
-		d.release.Document, bundle = r.Document, r.Bundle
-		if attached, err = r.Attachments(c.Context()); err != nil {
+		d.release.Document = r.Document
+		bundle = r.Bundle
+		attached, err = r.Attachments(c.Context())
+		if err != nil {
 			return err
 		}
 		d.sbom = attached[images.MediaTypeSBOM]
 		d.noSBOM = errors.New("it has no SBOM, which other tools do not copy: use roost release copy")
 		if delta := r.OnlyDelta(c.Context()); delta != nil && d.sbom == nil {
-			d.noSBOM, d.onlyDelta = delta.MissingImage(), true
+			d.noSBOM = delta.MissingImage()
+			d.onlyDelta = true
 			d.sbom, err = delta.SBOM(c.Context(), baseSBOM)
 		}
 		return err
@@ -72,7 +75,8 @@ func readDocuments(c *cobra.Command, ref, keyFile string, baseSBOM []byte) (d *d
 	if err != nil {
 		return nil, err
 	}
-	if d.Signature, err = checkSignature(bundle, keyFile); err != nil {
+	d.Signature, err = checkSignature(bundle, keyFile)
+	if err != nil {
 		return nil, fmt.Errorf("cannot use %s: %w", ref, err)
 	}
 	if d.Signature == "unsigned" || d.Signature == "untrusted" {
@@ -82,7 +86,8 @@ func readDocuments(c *cobra.Command, ref, keyFile string, baseSBOM []byte) (d *d
 		d.release.Contents = contents
 	}
 	if d.sbom != nil {
-		if d.release.Inventory, d.noSBOM = sbom.Parse(d.sbom); d.noSBOM != nil {
+		d.release.Inventory, d.noSBOM = sbom.Parse(d.sbom)
+		if d.noSBOM != nil {
 			d.noSBOM = fmt.Errorf("%w; build the release again, or use another copy", d.noSBOM)
 		}
 	}

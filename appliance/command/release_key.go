@@ -85,7 +85,8 @@ func releaseKeyTrustCommand() *cobra.Command {
 		if err != nil {
 			return fmt.Errorf("cannot trust %s: %w", args[0], err)
 		}
-		if key, err = site.TrustReleaseKey(c.Context(), key); err == nil {
+		key, err = site.TrustReleaseKey(c.Context(), key)
+		if err == nil {
 			fmt.Fprintf(c.ErrOrStderr(), "The site trusts key %s until %s.\n", shortKeyID(key.ID), day(key.Expires))
 		}
 		return err

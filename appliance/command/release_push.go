@@ -112,7 +112,8 @@ func pushTo(
 		}
 		defer to.Close()
 		var last depot.Progress
-		w, show := c.ErrOrStderr(), copyProgress(c.ErrOrStderr())
+		w := c.ErrOrStderr()
+		show := copyProgress(c.ErrOrStderr())
 		copied, err = depot.Copy(c.Context(), r, to, depot.CopyOptions{
 			Replace: o.replace, SendDelta: !o.full, Busy: awaitReplica(w),
 			Progress: func(p depot.Progress) { last = p; show(p) },

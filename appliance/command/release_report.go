@@ -25,7 +25,8 @@ func (s *sections) add(heading string, rows [][]string) {
 	}
 	fmt.Fprintf(s, "\n%s\n", heading)
 	var aligned strings.Builder
-	t, oneLine := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0), strings.NewReplacer("\n", " ", "\t", " ")
+	t := tabwriter.NewWriter(&aligned, 0, 0, 2, ' ', 0)
+	oneLine := strings.NewReplacer("\n", " ", "\t", " ")
 	for i, row := range rows {
 		if i == sectionRows && !s.wide {
 			fmt.Fprintf(t, "and %d more; -o wide lists all\n", len(rows)-i)
@@ -68,7 +69,9 @@ func groupBy[T any](items []T, key func(T) string) (groups [][]T) {
 	for _, item := range items {
 		i, ok := index[key(item)]
 		if !ok {
-			i, index[key(item)], groups = len(groups), len(groups), append(groups, nil)
+			i = len(groups)
+			index[key(item)] = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[i] = append(groups[i], item)
 	}

@@ -82,12 +82,14 @@ func (s *securityData) assess(c *cobra.Command, list ...*vulnerability.Image) (_
 	s.Modified = s.Modified.UTC().Truncate(time.Second)
 	reports := make([]*vulnerability.Report, len(list))
 	for i, image := range list {
-		if reports[i], err = data.Assess(image); err != nil {
+		reports[i], err = data.Assess(image)
+		if err != nil {
 			return nil, err
 		}
 	}
 	age := time.Since(s.Modified)
-	if s.Stale = age > time.Duration(s.maxAge); s.Stale {
+	s.Stale = age > time.Duration(s.maxAge)
+	if s.Stale {
 		printWarning(c, fmt.Sprintf("the security data is %s old, so recent issues are missing; %s",
 			cli.ShortDuration(age), downloadHint))
 	}

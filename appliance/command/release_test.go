@@ -30,7 +30,8 @@ func TestReleaseCopy(t *testing.T) {
 	server := httptest.NewServer(g)
 	defer server.Close()
 	dir := t.TempDir()
-	layout, file := "oci:"+filepath.Join(dir, "layout"), "archive:"+filepath.Join(dir, "edge.roost")
+	layout := "oci:" + filepath.Join(dir, "layout")
+	file := "archive:" + filepath.Join(dir, "edge.roost")
 	back := filepath.Join(dir, "back")
 	registry := "docker://" + strings.TrimPrefix(server.URL, "http://") + "/os/edge"
 	key := releasetest.Key(t)
@@ -94,7 +95,8 @@ func runRelease(t *testing.T, args ...string) (string, error) {
 	c.SetArgs(args)
 	c.SetOut(&out)
 	c.SetErr(&out)
-	c.SilenceUsage, c.SilenceErrors = true, true
+	c.SilenceUsage = true
+	c.SilenceErrors = true
 	err := c.ExecuteContext(context.Background())
 	return out.String(), err
 }

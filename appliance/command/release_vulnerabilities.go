@@ -29,7 +29,8 @@ func releaseVulnerabilitiesCommand() *cobra.Command {
 		Args:              cli.Exact(1),
 		ValidArgsFunction: cli.FirstArg(completeReleasesOrFiles),
 	}
-	format, key := cli.WideFlag(c), releaseKeyFlag(c)
+	format := cli.WideFlag(c)
+	key := releaseKeyFlag(c)
 	data.define(c)
 	c.Flags().StringVar(&goSource, "go-data", "",
 		"file or URL with the Go vulnerability database, or none to leave Go modules out")

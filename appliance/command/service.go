@@ -26,7 +26,8 @@ func serviceListCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "list", Aliases: []string{"ls"}, Short: "List service groups and their hosts", Args: cli.Exact(0),
 	}
-	format, everywhere := cli.WideFlag(c), cli.AllSitesFlag(c)
+	format := cli.WideFlag(c)
+	everywhere := cli.AllSitesFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if *everywhere {
 			return printAllSites(c, *format, groupTable,
@@ -79,7 +80,8 @@ func printGroup(w io.Writer, g *api.ServiceGroup, format string) error {
 func groupTable(groups []api.ServiceGroup) cli.Table {
 	t := cli.Table{Head: []string{"NAME", "STATE", "ACTIVE", "HOSTS", "STANDBY", "REASON"}, Value: groups}
 	for _, g := range groups {
-		state, hosts := string(g.State), g.ActiveHosts()
+		state := string(g.State)
+		hosts := g.ActiveHosts()
 		if g.Paused {
 			state += ",paused"
 		}
@@ -93,7 +95,8 @@ func groupTable(groups []api.ServiceGroup) cli.Table {
 
 func groupDetails(g *api.ServiceGroup) []cli.Table {
 	instances := cli.Table{Head: []string{"INSTANCE", "STATE", "SINCE", "HOST", "ADDRESS", "EPOCH", "REASON"}}
-	losses, notes := cli.Table{Head: []string{"LOSS OF", "EFFECT"}}, cli.Table{Head: []string{"NOTE"}}
+	losses := cli.Table{Head: []string{"LOSS OF", "EFFECT"}}
+	notes := cli.Table{Head: []string{"NOTE"}}
 	note := func(text string) { notes.Rows = append(notes.Rows, []string{text}) }
 	for _, in := range g.Instances {
 		instances.Rows = append(instances.Rows, []string{

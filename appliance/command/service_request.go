@@ -35,7 +35,9 @@ func serviceRequestCommand(verb, short, more string) *cobra.Command {
 		Use: verb + " NAME", Short: short, Long: short + ". " + more, Example: "  roost service " + verb + " db",
 		Args: cli.Exact(1), ValidArgsFunction: cli.FirstArg(completeGroups),
 	}
-	format, request, wait := cli.WideFlag(c), api.ServiceRequest{}, &cli.Wait{}
+	format := cli.WideFlag(c)
+	request := api.ServiceRequest{}
+	wait := &cli.Wait{}
 	if verb == "move" || verb == "restart" {
 		c.Flags().StringVar(&request.Host, "host", "", "select the instance on the host with this name")
 	}

@@ -62,7 +62,9 @@ func siteAddCommand() *cobra.Command {
 		Example: "  roost site add berlin-1 --group shops --config fleet\n  roost site add --csv shops.csv --config fleet",
 		Args:    cli.AtMostOne,
 	}
-	format, f, plan := cli.OutputFlag(c), c.Flags(), &a.defaults.Plan
+	format := cli.OutputFlag(c)
+	f := c.Flags()
+	plan := &a.defaults.Plan
 	f.StringVar(&a.csv, "csv", "", "add the sites in this CSV `file`")
 	f.StringVar(&a.config, "config", "", "`directory` with the sites' configuration, as for roost fleet apply")
 	f.StringVar(&a.defaults.Group, "group", "", "group of the site")
@@ -95,12 +97,14 @@ func (a *addition) read(c *cobra.Command, args []string) (rows []sitelist.Site, 
 		return nil, cli.Usage(c, errors.New("want the name of a site, or --csv FILE"))
 	}
 	if a.config != "" {
-		if a.files, err = tree.Read(os.DirFS(a.config)); err != nil {
+		a.files, err = tree.Read(os.DirFS(a.config))
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", a.config, err)
 		}
 	}
 	if a.csv == "" {
-		if a.defaults.Name = args[0]; a.defaults.Validate() != nil {
+		a.defaults.Name = args[0]
+		if a.defaults.Validate() != nil {
 			return nil, cli.Usage(c, a.defaults.Validate())
 		}
 		return []sitelist.Site{a.defaults}, nil
@@ -205,8 +209,11 @@ func openOrCreate(hub *hubclient.Client, row sitelist.Site, known map[string]api
 	out := &addedSite{Name: row.Name, Group: row.Group, Result: "added", labels: row.Labels}
 	if listed, exists := known[row.Name]; exists {
 		s, err := ledger.Open(hub, listed, row.Name)
-		if out.site, out.Result = s, "updated"; err == nil && s.Plan == nil {
-			out.Group, out.Result = s.Group, "installed"
+		out.site = s
+		out.Result = "updated"
+		if err == nil && s.Plan == nil {
+			out.Group = s.Group
+			out.Result = "installed"
 		}
 		return out, err
 	}
@@ -232,19 +239,26 @@ func openOrCreate(hub *hubclient.Client, row sitelist.Site, known map[string]api
 
 // plan replaces the plan of a site that is not installed, and validates it. Its medium remains valid.
 func (a *addition) plan(added *addedSite, row sitelist.Site) (err error) {
-	s, plan := added.site, row.Plan
+	s := added.site
+	plan := row.Plan
 	if s.Plan == nil {
 		return nil
 	}
-	plan.Key, plan.Machine, plan.Authority, plan.Config = s.Plan.Key, s.Plan.Machine, s.Plan.Authority, s.Plan.Config
+	plan.Key = s.Plan.Key
+	plan.Machine = s.Plan.Machine
+	plan.Authority = s.Plan.Authority
+	plan.Config = s.Plan.Config
 	if a.files != nil {
-		if plan.Config, err = a.publicConfig(row); err != nil {
+		plan.Config, err = a.publicConfig(row)
+		if err != nil {
 			return err
 		}
 	} else if plan.Config != nil && s.Group != row.Group {
 		return fmt.Errorf("it has the configuration of group %s; add --config", s.Group)
 	}
-	s.Group, s.Plan, added.Address = row.Group, &plan, plan.Address
+	s.Group = row.Group
+	s.Plan = &plan
+	added.Address = plan.Address
 	_, err = setup.SiteFileOf(s.Admission, s.Hub.Fleet.Charter.Admins, setup.AnyLease)
 	return err
 }

@@ -88,7 +88,8 @@ func renewAuthority(c *cobra.Command, site *client.Client, root *trust.Authority
 	if err != nil {
 		return err
 	}
-	if a, err = site.RenewAuthority(c.Context(), a.Fingerprint, cert); err != nil {
+	a, err = site.RenewAuthority(c.Context(), a.Fingerprint, cert)
+	if err != nil {
 		return err
 	}
 	fmt.Fprintf(c.OutOrStdout(), "The authority of %s is valid until %s.\n", a.Name, day(a.Expires))

@@ -108,7 +108,8 @@ type siteChange struct {
 func (s *siteChange) define(c *cobra.Command) {
 	c.Flags().BoolVarP(&s.dry, "dry-run", "n", false, "only show the changes and restarts for each host")
 	c.Flags().BoolVar(&s.yes, "yes", false, "do not ask before a removal, or before releasing a waiting update")
-	s.command, s.format = c, cli.OutputFlag(c)
+	s.command = c
+	s.format = cli.OutputFlag(c)
 }
 
 func (s *siteChange) current() (*spec.SiteConfig, error) {
@@ -153,7 +154,8 @@ func (s *siteChange) execute(plan *api.ConfigPlan, send func() (*spec.SiteConfig
 
 // printRevision reports the result of a change of a configuration.
 func printRevision(w io.Writer, subject string, plan *api.ConfigPlan, revision int64) error {
-	state, effect := "is now", ""
+	state := "is now"
+	effect := ""
 	switch {
 	case cancelsEnforcement(plan):
 		state = "keeps firewall.mode=audit, at"

@@ -26,7 +26,8 @@ func siteConfigHistoryCommand() *cobra.Command {
 		var revision int64
 		if len(args) > 0 {
 			var err error
-			if revision, err = parseRevision(c, args[0], "site config history"); err != nil {
+			revision, err = parseRevision(c, args[0], "site config history")
+			if err != nil {
 				return err
 			}
 		}

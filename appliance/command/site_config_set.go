@@ -30,12 +30,14 @@ func editSiteSettings(edit *settingEdit, c *cobra.Command) *cobra.Command {
 	var change siteChange
 	change.define(c)
 	edit.define(c)
-	c.Args, c.ValidArgsFunction = cobra.ArbitraryArgs, cobra.NoFileCompletions
+	c.Args = cobra.ArbitraryArgs
+	c.ValidArgsFunction = cobra.NoFileCompletions
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if err := edit.parse(c, args); err != nil {
 			return err
 		}
-		if change.site, err = connect(c); err != nil {
+		change.site, err = connect(c)
+		if err != nil {
 			return err
 		}
 		defer change.site.Close()

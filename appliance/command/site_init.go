@@ -78,7 +78,8 @@ func siteInitCommand() *cobra.Command {
 				return cli.Usage(c, errors.New(strings.Join(problems, "\n")))
 			}
 			warnOfNewSite(c, &file.Config, network)
-			if secrets.RootKey, err = rootkey.OfferPassphrase(c, secrets.RootKey); err != nil {
+			secrets.RootKey, err = rootkey.OfferPassphrase(c, secrets.RootKey)
+			if err != nil {
 				return err
 			}
 			if replace {
@@ -191,12 +192,16 @@ func useNetwork(c *cobra.Command, config *spec.Config, address netip.Prefix, fil
 		return cmp.Or(chooseRange(config, address), config.ValidateProvisioning())
 	}
 	return configfile.Apply(c, file, "roost host config", func(own *spec.HostNetwork) error {
-		config.Network, config.SubnetAddresses = own.Network, own.SubnetAddresses
+		config.Network = own.Network
+		config.SubnetAddresses = own.SubnetAddresses
 		if own.Network.SubnetOf(spec.RoleProvisioning) != "" {
 			if c.Flags().Changed("pxe") || c.Flags().Changed("range") {
 				return errors.New("cannot use --pxe or --range with a provisioning subnet: set its range in the file")
 			}
-			config.Interfaces, config.Provisioning, config.PXE, config.Range = nil, "", "", ""
+			config.Interfaces = nil
+			config.Provisioning = ""
+			config.PXE = ""
+			config.Range = ""
 		}
 		if err := config.Network.Validate(); err != nil {
 			return err
@@ -240,11 +245,14 @@ func fillSite(file *trust.SiteFile, address, gateway string) (netip.Prefix, erro
 			address)
 	}
 	file.Controller = "https://" + netip.AddrPortFrom(prefix.Addr(), api.Port).String()
-	file.Config.Schema, file.Config.NetworkDefaults = 1, spec.NetplanDefaults
+	file.Config.Schema = 1
+	file.Config.NetworkDefaults = spec.NetplanDefaults
 	file.Config.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
-	file.Config.Hostname, file.Config.DiskEncryption = file.First.Name, spec.EncryptionAuto
+	file.Config.Hostname = file.First.Name
+	file.Config.DiskEncryption = spec.EncryptionAuto
 	if file.First.MAC == "" {
-		file.First.Address, file.First.Gateway = prefix.String(), gateway
+		file.First.Address = prefix.String()
+		file.First.Gateway = gateway
 		if file.Config.PXE != "off" || file.Config.Range != "" {
 			return prefix, errors.New("cannot serve network boot without --mac; add that, or omit --pxe and --range")
 		}
@@ -284,7 +292,8 @@ func chooseRange(config *spec.Config, address netip.Prefix) error {
 	var subnet spec.Subnet
 	for _, s := range config.Network.AllSubnets() {
 		if s.Prefix().Contains(address.Addr()) {
-			subnet, address = s, netip.PrefixFrom(address.Addr(), s.Prefix().Bits())
+			subnet = s
+			address = netip.PrefixFrom(address.Addr(), s.Prefix().Bits())
 		}
 	}
 	config.Range = freeRange(address, func(a netip.Addr) bool { return slices.Contains(named, a) || subnet.InPool(a) })
@@ -304,9 +313,11 @@ func freeRange(network netip.Prefix, taken func(netip.Addr) bool) string {
 		return ""
 	}
 	bits := network.Addr().BitLen() - network.Bits()
-	size, broadcast := uint32(1)<<bits, uint32(1)
+	size := uint32(1) << bits
+	broadcast := uint32(1)
 	if network.Addr().Is6() {
-		size, broadcast = 1<<min(bits, 13), 0
+		size = 1 << min(bits, 13)
+		broadcast = 0
 	}
 	at := func(offset uint32) netip.Addr {
 		raw := network.Masked().Addr().As16()
@@ -319,8 +330,10 @@ func freeRange(network netip.Prefix, taken func(netip.Addr) bool) string {
 			run = 0
 			continue
 		}
-		if run++; run > longest {
-			first, longest = offset+1-run, run
+		run++
+		if run > longest {
+			first = offset + 1 - run
+			longest = run
 		}
 	}
 	if longest == 0 {

@@ -50,7 +50,8 @@ func TestInitNetwork(t *testing.T) {
 // TestInitLAN puts the VMs of a new site on its LAN.
 func TestInitLAN(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	c, dir := siteInitCommand(), t.TempDir()
+	c := siteInitCommand()
+	dir := t.TempDir()
 	c.SetOut(io.Discard)
 	c.SetArgs(append(strings.Fields("--name s --address 10.77.0.2/24 --mac 52:54:00:aa:bb:cc --openstack"), dir))
 	if err := c.Execute(); err != nil {

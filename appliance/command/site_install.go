@@ -31,7 +31,8 @@ func defineMachineFlags(c *cobra.Command, m *installation.Options) {
 func machineArgs(m *installation.Options, least int) cobra.PositionalArgs {
 	return func(c *cobra.Command, args []string) (err error) {
 		if c.Flags().Changed("machine") {
-			if m.Fingerprint, err = setup.ParseFingerprint(m.Fingerprint); err != nil {
+			m.Fingerprint, err = setup.ParseFingerprint(m.Fingerprint)
+			if err != nil {
 				return cli.Usage(c, err)
 			}
 		}

@@ -55,7 +55,8 @@ func siteJoinCommand() *cobra.Command {
 			"  roost site join --site hub:berlin-1 --move-to https://hub.example.net --fleet KEY",
 		Args: cli.Exact(0),
 	}
-	format, f := cli.OutputFlag(c), c.Flags()
+	format := cli.OutputFlag(c)
+	f := c.Flags()
 	f.StringVar(&j.group, "group", "", "group of the site, which determines who has access")
 	f.StringVar(&j.name, "as", "", "name of the site in the fleet (default: its own)")
 	f.StringSliceVar(&j.allow, "allow", nil, "permissions of the hub (default: all)")
@@ -114,12 +115,14 @@ func (j *joining) join(
 	}
 	lockedOut := m.ProblemCode == api.CodeControllerRetired
 	before := *m
-	if j.change(c, m); own.Call != nil && !j.force && before.ClosesPath(m) { // before the hub admits the site
+	j.change(c, m)
+	if own.Call != nil && !j.force && before.ClosesPath(m) { // before the hub admits the site
 		return nil, errors.New("cannot change the membership through the hub: without the link, reach and people, " +
 			"only direct access to the site could undo it; keep them, or add --force")
 	}
 	have := charter.Content[api.Admission](m.Documents.Admission)
-	name, group := cmp.Or(j.name, have.Name, own.Site), cmp.Or(j.group, have.Group)
+	name := cmp.Or(j.name, have.Name, own.Site)
+	group := cmp.Or(j.group, have.Group)
 	if err := cmp.Or(charter.CheckName("site", name), charter.CheckName("group", group)); err != nil {
 		return nil, cli.Usage(c, fmt.Errorf("%w; see --group and --as", err))
 	}
@@ -128,9 +131,11 @@ func (j *joining) join(
 			return nil, err
 		}
 	}
-	known, want := m.Documents, api.Admission{Root: own.Root, Name: name, Group: group}
+	known := m.Documents
+	want := api.Admission{Root: own.Root, Name: name, Group: group}
 	if known.Admission != nil { // only a member has a report
-		if want.Retired, err = retiredAuthorities(c, site); err != nil {
+		want.Retired, err = retiredAuthorities(c, site)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -140,14 +145,18 @@ func (j *joining) join(
 	last, invalid := hub.Admission(&listed, name)
 	if err != nil || invalid != nil || last.Site != have.Site || name != have.Name || group != have.Group ||
 		!slices.Equal(want.Retired, last.Retired) {
-		after, newest := have.Version, &have
+		after := have.Version
+		newest := &have
 		if invalid == nil && last.Version.Compare(after) > 0 { // from an earlier attempt or membership
-			if after = last.Version; last.Root == own.Root {
+			after = last.Version
+			if last.Root == own.Root {
 				newest = last
 			}
 		}
-		want.Escrow, want.Unconfirmed = newest.Escrow, newest.Unconfirmed
-		if m.Documents.Admission, err = hub.Admit(c.Context(), want, after); err != nil {
+		want.Escrow = newest.Escrow
+		want.Unconfirmed = newest.Unconfirmed
+		m.Documents.Admission, err = hub.Admit(c.Context(), want, after)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -245,7 +254,12 @@ func (j *joining) change(c *cobra.Command, m *api.FleetMembership) {
 	if given("offline") {
 		m.Offline = j.offline
 	}
-	m.Connected, m.Problem, m.Trial, m.Undone, m.MovingTo, m.MoveProblem = false, "", nil, "", "", ""
+	m.Connected = false
+	m.Problem = ""
+	m.Trial = nil
+	m.Undone = ""
+	m.MovingTo = ""
+	m.MoveProblem = ""
 }
 
 func membershipTable(m *api.FleetMembership) cli.Table {

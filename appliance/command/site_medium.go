@@ -98,15 +98,18 @@ func writeRemoteMedium(c *cobra.Command, hub *hubclient.Client, args []string) e
 		return err
 	}
 	settings := setup.SettingsOf(file)
-	if settings.Charter = hub.Fleet.Documents.Charter; s.Plan.Address == "" {
-		settings.Address, settings.Controllers = netip.Prefix{}, nil
+	settings.Charter = hub.Fleet.Documents.Charter
+	if s.Plan.Address == "" {
+		settings.Address = netip.Prefix{}
+		settings.Controllers = nil
 	}
 	key, err := certificate.NewKey()
 	if err != nil {
 		return err
 	}
 	text, err := trust.EncodeKey(key)
-	if settings.Key = string(text); err != nil {
+	settings.Key = string(text)
+	if err != nil {
 		return err
 	}
 	return writeMedium(c, settings, args[1], args[2], func() error {
@@ -114,7 +117,8 @@ func writeRemoteMedium(c *cobra.Command, hub *hubclient.Client, args []string) e
 			fmt.Fprintln(c.ErrOrStderr(), "The site's previous medium is revoked.")
 		}
 		fmt.Fprintf(c.ErrOrStderr(), "The first machine that boots this medium can become site %s.\n", s.Name)
-		s.Plan.Key, s.Plan.Machine = trust.ShowKey(&key.PublicKey), ""
+		s.Plan.Key = trust.ShowKey(&key.PublicKey)
+		s.Plan.Machine = ""
 		return s.Save(c.Context())
 	}, "roost site install "+args[0]+" --wait")
 }

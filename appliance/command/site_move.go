@@ -37,7 +37,8 @@ func (j *joining) move(c *cobra.Command) (*api.FleetMembership, error) {
 	if err != nil {
 		return nil, err
 	}
-	from, to := charter.Content[api.Charter](have.Documents.Charter).Name, next.Fleet.Charter.Name
+	from := charter.Content[api.Charter](have.Documents.Charter).Name
+	to := next.Fleet.Charter.Name
 	group := charter.Content[api.Admission](want.Documents.Admission).Group
 	announceRetirement(c, site, peopleAt(next.Fleet, want, group))
 	question := fmt.Sprintf("The people of fleet %s will lose access to site %s, and those of fleet %s "+
@@ -72,8 +73,10 @@ func (j *joining) connectNextHub(c *cobra.Command) (*hubclient.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	route, login := hubclient.Route(c.Context()), &hubclient.Login{Fleet: j.fleet}
-	if login.Documents.Charter, err = route.Charter(c.Context(), j.moveTo); err != nil {
+	route := hubclient.Route(c.Context())
+	login := &hubclient.Login{Fleet: j.fleet}
+	login.Documents.Charter, err = route.Charter(c.Context(), j.moveTo)
+	if err != nil {
 		return nil, err
 	}
 	next, _, err := hubclient.ConnectUnlisted(c.Context(), login, key, route)
@@ -99,10 +102,12 @@ func (j *joining) nextMembership(
 	if err := cmp.Or(charter.CheckName("site", want.Name), charter.CheckName("group", want.Group)); err != nil {
 		return nil, cli.Usage(c, fmt.Errorf("%w; see --group and --as", err))
 	}
-	if want.Retired, err = retiredAuthorities(c, site); err != nil {
+	want.Retired, err = retiredAuthorities(c, site)
+	if err != nil {
 		return nil, err
 	}
-	want.Escrow, want.Unconfirmed = have.Escrow, have.Unconfirmed
+	want.Escrow = have.Escrow
+	want.Unconfirmed = have.Unconfirmed
 	var after api.DocumentVersion
 	switch listed, err := findSite(c, next, want.Name, false); {
 	case api.NotFound.In(err):
@@ -117,7 +122,9 @@ func (j *joining) nextMembership(
 			next.Fleet.Charter.Name, want.Name)
 	}
 	j.change(c, &m)
-	m.Fleet, m.Documents, m.FormerURLs = next.Fleet.Charter.Fleet, next.Fleet.Documents, nil
+	m.Fleet = next.Fleet.Charter.Fleet
+	m.Documents = next.Fleet.Documents
+	m.FormerURLs = nil
 	if next.Fleet.People.Fleet == "" { // its signer is no longer an admin
 		m.Documents.People = nil
 	}

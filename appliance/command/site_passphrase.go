@@ -48,7 +48,8 @@ func changePassphrase(c *cobra.Command, path string, remove bool) error {
 	plain := []byte(own.Key)
 	next := plain
 	if !remove {
-		if next, err = rootkey.Encrypt(c, plain); err != nil {
+		next, err = rootkey.Encrypt(c, plain)
+		if err != nil {
 			return err
 		}
 	}

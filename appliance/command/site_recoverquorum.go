@@ -68,7 +68,8 @@ func (r *quorumOptions) connect(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	if r.Root, err = trust.OpenAuthority([]byte(own.Root), key); err != nil {
+	r.Root, err = trust.OpenAuthority([]byte(own.Root), key)
+	if err != nil {
 		return err
 	}
 	text, err := trust.EncodeKey(key)

@@ -60,11 +60,13 @@ func (f *restoreFlags) withBackup(
 		}
 		defer file.Close()
 		b := &backupUpload{site: site, path: args[0], file: file}
-		if b.Backup, b.size, err = recovery.CheckBackup(file, own.Root); err != nil {
+		b.Backup, b.size, err = recovery.CheckBackup(file, own.Root)
+		if err != nil {
 			return err
 		}
 		if f.rootKey != "" {
-			if b.key, err = recovery.UnlockBackup(c, b.Backup, f.rootKey); err != nil {
+			b.key, err = recovery.UnlockBackup(c, b.Backup, f.rootKey)
+			if err != nil {
 				return err
 			}
 		}

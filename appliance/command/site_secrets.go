@@ -30,7 +30,8 @@ func siteRotateSecretsCommand() *cobra.Command {
 			"  roost site rotate-secrets --component ceph",
 		Args: cli.Exact(0),
 	}
-	format, f := cli.OutputFlag(c), c.Flags()
+	format := cli.OutputFlag(c)
+	f := c.Flags()
 	f.StringSliceVar(&want.Components, "component", nil, "only ceph, kubernetes or openstack; may be repeated")
 	f.BoolVar(&want.DryRun, "dry-run", false, "only show the plan")
 	yes := f.BoolP("yes", "y", false, "do not ask for confirmation")
@@ -55,7 +56,8 @@ func siteRotateSecretsCommand() *cobra.Command {
 		if err := cli.Confirm(c, *yes, "The rotation cannot be canceled. Start it?"); err != nil {
 			return err
 		}
-		if status, err = site.RotateSecrets(c.Context(), want); err != nil {
+		status, err = site.RotateSecrets(c.Context(), want)
+		if err != nil {
 			return err
 		}
 		return followRotation(c, &wait, site, *format, status)

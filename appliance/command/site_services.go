@@ -60,7 +60,8 @@ func rolesTable(status *api.SiteServices) cli.Table {
 		for _, role := range d.Roles {
 			var hosts []string
 			for _, in := range role.Instances(status.Placement) {
-				if hosts = append(hosts, in.Name); in.State != api.Joined {
+				hosts = append(hosts, in.Name)
+				if in.State != api.Joined {
 					hosts[len(hosts)-1] += " (" + string(in.State) + ")"
 				}
 			}

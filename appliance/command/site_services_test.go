@@ -13,9 +13,13 @@ func TestStatusOfAGrowingSite(t *testing.T) {
 	wait := api.Service{
 		Component: api.Ceph, State: api.Up, StopsWithout: []string{"a"}, Remedy: "Wait for Ceph", Next: "ceph status",
 	}
-	monitors, data := wait, wait
-	monitors.Title, monitors.Reason = "Ceph monitors", "one monitor"
-	data.Title, data.Reason, data.LosesDataWithout = "Data in Ceph", "one host", []string{"a"}
+	monitors := wait
+	data := wait
+	monitors.Title = "Ceph monitors"
+	monitors.Reason = "one monitor"
+	data.Title = "Data in Ceph"
+	data.Reason = "one host"
+	data.LosesDataWithout = []string{"a"}
 	var out strings.Builder
 	err := printServices(&out, &api.SiteServices{
 		Services:   []api.Service{{Title: "Site API", State: api.Up}, monitors, data},

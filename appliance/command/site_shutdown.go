@@ -29,7 +29,8 @@ func siteShutdownCommand() *cobra.Command {
 		Example: "  roost site shutdown --dry-run\n  roost site shutdown --yes --timeout 3m",
 		Args:    cli.Exact(0),
 	}
-	format, f := cli.OutputFlag(c), c.Flags()
+	format := cli.OutputFlag(c)
+	f := c.Flags()
 	f.BoolVar(&want.DryRun, "dry-run", false, "only show the order, the impact and any blockers")
 	f.BoolVarP(&yes, "yes", "y", false, "do not ask for confirmation")
 	f.BoolVar(&want.Force, "force", false, "override blockers, and do not ask for confirmation")

@@ -70,7 +70,8 @@ func siteStatusCommand() *cobra.Command {
 func statusTable(sites []*api.SiteStatus) cli.Table {
 	t := cli.Table{Head: []string{"NAME", "BACKUPS", "NEWEST", "NEWEST OFF-SITE", "RESTORED TO"}, Value: sites}
 	for _, s := range sites {
-		offSite, restored := "none; run roost backup setup", "-"
+		offSite := "none; run roost backup setup"
+		restored := "-"
 		if s.Backup.Offsite != nil {
 			offSite = ago(s.Backup.Offsite.Time)
 		}
@@ -137,9 +138,11 @@ func printControllers(w io.Writer, status *api.SiteStatus) error {
 			case m.Witness && m.State == api.Voter:
 				state = "witness"
 			}
-			lastSeen, reason := "-", m.Reason
+			lastSeen := "-"
+			reason := m.Reason
 			if !m.UnreachableSince.IsZero() {
-				lastSeen, reason = ago(m.UnreachableSince), strings.TrimSuffix("unreachable; "+reason, "; ")
+				lastSeen = ago(m.UnreachableSince)
+				reason = strings.TrimSuffix("unreachable; "+reason, "; ")
 			}
 			t.Rows = append(t.Rows, []string{m.Name, state, cmp.Or(m.URL, "-"), lastSeen, cmp.Or(reason, "-")})
 		}

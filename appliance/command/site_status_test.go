@@ -22,7 +22,8 @@ func TestStatusAsksForBackupsOfData(t *testing.T) {
 		"a target":     {api.SiteStatus{SiteServices: ceph, Backup: saved}, false},
 	} {
 		var out strings.Builder
-		if printDataBackup(&out, &c.status); strings.Contains(out.String(), "roost backup setup") != c.asks {
+		printDataBackup(&out, &c.status)
+		if strings.Contains(out.String(), "roost backup setup") != c.asks {
 			t.Errorf("%s: got %q", name, &out)
 		}
 	}

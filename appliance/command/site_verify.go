@@ -128,8 +128,11 @@ func drillHost(
 	var v *api.Verification
 	if err = cli.Confirm(c, yes, question); err != nil {
 		err = errors.New("canceled; the host was drained, but not reset")
-	} else if v, err = runVerification(c, site, want); err != nil || countChecks(v, api.CheckFailed) > 0 {
-		return v, errors.Join(err, remains)
+	} else {
+		v, err = runVerification(c, site, want)
+		if err != nil || countChecks(v, api.CheckFailed) > 0 {
+			return v, errors.Join(err, remains)
+		}
 	}
 	if h.Lock == nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)

@@ -134,13 +134,16 @@ func readFormerSite(
 		}
 		s.components = *config
 	}
-	if s.config, err = site.SiteConfig(ctx, 0); err != nil {
+	s.config, err = site.SiteConfig(ctx, 0)
+	if err != nil {
 		return nil, err
 	}
-	if s.hosts, err = readFormerHosts(ctx, site, hosts); err != nil {
+	s.hosts, err = readFormerHosts(ctx, site, hosts)
+	if err != nil {
 		return nil, err
 	}
-	if s.alarms, _, err = site.Alarms(ctx, true); err != nil {
+	s.alarms, _, err = site.Alarms(ctx, true)
+	if err != nil {
 		return nil, err
 	}
 	if s.mayRefuseIngresses() {

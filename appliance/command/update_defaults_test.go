@@ -140,7 +140,8 @@ func (s *earlierSite) serve() {
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2", "http/1.1"}}
 	server.StartTLS()
 	s.t.Cleanup(server.Close)
-	s.own.URL, s.file = server.URL, filepath.Join(s.t.TempDir(), "shop.json")
+	s.own.URL = server.URL
+	s.file = filepath.Join(s.t.TempDir(), "shop.json")
 	s.check(s.own.Save(s.file))
 }
 
@@ -262,7 +263,8 @@ func TestPlanOfOtherSites(t *testing.T) {
 	} {
 		s := newEarlierSite(t, release04)
 		for path, text := range test.responses {
-			if s.responses[path] = text; text == "" {
+			s.responses[path] = text
+			if text == "" {
 				delete(s.responses, path)
 			}
 		}

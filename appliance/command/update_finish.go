@@ -91,7 +91,8 @@ func upgradeStep(s *api.SiteServices, hosts []api.Host) (step string, done bool)
 	if version.Stage == "" {
 		return "Ceph runs version " + string(version.Series) + ".", true
 	}
-	earlier, starting := false, false
+	earlier := false
+	starting := false
 	for _, h := range hosts {
 		upgraded := h.CephSeries() == version.Series
 		earlier = earlier || !upgraded && h.Data != nil && h.Data.OSDs > 0

@@ -10,7 +10,9 @@ import (
 
 func TestUpgradeStep(t *testing.T) {
 	host := func(version string, stage api.State) (h api.Host) {
-		h.Phase, h.Components, h.Data = api.InService, []api.Component{{Name: "ceph"}}, &api.DataStatus{OSDs: 1}
+		h.Phase = api.InService
+		h.Components = []api.Component{{Name: "ceph"}}
+		h.Data = &api.DataStatus{OSDs: 1}
 		h.Software.Running = &api.Release{
 			Declaration: images.Declare([]images.Component{{Name: "ceph", Version: version}}),
 		}

@@ -30,7 +30,8 @@ func (a releaseArg) inspect(c *cobra.Command, site *client.Client, hosts []api.H
 	if !isDepot(a.ref) && allCurrent(hosts) {
 		return to, nil
 	}
-	if to, err = a.read(c, site); err != nil {
+	to, err = a.read(c, site)
+	if err != nil {
 		return to, err
 	}
 	return to, checkSkippedRelease(hosts, &to)

@@ -14,7 +14,8 @@ import (
 func (s *earlierSite) execute(c *cobra.Command, args ...string) (stdout, stderr string, err error) {
 	var out, notes strings.Builder
 	c.PersistentFlags().String("site", s.file, "")
-	c.SilenceUsage, c.SilenceErrors = true, true
+	c.SilenceUsage = true
+	c.SilenceErrors = true
 	c.SetIn(strings.NewReader(""))
 	c.SetOut(&out)
 	c.SetErr(&notes)

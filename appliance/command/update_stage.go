@@ -97,7 +97,8 @@ func stageRelease(c *cobra.Command, site *client.Client, arg releaseArg, want ap
 	if _, err := arg.inspect(c, site, hosts); err != nil {
 		return nil, err
 	}
-	if want.Release, err = arg.provide(c, site); err != nil {
+	want.Release, err = arg.provide(c, site)
+	if err != nil {
 		return nil, err
 	}
 	return site.Stage(c.Context(), want)

@@ -134,7 +134,8 @@ func startUpdate(
 	}
 	var notes []string
 	if to.BuiltBy() >= images.CurrentLevel && !allCurrent(hosts) {
-		if notes, err = migrationNotes(c, own, site, hosts); err != nil {
+		notes, err = migrationNotes(c, own, site, hosts)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +173,8 @@ func checkBeforeCopy(
 	if want.DryRun || !slices.ContainsFunc(hosts, refuses) {
 		return nil
 	}
-	want.Release, want.DryRun = readableBy(hosts, to), true
+	want.Release = readableBy(hosts, to)
+	want.DryRun = true
 	if _, err := site.StartUpdate(ctx, want); api.Conflict.In(err) {
 		return err
 	}

@@ -19,7 +19,8 @@ func TestUpdateSchedule(t *testing.T) {
 			{Name: "a", State: "done", Started: opens.Add(-time.Hour)},
 		},
 	}
-	rows, order := updateTable(u).Rows, ""
+	rows := updateTable(u).Rows
+	order := ""
 	for _, row := range rows {
 		order += row[3]
 	}

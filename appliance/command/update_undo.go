@@ -43,7 +43,8 @@ func updateUndoCommand() *cobra.Command {
 			return err
 		}
 		hosts := blockerTable(plan.Update)
-		if hosts.Value = plan; want.DryRun {
+		hosts.Value = plan
+		if want.DryRun {
 			return hosts.Print(c.OutOrStdout(), *format)
 		}
 		if err := hosts.Print(c.ErrOrStderr(), "table"); err != nil {
@@ -53,7 +54,8 @@ func updateUndoCommand() *cobra.Command {
 			return err
 		}
 		want.AcceptLoss = plan.Loses
-		if plan, err = site.UndoUpdate(c.Context(), plan.Update.Undoes, want); err != nil {
+		plan, err = site.UndoUpdate(c.Context(), plan.Update.Undoes, want)
+		if err != nil {
 			return err
 		}
 		return showUpdate(c, &wait, site, plan.Update, *format)

@@ -48,7 +48,8 @@ func vmCreateCommand() *cobra.Command {
 	cli.Restrict(c, "os", api.VMProfiles()...)
 	cli.Restrict(c, "firmware", "bios", "uefi")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if in.Name = args[0]; f.Changed("start-order") {
+		in.Name = args[0]
+		if f.Changed("start-order") {
 			in.StartOrder = order
 		}
 		if err := readGuestFiles(&in, *key, *userData); err != nil {

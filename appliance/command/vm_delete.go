@@ -34,7 +34,8 @@ func vmDeleteCommand() *cobra.Command {
 			return nil, err
 		}
 		if op := vm.Operation; op != nil && op.Action == api.VMCreation {
-			if op, err = site.CancelVMOperation(c.Context(), op.ID); err == nil {
+			op, err = site.CancelVMOperation(c.Context(), op.ID)
+			if err == nil {
 				op, err = awaitVMOperation(c.Context(), c, site, op, continuingVMOperation(c, op))
 			}
 			if op.State == api.Failed && op.ErrorCode == api.CodeCanceled {

@@ -44,7 +44,8 @@ func vmImageAddCommand() *cobra.Command {
 			return err
 		})
 	c.RunE = func(c *cobra.Command, args []string) error {
-		o.Name, o.Source = args[0], args[len(args)-1]
+		o.Name = args[0]
+		o.Source = args[len(args)-1]
 		if len(args) == 1 && !inCatalog(o.Name) {
 			return cli.Usage(c, fmt.Errorf("cannot find %q in the catalog, which has %s; add a file or URL",
 				o.Name, strings.Join(vmimage.Catalog(), ", ")))
@@ -106,7 +107,8 @@ func vmImageTable(list []api.VMImage) cli.Table {
 		Value: append([]api.VMImage{}, list...),
 	}
 	for _, i := range list {
-		size, firmware := "-", "BIOS"
+		size := "-"
+		firmware := "BIOS"
 		if i.Size > 0 {
 			size = bytesize.Decimal(i.Size)
 		}
@@ -116,7 +118,8 @@ func vmImageTable(list []api.VMImage) cli.Table {
 		format := dash(i.Format)
 		source := dash(i.Source)
 		if i.Snapshot != "" {
-			format, source = "snapshot", "VM "+i.SnapshotOf
+			format = "snapshot"
+			source = "VM " + i.SnapshotOf
 		}
 		t.Rows = append(t.Rows, []string{
 			i.Name, vmimage.Describe(i.State, i.Done, i.Total), format, size, firmware, day(i.Created), i.ID, source,

@@ -79,7 +79,8 @@ func addVMImage(c *cobra.Command, site *client.Client, o vmImageOptions) (i *api
 	switch {
 	case inCatalog(o.Source):
 	case !strings.Contains(o.Source, "://"):
-		if t.file, err = os.Open(o.Source); err == nil {
+		t.file, err = os.Open(o.Source)
+		if err == nil {
 			defer t.file.Close()
 			err = o.describeFile(c.Context(), t.file)
 		}
@@ -89,7 +90,8 @@ func addVMImage(c *cobra.Command, site *client.Client, o vmImageOptions) (i *api
 	case vmimage.IsURL(o.Source) && o.SHA256 == "" && o.SHA512 == "":
 		fmt.Fprintln(t.stderr, "warning: without a checksum, the download is not verified")
 	}
-	if i, err = site.AddVMImage(c.Context(), &o.VMImageRequest); err != nil {
+	i, err = site.AddVMImage(c.Context(), &o.VMImageRequest)
+	if err != nil {
 		return nil, err
 	}
 	if i.State == api.VMImageReceiving && i.Done > 0 {
@@ -111,7 +113,8 @@ func (o *vmImageOptions) describeFile(ctx context.Context, file *os.File) (err e
 	if _, err := vmimage.Detect(file); err != nil {
 		return err
 	}
-	if o.Size, err = file.Seek(0, io.SeekEnd); err != nil || o.Size > api.MaxVMImageSize {
+	o.Size, err = file.Seek(0, io.SeekEnd)
+	if err != nil || o.Size > api.MaxVMImageSize {
 		return errors.Join(err, errors.New("want a file of at most 1 TiB"))
 	}
 	o.Source = filepath.Base(o.Source)
@@ -175,7 +178,8 @@ func (t *imageTransfer) step(ctx context.Context) (*api.VMImage, error) {
 	if i.State != api.VMImageReceiving {
 		return t.site.VMImage(ctx, i.ID)
 	}
-	start, part := time.Now(), make([]byte, min(t.part, i.Total-i.Done))
+	start := time.Now()
+	part := make([]byte, min(t.part, i.Total-i.Done))
 	if _, err := t.file.ReadAt(part, i.Done); err != nil {
 		return nil, api.Invalid.Errorf("cannot read %s: %v", t.file.Name(), err)
 	}

@@ -36,9 +36,11 @@ func vmTable(all *api.VMs) cli.Table {
 		Wide: []string{"IMAGE", "ID"}, Value: all,
 	}
 	for _, vm := range all.Items {
-		cpus, memory := "-", "-"
+		cpus := "-"
+		memory := "-"
 		if vm.CPUs > 0 {
-			cpus, memory = fmt.Sprint(vm.CPUs), api.FormatVMSize(vm.Memory)
+			cpus = fmt.Sprint(vm.CPUs)
+			memory = api.FormatVMSize(vm.Memory)
 		}
 		t.Rows = append(t.Rows, []string{
 			vm.Name, vmStatus(&vm), dash(vm.Host), cpus, memory, dash(strings.Join(vm.Addresses(), ",")),

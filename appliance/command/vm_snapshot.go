@@ -28,7 +28,8 @@ func vmSnapshotCommand() *cobra.Command {
 		return cli.Between(1, 2)(c, args)
 	}
 	return changeVM(c, "%s: done", func(site *client.Client, args []string) (*api.VMOperation, error) {
-		vm, name := args[0], append(args, "")[1]
+		vm := args[0]
+		name := append(args, "")[1]
 		switch {
 		case *revert:
 			if err := cli.Confirm(c, *yes, "Discard all changes on the disks of "+vm+" since "+name+"?"); err != nil {

@@ -69,9 +69,11 @@ func workloadTable(list *api.Workloads) cli.Table {
 		Value: list,
 	}
 	for _, w := range list.Items {
-		cpus, memory := "-", "-"
+		cpus := "-"
+		memory := "-"
 		if w.CPUs > 0 {
-			cpus, memory = fmt.Sprint(w.CPUs), fmt.Sprintf("%d MiB", w.Memory>>20)
+			cpus = fmt.Sprint(w.CPUs)
+			memory = fmt.Sprintf("%d MiB", w.Memory>>20)
 		}
 		var alarms []string
 		for _, a := range w.Alarms {

@@ -178,7 +178,8 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 	if config == nil || a.isHalted(c) {
 		return nil
 	}
-	placement, wanted := a.placement(), c.Wanted(config)
+	placement := a.placement()
+	wanted := c.Wanted(config)
 	steps := c.Steps(config)
 	if err := a.placementError(); err != nil {
 		if !wanted {
@@ -198,7 +199,8 @@ func (a *Agent) Ensure(ctx context.Context, c Component, config *spec.Config) er
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if report(n, err, err != nil); err == nil && wanted {
+	report(n, err, err != nil)
+	if err == nil && wanted {
 		a.reached.Store(c.Name(), placement)
 	}
 	return err
@@ -209,7 +211,8 @@ func (a *Agent) updateStatus(c Component, config *spec.Config, at position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.state == nil {
-		a.state, a.starts = map[string]api.Component{}, map[string]start{}
+		a.state = map[string]api.Component{}
+		a.starts = map[string]start{}
 	}
 	if !c.Wanted(config) {
 		delete(a.state, c.Name())

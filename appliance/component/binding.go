@@ -26,7 +26,8 @@ func (b *Binding) Steps(c *spec.Config, address string, others ...string) []Step
 	return []Step{{Name: "address", Check: func(context.Context) error {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.address, b.others = address, others
+		b.address = address
+		b.others = others
 		return nil
 	}}}
 }

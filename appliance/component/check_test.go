@@ -28,7 +28,8 @@ type checked struct {
 func (c *checked) set(used float64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.used, c.err = used, err
+	c.used = used
+	c.err = err
 }
 
 func (c *checked) Checks() []Check {
@@ -146,7 +147,8 @@ func TestCertificates(t *testing.T) {
 		{[]time.Duration{84 * day, 75 * day}, "[major worker-0: certificate 0 of ceph expires on 2026-12-26]"},
 		{[]time.Duration{100 * day}, "[major worker-0: certificate 0 of ceph expires on 2026-12-10]"},
 	} {
-		f, chains := &Faults{Host: "host/1", Node: "worker-0", Now: now}, map[string][]byte{"none": nil}
+		f := &Faults{Host: "host/1", Node: "worker-0", Now: now}
+		chains := map[string][]byte{"none": nil}
 		for i, age := range test.ages {
 			chains[fmt.Sprint(i)] = issue(age)
 		}

@@ -25,7 +25,8 @@ func (f *Faults) Certificates(component string, chains map[string][]byte) {
 			continue // the component's steps report this
 		}
 		leaf := chain[0]
-		left, life := leaf.NotAfter.Sub(f.Now), leaf.NotAfter.Sub(leaf.NotBefore)
+		left := leaf.NotAfter.Sub(f.Now)
+		life := leaf.NotAfter.Sub(leaf.NotBefore)
 		if left < life*2/9 && (first.IsZero() || leaf.NotAfter.Before(first)) {
 			first = leaf.NotAfter
 			text = fmt.Sprintf("%s: certificate %s of %s expires on %s",

@@ -30,7 +30,8 @@ func TestLateCertificates(t *testing.T) {
 		got := api.Severity("")
 		for _, c := range f.Conditions() {
 			scenario.SawAlarm(t, c.Kind)
-			if got = c.Severity; c.Kind != "component-certificate-late" || c.Entity != "host/1/component/kubernetes" {
+			got = c.Severity
+			if c.Kind != "component-certificate-late" || c.Entity != "host/1/component/kubernetes" {
 				t.Errorf("after %d days it has %+v", test.days, c)
 			}
 		}

@@ -61,7 +61,8 @@ func (u unit) UnitState(context.Context, string) (string, error)      { return u
 func (u unit) UnitStarted(context.Context, string) (time.Time, error) { return u.started, nil }
 
 func TestRuns(t *testing.T) {
-	root, now := t.TempDir(), time.Now()
+	root := t.TempDir()
+	now := time.Now()
 	if err := os.WriteFile(filepath.Join(root, "settings"), nil, 0o600); err != nil {
 		t.Fatal(err)
 	}

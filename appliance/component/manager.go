@@ -136,7 +136,8 @@ func ensureGeneration(tx *store.Tx, authority Authority, generation int) (Secret
 	if site == nil {
 		return nil, api.NotFound.Errorf("cannot generate secrets of %s: the site has no record yet", authority.Name())
 	}
-	have, record := Secrets{}, recordName(authority.Name(), generation)
+	have := Secrets{}
+	record := recordName(authority.Name(), generation)
 	if stored := secrets().Get(tx, record); stored != nil {
 		have = *stored
 	}

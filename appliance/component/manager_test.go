@@ -35,7 +35,8 @@ func (vault) Issue(have Secrets, by Requester, join *api.CredentialRequest, _ ti
 
 // TestManager makes secrets once, survives a restart with them, and gives them to those alone who may have them.
 func TestManager(t *testing.T) {
-	dir, made := t.TempDir(), 0
+	dir := t.TempDir()
+	made := 0
 	open := func() (*store.Store, *Manager) {
 		s, err := store.Open(t.Context(), store.Config{Dir: dir, Name: "one"})
 		if err != nil {

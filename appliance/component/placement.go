@@ -47,7 +47,8 @@ func (a *Agent) Place(before, after *api.Placement) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	suspended := a.unplaced != nil
-	if a.unplaced = nil; !suspended && reflect.DeepEqual(viewOf(before, a.ID), viewOf(after, a.ID)) {
+	a.unplaced = nil
+	if !suspended && reflect.DeepEqual(viewOf(before, a.ID), viewOf(after, a.ID)) {
 		return
 	}
 	if a.config != nil && (suspended || rolesDiffer(before, after, a.ID)) {
@@ -70,7 +71,8 @@ func (a *Agent) Restart() {
 // viewOf returns the parts of a placement that a host acts on. Only hosts with a role can coordinate.
 func viewOf(p *api.Placement, host string) *api.Placement {
 	view := *p
-	view.Revision, view.Storage = 0, nil
+	view.Revision = 0
+	view.Storage = nil
 	if own := p.Storage.On(host); own != nil {
 		view.Storage = api.Instances{*own}
 	}
@@ -78,7 +80,9 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 		view.Repair = nil
 	}
 	if !slices.ContainsFunc(p.Roles(), func(role *api.Instances) bool { return role.Has(host) }) {
-		view.Active, view.Isolations, view.Accounts = "", nil, nil
+		view.Active = ""
+		view.Isolations = nil
+		view.Accounts = nil
 		if own := p.Isolation(host); own != nil {
 			view.Isolations = []api.Isolation{*own}
 		}
@@ -99,7 +103,8 @@ func rolesDiffer(before, after *api.Placement, host string) bool {
 	}
 	next := after.Roles()
 	for i, role := range before.Roles() {
-		old, now := role.On(host), next[i].On(host)
+		old := role.On(host)
+		now := next[i].On(host)
 		if (old == nil) != (now == nil) ||
 			old != nil && (old.State != now.State || old.Address != now.Address ||
 				(len(*role) == 1) != (len(*next[i]) == 1)) {

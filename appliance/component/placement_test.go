@@ -12,7 +12,8 @@ import (
 func TestFailoverInterruptsOnlyHostsWithRoles(t *testing.T) {
 	before := api.FirstPlacement("a", "a", []string{"https://10.0.0.1:7443"})
 	after := before.Clone()
-	after.Revision, after.Active = 2, "b"
+	after.Revision = 2
+	after.Active = "b"
 	for host, want := range map[string]bool{"a": true, "worker": false} {
 		a := &Agent{ID: host}
 		_, wake := a.current()

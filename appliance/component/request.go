@@ -73,8 +73,10 @@ func (m *Manager) issue(
 		if err != nil {
 			return err
 		}
-		requester.Site, requester.Placement = store.Sites().Get(tx, "site"), store.Placement(tx)
-		if out, err = authority.Issue(have, requester, request, tx.Now()); err != nil {
+		requester.Site = store.Sites().Get(tx, "site")
+		requester.Placement = store.Placement(tx)
+		out, err = authority.Issue(have, requester, request, tx.Now())
+		if err != nil {
 			return err
 		}
 		names := make([]string, 0, len(request.Requests))

@@ -60,7 +60,8 @@ func (m *Manager) ensureSecrets(tx *store.Tx, authority Authority) (_ Secrets, e
 		return ensureGeneration(tx, authority, 0)
 	}
 	for i := range generations {
-		if generations[i], err = ensureGeneration(tx, authority, i); err != nil {
+		generations[i], err = ensureGeneration(tx, authority, i)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -70,7 +71,8 @@ func (m *Manager) ensureSecrets(tx *store.Tx, authority Authority) (_ Secrets, e
 // PerGeneration makes a step apply again whenever one of the generations changes. It records them in a file of keys.
 // The step may have no check of its own.
 func PerGeneration(step Step, keys Files, generations ...int) Step {
-	file, want := strings.ReplaceAll(strings.ToLower(step.Name), " ", "-")+".generation", ""
+	file := strings.ReplaceAll(strings.ToLower(step.Name), " ", "-") + ".generation"
+	want := ""
 	if slices.Max(generations) > 0 {
 		want = fmt.Sprintln(generations)
 	}
@@ -78,7 +80,8 @@ func PerGeneration(step Step, keys Files, generations ...int) Step {
 		have, _ := keys.Read(file) // it is missing until the first rotation
 		return string(have) == want
 	}
-	check, apply := step.Check, step.Apply
+	check := step.Check
+	apply := step.Apply
 	step.Check = func(ctx context.Context) error {
 		switch {
 		case !current():

@@ -54,7 +54,9 @@ func (n *SANRenewal) Steps(
 	}
 	apply := func(ctx context.Context) error {
 		n.mu.Lock()
-		n.requested, n.addresses, n.wait = now(), addresses, sanRetryInterval
+		n.requested = now()
+		n.addresses = addresses
+		n.wait = sanRetryInterval
 		if c.Network != nil { // all controllers sign such certificates, but they restart while the site moves
 			n.wait = 2 * sanTimeout
 		}

@@ -73,16 +73,19 @@ func TestNaming(t *testing.T) {
 	if asked != 1 || string(keys["server.crt"]) != first {
 		t.Errorf("asked %d times, the certificate is another: %v", asked, string(keys["server.crt"]) != first)
 	}
-	now, away = now.Add(11*time.Minute), errors.New("the site does not answer")
+	now = now.Add(11 * time.Minute)
+	away = errors.New("the site does not answer")
 	look()
-	now, away = now.Add(11*time.Minute), nil
+	now = now.Add(11 * time.Minute)
+	away = nil
 	signs = append(signs, "10.77.0.100", "fd00:77::100")
 	look()
 	if err := certificate.VerifyNames(keys["server.crt"], signs); err != nil || asked != 3 {
 		t.Errorf("asked %d times: %v", asked, err)
 	}
 	now = now.Add(time.Hour)
-	if look(); asked != 3 {
+	look()
+	if asked != 3 {
 		t.Error("a certificate that names all addresses is renewed")
 	}
 }

@@ -31,7 +31,8 @@ func (s start) advance(config *spec.Config, at position, now time.Time) (next st
 		s = start{config: config, step: at.n, since: now, changing: s.ready || s.changing}
 	}
 	if at.n > s.step {
-		s.step, s.since = at.n, now
+		s.step = at.n
+		s.since = now
 	}
 	failed = at.failed &&
 		(s.done || at.steps[at.n].Permanent || errors.Is(at.cause, errTimeout) || now.Sub(s.since) >= startGracePeriod)

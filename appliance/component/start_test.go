@@ -26,7 +26,8 @@ func (s *server) become(why, apply error) {
 	s.set(0, why)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.why, s.apply = why, apply
+	s.why = why
+	s.apply = apply
 }
 
 func (s *server) Steps(*spec.Config) []Step {
@@ -43,7 +44,8 @@ func (s *server) Steps(*spec.Config) []Step {
 // TestPlannedStart raises no alarm and reports no failure for a start that the agent makes itself, within its limit.
 func TestPlannedStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, got := &server{}, &settled{said: map[string][]string{}}
+		s := &server{}
+		got := &settled{said: map[string][]string{}}
 		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Reconcile: got.settle, Interval: time.Second}
 		configure := func() {
 			a.Configure(&spec.Config{
@@ -97,7 +99,8 @@ func TestPlannedStart(t *testing.T) {
 // Its health gate fails throughout.
 func TestChangeWhileServing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, got := &server{serves: Always}, &settled{said: map[string][]string{}}
+		s := &server{serves: Always}
+		got := &settled{said: map[string][]string{}}
 		a := &Agent{Components: []Component{s}, Image: []string{"fake"}, Reconcile: got.settle, Interval: time.Second}
 		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
 		go a.Run(t.Context())

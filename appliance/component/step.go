@@ -171,7 +171,9 @@ type position struct {
 func progress(old api.Component, at position, now time.Time) api.Component {
 	next := api.Component{Name: old.Name, State: api.Ready, Done: at.n, Steps: len(at.steps), Since: old.Since}
 	if at.n < len(at.steps) {
-		next.State, next.Step, next.Serving = api.Starting, at.steps[at.n].Name, at.serves
+		next.State = api.Starting
+		next.Step = at.steps[at.n].Name
+		next.Serving = at.serves
 		if at.failed || old.State == api.Failed {
 			next.State = api.Failed
 		}

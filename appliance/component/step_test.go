@@ -142,7 +142,10 @@ func ensure(ctx context.Context, a *Agent, f *fake, m *machine, wanted bool) str
 	kept := a
 	a = &Agent{Components: kept.Components, Image: kept.Image, state: kept.state, Now: time.Now, Log: discard(),
 		starts: kept.starts}
-	defer func() { kept.state, kept.starts = a.state, a.starts }()
+	defer func() {
+		kept.state = a.state
+		kept.starts = a.starts
+	}()
 	config := &spec.Config{}
 	if wanted {
 		config.Kubernetes = &spec.Kubernetes{}

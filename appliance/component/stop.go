@@ -56,9 +56,11 @@ func (a *Agent) queryStop(ctx context.Context, current bool) api.RestartImpact {
 			continue
 		}
 		group.Go(func() {
-			stop, timeout := s.Stop, stopTimeout
+			stop := s.Stop
+			timeout := stopTimeout
 			if checker, ok := c.(StopChecker); ok {
-				if timeout = checkStopTimeout; current {
+				timeout = checkStopTimeout
+				if current {
 					stop = checker.CheckStop
 				}
 			}

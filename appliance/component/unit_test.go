@@ -38,7 +38,8 @@ Restart=always
 }
 
 func TestConfinement(t *testing.T) {
-	plain, more := Confinement(), Confinement("UMask=0027", "ProtectHome=read-only", "User=web")
+	plain := Confinement()
+	more := Confinement("UMask=0027", "ProtectHome=read-only", "User=web")
 	if len(more) != len(plain)+2 || more[0] != "User=web" || more[len(more)-1] != "UMask=0027" {
 		t.Error(more)
 	}
@@ -57,7 +58,8 @@ func (n network) Addresses() []string { return n.addresses }
 
 // TestAddress compares where a node of Kubernetes is reached, which prefers no address, with what serves the site.
 func TestAddress(t *testing.T) {
-	lan, site := "192.168.5.2/24", "10.0.0.2/24"
+	lan := "192.168.5.2/24"
+	site := "10.0.0.2/24"
 	for name, test := range map[string]struct {
 		configured  []string
 		machine     []string

@@ -232,7 +232,10 @@ func (c *Console) writeConfirmation(w http.ResponseWriter, r *http.Request, p *p
 	}
 	// Display a release as NAME VERSION.
 	p.route.title = p.fill(a.title, func(name string) string { return strings.Replace(name, ":", " ", 1) })
-	q.effect, q.Digest, q.Back, q.Form = e, e.digest(), p.fill(a.back, escape), a.form
+	q.effect = e
+	q.Digest = e.digest()
+	q.Back = p.fill(a.back, escape)
+	q.Form = a.form
 	if a.typed {
 		got := ""
 		q.Type, got = p.typed()
@@ -322,8 +325,10 @@ func (e *effect) addRestartImpact(h hostView) *effect {
 		e.Stops = []string{unknownStop}
 		return e
 	}
-	e.WaitsFor, e.Stops = slices.Concat(h.Stop.Blockers, h.Stop.Wait), h.Stop.Stops
-	e.Lost, e.Stays = h.Stop.Lost, h.Stop.Stays
+	e.WaitsFor = slices.Concat(h.Stop.Blockers, h.Stop.Wait)
+	e.Stops = h.Stop.Stops
+	e.Lost = h.Stop.Lost
+	e.Stays = h.Stop.Stays
 	for _, workloads := range h.Stop.Moves {
 		e.Effects = append(e.Effects, workloads+" move first")
 	}

@@ -164,7 +164,8 @@ func TestApprove(t *testing.T) {
 		!strings.Contains(page, `value="worker-0"`) || !strings.Contains(page, `value="storage" selected`) {
 		t.Errorf("what was entered is lost: %d %s", taken.Code, page)
 	}
-	h.answers["POST /v1"+path], h.calls = &api.Host{}, nil
+	h.answers["POST /v1"+path] = &api.Host{}
+	h.calls = nil
 	w := press(h, path, form)
 	want := `POST /v1/hosts/new-9c1f03be/approve {"personality":"worker","name":"worker-2","fingerprint":"` +
 		string(joining.Fingerprint) + `"}`

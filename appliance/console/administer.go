@@ -96,7 +96,8 @@ func (e *effect) addRisk(p *page, risk, request string, force bool) {
 	case force:
 		e.Warnings = append(e.Warnings, risk)
 	default:
-		e.Blockers, e.ForcePath = append(e.Blockers, risk), p.pathFor("/hosts/%s/", "host")+request+"/force"
+		e.Blockers = append(e.Blockers, risk)
+		e.ForcePath = p.pathFor("/hosts/%s/", "host") + request + "/force"
 	}
 }
 
@@ -139,7 +140,8 @@ func diskMoveEffect(p *page, force bool) (*effect, error) {
 		return nil, err
 	}
 	var answer api.AdminResult
-	path, dry := p.pathFor("/v1/hosts/%s/move-disks", "host"), api.AdminRequest{DryRun: true}
+	path := p.pathFor("/v1/hosts/%s/move-disks", "host")
+	dry := api.AdminRequest{DryRun: true}
 	if err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, path, dry, &answer); err != nil {
 		return nil, err
 	}

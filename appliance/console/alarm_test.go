@@ -14,7 +14,8 @@ import (
 func fire() (*harbour, *api.Alarm) {
 	host := machine("worker-0", "worker", 0)
 	a := alarm("a1", "custom", "Fire", api.Critical, host, "/person/fire", "smoke", "Call facilities.", time.Minute)
-	a.Source, a.CustomRemedy = "people", "Call facilities."
+	a.Source = "people"
+	a.CustomRemedy = "Call facilities."
 	return site([]*api.Host{host}, []*api.Alarm{a}, nil), a
 }
 
@@ -61,7 +62,8 @@ func TestCustomAlarmHasItsRemedyAndClear(t *testing.T) {
 func TestOfflineHostDoesNotRun(t *testing.T) {
 	for _, state := range []api.State{api.Available, api.Offline} {
 		host := machine("worker-0", "worker", 0)
-		host.Availability, host.Components = state, []api.Component{{Name: "ceph", State: api.Ready}}
+		host.Availability = state
+		host.Components = []api.Component{{Name: "ceph", State: api.Ready}}
 		page := ask(site([]*api.Host{host}, nil, nil), "/hosts/worker-0").Body.String()
 		for _, text := range []string{">running<", ">ready<", "/restart", "/shutdown"} {
 			if strings.Contains(page, text) != (state == api.Available) {

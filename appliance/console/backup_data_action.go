@@ -26,7 +26,8 @@ func dataBackupActions() []action {
 	}
 	all = append(all, dataRestoreActions()...)
 	for i := range all {
-		all[i].path, all[i].back = dataBackupsPage+all[i].path, dataBackupsPage
+		all[i].path = dataBackupsPage + all[i].path
+		all[i].back = dataBackupsPage
 	}
 	return all
 }

@@ -116,7 +116,8 @@ func TestRestoreInPlaceBlockers(t *testing.T) {
 func TestOutcomeOfRestore(t *testing.T) {
 	h := healthy()
 	failed := incompleteRestore(8)
-	failed.Failed, failed.Failures = 1, []string{"a repetition of the list"}
+	failed.Failed = 1
+	failed.Failures = []string{"a repetition of the list"}
 	h.answers["GET /v1/backups/status"] = &api.DataBackupStatus{}
 	h.answers["GET /v1/backups/restores"] = &api.DataRestores{Items: []api.BackupJob{failed}}
 	page := ask(h, dataBackupsPage+"?panel=state")
@@ -176,7 +177,8 @@ func TestWayBackToDeletedVM(t *testing.T) {
 		t.Errorf("after the refusal, the form has %q", got)
 	}
 	h.mu.Lock()
-	h.answers[restores], h.calls = &api.BackupJob{}, nil
+	h.answers[restores] = &api.BackupJob{}
+	h.calls = nil
 	h.mu.Unlock()
 	b.Type("Name", "till-1")
 	if *shots != "" {

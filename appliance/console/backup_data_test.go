@@ -38,8 +38,10 @@ func (h *harbour) answerDataBackups(faults bool) {
 	} {
 		prefix := b.ID
 		for i := range 7 {
-			b.ID, b.Time = fmt.Sprintf("%s-%04d", prefix, i), before(time.Hour+time.Duration(i)*day)
-			b.Size, b.Consistency = 40<<30, api.ConsistencyFrozen
+			b.ID = fmt.Sprintf("%s-%04d", prefix, i)
+			b.Time = before(time.Hour + time.Duration(i)*day)
+			b.Size = 40 << 30
+			b.Consistency = api.ConsistencyFrozen
 			all.Items = append(all.Items, b)
 		}
 	}
@@ -50,8 +52,11 @@ func (h *harbour) answerDataBackups(faults bool) {
 	}
 	restores := &api.DataRestores{}
 	if faults {
-		status.Complete, status.Failure = before(2*day), "vm/<img src=x>/..: cannot read its disk"
-		job.State, job.Failed, job.Failures = api.Failed, 1, []string{status.Failure}
+		status.Complete = before(2 * day)
+		status.Failure = "vm/<img src=x>/..: cannot read its disk"
+		job.State = api.Failed
+		job.Failed = 1
+		job.Failures = []string{status.Failure}
 		restores.Items = []api.BackupJob{{
 			By: "operator/anna", State: api.Failed, Started: before(day), Error: "it was canceled",
 			Restore: &api.DataRestoreRequest{Backup: "claim/shop/data-db-0", Replace: true},
@@ -63,8 +68,10 @@ func (h *harbour) answerDataBackups(faults bool) {
 			Restore: &api.DataRestoreRequest{Backup: "vm/web", Name: "web-2"},
 		}}
 	}
-	h.answers["GET /v1/backups"], h.answers["GET /v1/backups/status"] = all, status
-	h.answers["GET /v1/backups/restores"], h.answers["POST /v1/backups/restores"] = restores, &api.BackupJob{}
+	h.answers["GET /v1/backups"] = all
+	h.answers["GET /v1/backups/status"] = status
+	h.answers["GET /v1/backups/restores"] = restores
+	h.answers["POST /v1/backups/restores"] = &api.BackupJob{}
 }
 
 // incompleteRestore returns a restore of all items after which some are missing.
@@ -113,8 +120,10 @@ func TestDataBackupRoles(t *testing.T) {
 		"reader": "", "operator": "run verify verify ",
 		"admin": "run verify restore cancel restore verify restore replace ",
 	} {
-		idle, busy := healthy(), broken()
-		idle.role, busy.role = role, role
+		idle := healthy()
+		busy := broken()
+		idle.role = role
+		busy.role = role
 		pages := ask(idle, dataBackupsPage).Body.String() + ask(busy, dataBackupsPage).Body.String() +
 			ask(idle, vmsPage+"/web?panel=backups").Body.String()
 		got := ""
@@ -147,7 +156,8 @@ func TestDataBackupActions(t *testing.T) {
 		{"admin", "web-0002/replace", "typed=harbour", ""},
 		{"admin", "web/replace", "typed=web", ""}, // it would be whichever backup is the newest by then
 	} {
-		h, path := broken(), dataBackupsPage+"/"+c.path
+		h := broken()
+		path := dataBackupsPage + "/" + c.path
 		h.role = c.role
 		h.answers["GET /v1/vms/"+webID] = &api.VM{ID: webID, Name: "web", State: api.VMStopped}
 		form, _ := url.ParseQuery(c.form)
@@ -165,13 +175,16 @@ func TestDataBackupActions(t *testing.T) {
 // TestThousandsOfDataBackups checks that no page fetches or shows more than it needs of 500 items with 60,000 backups.
 func TestThousandsOfDataBackups(t *testing.T) {
 	const items, each = 500, 120
-	h, all := healthy(), &api.DataBackups{}
+	h := healthy()
+	all := &api.DataBackups{}
 	for i := range items * each {
 		name := fmt.Sprintf("ci/job-%03d", i/each)
 		all.Items = append(all.Items, api.DataBackup{ID: fmt.Sprintf("%08d", i), Kind: "claim", Item: name, Name: name})
 	}
 	restores := &api.DataRestores{Items: slices.Repeat([]api.BackupJob{incompleteRestore(items)}, 20)}
-	h.role, h.answers["GET /v1/backups"], h.answers["GET /v1/backups/restores"] = "admin", all, restores
+	h.role = "admin"
+	h.answers["GET /v1/backups"] = all
+	h.answers["GET /v1/backups/restores"] = restores
 	for path, want := range map[string]string{
 		dataBackupsPage:                                          "Show the first 200 of 500",
 		dataBackupsPage + "?panel=state":                         "Show older restores",
@@ -183,7 +196,8 @@ func TestThousandsOfDataBackups(t *testing.T) {
 	} {
 		h.backupsSent = 0
 		page := ask(h, path).Body.String()
-		if contains(t, page, want); len(page) > 80<<10 || h.backupsSent > items {
+		contains(t, page, want)
+		if len(page) > 80<<10 || h.backupsSent > items {
 			t.Errorf("%s has %d bytes, and has fetched %d backups", path, len(page), h.backupsSent)
 		}
 	}
@@ -208,7 +222,9 @@ func TestSilentTarget(t *testing.T) {
 			dataBackupsPage: 0, dataBackupsPage + "?q=web": 0, dataBackupsPage + "?panel=state": 0, backupsOfWeb: 0,
 			vmsPage + "/web": 0, dataBackupsPage + "?panel=backups": targetTimeout,
 		} {
-			r, w, start := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder(), time.Now()
+			r := httptest.NewRequest(http.MethodGet, path, nil)
+			w := httptest.NewRecorder()
+			start := time.Now()
 			r.RemoteAddr = "127.0.0.1:1234"
 			r.AddCookie(&http.Cookie{Name: cookie, Value: "secret"})
 			c.ServeHTTP(w, r)

@@ -192,8 +192,8 @@ func (c *Console) downloadKit(w http.ResponseWriter, r *http.Request) {
 
 // summarizeBackupTargets returns the lines of the setting backup.
 func summarizeBackupTargets(b *spec.BackupTarget) []string {
-	own, data := "The site's own backups: only on the controllers, and lost with them",
-		"VMs, volumes, files and buckets: no backups"
+	own := "The site's own backups: only on the controllers, and lost with them"
+	data := "VMs, volumes, files and buckets: no backups"
 	if b != nil && !b.OnlyReads() {
 		own = "The site's own backups: sent to " + b.String()
 	}

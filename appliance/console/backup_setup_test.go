@@ -45,7 +45,8 @@ func TestBackupSetupKeepsMistakes(t *testing.T) {
 		strings.Contains(w.Body.String(), "hidden-word") {
 		t.Errorf("%d %v %s", w.Code, w.Header(), w.Body)
 	}
-	h.role, h.calls = "operator", nil
+	h.role = "operator"
+	h.calls = nil
 	if w := press(h, backupSetupPage, nil); w.Code != http.StatusForbidden || len(h.calls) > 0 {
 		t.Errorf("an operator gets %d, and has sent %v", w.Code, h.calls)
 	}

@@ -21,7 +21,8 @@ func TestRepairCeph(t *testing.T) {
 		t.Fatalf("the page is %s", page)
 	}
 	form := url.Values{"seal": found[1:2], "repair": {api.RecreateOSD}, "host": {"storage-0"}, "osd": {"osd.3"}}
-	if press(h, path, form); strings.Contains(fmt.Sprint(h.calls), call) {
+	press(h, path, form)
+	if strings.Contains(fmt.Sprint(h.calls), call) {
 		t.Errorf("without the typed name, the calls are %q", h.calls)
 	}
 	form.Set("typed", found[2])

@@ -95,9 +95,11 @@ func (d *draft) write(c *spec.SiteConfig) (err error) {
 	if err != nil {
 		return err
 	}
-	d.Name, d.Inputs = siteSchema().Properties[d.Setting].Title, make([]input, len(form))
+	d.Name = siteSchema().Properties[d.Setting].Title
+	d.Inputs = make([]input, len(form))
 	for i, f := range form {
-		if d.Inputs[i], err = f.input(c); err != nil {
+		d.Inputs[i], err = f.input(c)
+		if err != nil {
 			return err
 		}
 	}
@@ -171,7 +173,8 @@ func (p *page) readDraft() (*draft, error) {
 	text := strings.ReplaceAll(form.Get("text"), "\r\n", "\n")
 	d := &draft{Text: text, Setting: form.Get("setting")}
 	var err error
-	if d.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64); err != nil || d.Revision < 1 {
+	d.Revision, err = strconv.ParseInt(form.Get("revision"), 10, 64)
+	if err != nil || d.Revision < 1 {
 		return nil, api.Invalid.Errorf("cannot read the form: it has no revision")
 	}
 	d.want = &spec.SiteConfig{}
@@ -179,7 +182,8 @@ func (p *page) readDraft() (*draft, error) {
 		if err := document.Read([]byte(d.Text), d.want); err != nil {
 			d.Problem = api.Invalid.Errorf("cannot read configuration: %v", err)
 		}
-		d.want.Schema, d.want.Revision = 1, d.Revision
+		d.want.Schema = 1
+		d.want.Revision = d.Revision
 		return d, nil
 	}
 	if err := d.write(d.want); err != nil {
@@ -198,7 +202,8 @@ func (p *page) applyInputs(d *draft) (err error) {
 	if err != nil {
 		return err
 	}
-	if d.want, err = p.revision(d.Revision); err != nil {
+	d.want, err = p.revision(d.Revision)
+	if err != nil {
 		return err
 	}
 	if err := setFields(d.want, form, d.Inputs); err != nil {
@@ -210,7 +215,8 @@ func (p *page) applyInputs(d *draft) (err error) {
 
 // revision returns a revision of the site configuration. It is not cached, so the caller may change it.
 func (p *page) revision(n int64) (*spec.SiteConfig, error) {
-	c, path := &spec.SiteConfig{}, fmt.Sprintf("/v1/site/config/revisions/%d", n)
+	c := &spec.SiteConfig{}
+	path := fmt.Sprintf("/v1/site/config/revisions/%d", n)
 	return c, p.console.config.API.Call(p.ctx, p.session, http.MethodGet, path, nil, c)
 }
 
@@ -263,7 +269,9 @@ func (p *page) rebase(d *draft, conflict error) error {
 	if err != nil {
 		return conflict
 	}
-	base, theirs, mine := fields(read), fields(have), fields(d.want)
+	base := fields(read)
+	theirs := fields(have)
+	mine := fields(d.want)
 	both := merge3(base, theirs, mine, "")
 	text, err := json.Marshal(mine)
 	if err != nil {
@@ -273,7 +281,8 @@ func (p *page) rebase(d *draft, conflict error) error {
 	if err := json.Unmarshal(text, d.want); err != nil {
 		return err
 	}
-	d.Revision, d.want.Revision = have.Revision, have.Revision
+	d.Revision = have.Revision
+	d.want.Revision = have.Revision
 	for _, name := range both {
 		d.Conflicts = append(d.Conflicts,
 			"You both changed "+fieldName(name)+". Your value is kept here; the next page compares the two.")
@@ -304,13 +313,16 @@ func merge3(base, theirs, mine map[string]any, prefix string) (both []string) {
 		}
 	}
 	for name := range names {
-		b, t, m := base[name], theirs[name], mine[name]
+		b := base[name]
+		t := theirs[name]
+		m := mine[name]
 		below, isGroup := m.(map[string]any)
 		other, wasGroup := t.(map[string]any)
 		switch {
 		case reflect.DeepEqual(b, t) || reflect.DeepEqual(t, m):
 		case reflect.DeepEqual(b, m):
-			if mine[name] = t; t == nil {
+			mine[name] = t
+			if t == nil {
 				delete(mine, name)
 			}
 		case isGroup && wasGroup:
@@ -347,7 +359,8 @@ func restoreEffect(p *page) (*effect, error) {
 func planEffect(plan *api.ConfigPlan) *effect {
 	e := &effect{Warnings: planWarnings(plan), Stops: restarts(plan), Stays: overrides(plan)}
 	for _, d := range differences(plan) {
-		before, after := join(orElse(d.Before, "not set")), join(orElse(d.After, "not set"))
+		before := join(orElse(d.Before, "not set"))
+		after := join(orElse(d.After, "not set"))
 		e.Effects = append(e.Effects,
 			fmt.Sprintf("%s %s: %s instead of %s. %s", d.Name, d.Where, after, before, d.Effect))
 	}

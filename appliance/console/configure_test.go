@@ -29,7 +29,8 @@ func standing() *spec.SiteConfig {
 // configure gives the site a configuration, which is its revision 14.
 func (h *harbour) configure() {
 	c := standing()
-	h.answers["GET /v1/site/config"], h.answers["GET /v1/site/config/revisions/14"] = c, c
+	h.answers["GET /v1/site/config"] = c
+	h.answers["GET /v1/site/config/revisions/14"] = c
 	h.answers["GET /v1/site/config/revisions/9"] = standing()
 	h.answers["GET /v1/site/config/revisions"] = &api.List[spec.SiteRevision]{Items: []spec.SiteRevision{
 		{Revision: 14, Time: before(26 * time.Hour), By: "operator/anna"},
@@ -46,7 +47,8 @@ func (h *harbour) configure() {
 	plan := &api.ConfigPlan{Revision: 14, Hosts: []api.HostConfigPlan{
 		{Name: "controller-0", Changes: change}, {Name: "worker-0", Changes: change, Overrides: []string{"dns"}},
 	}}
-	h.answers["POST /v1/site/config/plan"], h.answers["POST /v1/site/config/revisions/9/plan"] = plan, plan
+	h.answers["POST /v1/site/config/plan"] = plan
+	h.answers["POST /v1/site/config/revisions/9/plan"] = plan
 }
 
 // last returns what the last call sent, and forgets all calls.
@@ -126,7 +128,8 @@ func TestLaterHosts(t *testing.T) {
 	h := healthy()
 	for _, changes := range [][]api.FieldChange{nil, {{Field: "ntp", After: []any{"10.0.0.7"}}}} {
 		h.answers["POST /v1/site/config/plan"] = &api.ConfigPlan{Revision: 14, Changes: changes}
-		form, want := url.Values{"revision": {"14"}, "setting": {"ntp"}, "value": {"10.0.0.7"}}, changes != nil
+		form := url.Values{"revision": {"14"}, "setting": {"ntp"}, "value": {"10.0.0.7"}}
+		want := changes != nil
 		page := press(h, "/configuration/edit", form).Body.String()
 		if strings.Contains(page, ">Apply</button>") != want || strings.Contains(page, "join later") != want {
 			t.Errorf("with %v: %s", changes, page)
@@ -141,7 +144,8 @@ func TestReleasedUpdate(t *testing.T) {
 		Revision: 14, Changes: []api.FieldChange{{Field: "updates.window", Before: "22:00"}},
 		Releases: &api.ReleasedUpdate{ID: "u1"}, Warnings: []string{"It restarts worker-0."},
 	}
-	h.answers["POST /v1/site/config/plan"], h.answers["POST /v1/site/config/revisions/9/plan"] = plan, plan
+	h.answers["POST /v1/site/config/plan"] = plan
+	h.answers["POST /v1/site/config/revisions/9/plan"] = plan
 	for path, call := range map[string]string{
 		"/configuration/edit":      "PUT /v1/site/config",
 		"/configuration/9/restore": "POST /v1/site/config/revisions/9/restore",
@@ -172,7 +176,8 @@ func TestDefaultSettings(t *testing.T) {
 func TestRestoreHost(t *testing.T) {
 	h := healthy()
 	const path, call = "/hosts/worker-0/configuration/7/restore", "POST /v1/hosts/worker-0/config/revisions/7/"
-	h.answers["GET /v1/hosts/worker-0/config"], h.answers[call+"restore"] = &spec.Config{}, &spec.Config{}
+	h.answers["GET /v1/hosts/worker-0/config"] = &spec.Config{}
+	h.answers[call+"restore"] = &spec.Config{}
 	h.answers[call+"plan"] = h.answers["POST /v1/site/config/plan"]
 	if page := ask(h, "/hosts/worker-0/configuration").Body.String(); !strings.Contains(page, path) ||
 		!strings.Contains(page, "Removed dns") {
@@ -235,7 +240,9 @@ func TestOldLinksKeepTheText(t *testing.T) {
 func TestColleagues(t *testing.T) {
 	h := healthy()
 	theirs := standing()
-	theirs.Revision, theirs.DNS, theirs.NTP = 15, []string{"10.0.0.53"}, []string{"10.0.0.9"}
+	theirs.Revision = 15
+	theirs.DNS = []string{"10.0.0.53"}
+	theirs.NTP = []string{"10.0.0.9"}
 	h.answers["GET /v1/site/config"] = theirs
 	changed := &api.Problem{Kind: api.Conflict, Status: 409, Detail: "it was changed meanwhile"}
 	h.answers["POST /v1/site/config/plan"] = changed
@@ -259,7 +266,8 @@ func TestColleagues(t *testing.T) {
 func TestColleaguesOneSetting(t *testing.T) {
 	h := healthy()
 	theirs := standing()
-	theirs.Revision, theirs.NTP = 15, []string{"10.0.0.9"}
+	theirs.Revision = 15
+	theirs.NTP = []string{"10.0.0.9"}
 	h.answers["GET /v1/site/config"] = theirs
 	h.answers["POST /v1/site/config/plan"] = &api.Problem{Kind: api.Conflict, Status: 409,
 		Detail: "it was changed meanwhile"}

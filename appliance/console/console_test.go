@@ -59,7 +59,8 @@ func TestVerdict(t *testing.T) {
 	off := machine("worker-0", "worker", 0)
 	off.Availability = api.Offline
 	known := alarm("a1", "host-offline", "Host is offline", api.Critical, off, "", "it is silent", "", time.Minute)
-	known.Service, known.Acknowledged = true, &api.Annotation{By: "operator/ben", Time: today}
+	known.Service = true
+	known.Acknowledged = &api.Annotation{By: "operator/ben", Time: today}
 	unknown := healthy()
 	unknown.answers["GET /v1/alarms"] = errors.New("no answer")
 	for want, h := range map[string]*harbour{
@@ -156,7 +157,8 @@ func TestPanelsKeepTheirPage(t *testing.T) {
 func TestActiveController(t *testing.T) {
 	h := healthy()
 	elsewhere := &api.Problem{Kind: api.Misdirected, Status: 421, Controller: "https://10.77.0.3:7443"}
-	h.answers["POST /v1/updates"], h.answers["POST /v1/hosts/worker-0/unlock"] = elsewhere, elsewhere
+	h.answers["POST /v1/updates"] = elsewhere
+	h.answers["POST /v1/hosts/worker-0/unlock"] = elsewhere
 	const start = "/releases/kubernetes-ceph:2.2.0/start?some=yes&host=worker-0"
 	for want, page := range map[string]string{
 		start: ask(h, start).Body.String(), "/": press(h, "/hosts/worker-0/unlock", nil).Body.String(),

@@ -37,11 +37,14 @@ func (p *page) Quorum() (*quorum, error) {
 		return nil, err
 	}
 	store := cmp.Or(status.Store, &api.StoreStatus{})
-	out, voters, reachable := &quorum{}, 0, 0
+	out := &quorum{}
+	voters := 0
+	reachable := 0
 	for _, m := range store.Members {
 		out.Members = append(out.Members, viewMember(m, store.Active))
 		if m.State == api.Voter {
-			if voters++; m.UnreachableSince.IsZero() {
+			voters++
+			if m.UnreachableSince.IsZero() {
 				reachable++
 			}
 		}
@@ -50,7 +53,8 @@ func (p *page) Quorum() (*quorum, error) {
 	if voters > 1 {
 		out.Detail = fmt.Sprintf("%d of %d voters are reachable; a quorum needs %d. ", reachable, voters, voters/2+1)
 	}
-	switch out.Detail += sentence(store.Reason); {
+	out.Detail += sentence(store.Reason)
+	switch {
 	case status.Stale:
 		out.Verdict = severe(api.Critical, "The site has no quorum.")
 		out.Detail += " Hosts keep running. Power on any controller that is off, or check its network. " +
@@ -81,7 +85,8 @@ func viewMember(m api.Member, active string) memberView {
 	case m.Witness:
 		v.Role = quiet("witness")
 	default:
-		v.Role, v.Candidate = quiet("standby"), active != ""
+		v.Role = quiet("standby")
+		v.Candidate = active != ""
 	}
 	return v
 }

@@ -57,7 +57,8 @@ func (e *effect) dryRun(p *page, request string, in, out any) (*effect, error) {
 	err := p.console.config.API.Call(p.ctx, p.session, http.MethodPost, p.pathFor("/v1/hosts/%s/", "host")+request, in,
 		out)
 	if api.Conflict.In(err) {
-		e.Blockers, err = append(e.Blockers, err.Error()), nil
+		e.Blockers = append(e.Blockers, err.Error())
+		err = nil
 	}
 	return e, err
 }

@@ -12,7 +12,8 @@ func TestTimeLeft(t *testing.T) {
 	current := api.HostUpdate{State: "done", Started: before(time.Hour), Finished: before(time.Hour)}
 	running := api.HostUpdate{State: "running", Started: before(4 * time.Minute)}
 	late := api.HostUpdate{State: "running", Started: before(21 * time.Minute)}
-	worker, controller := api.HostUpdate{State: "waiting"}, api.HostUpdate{Host: "c", State: "waiting"}
+	worker := api.HostUpdate{State: "waiting"}
+	controller := api.HostUpdate{Host: "c", State: "waiting"}
 	for name, c := range map[string]struct {
 		hosts       []api.HostUpdate
 		parallelism int

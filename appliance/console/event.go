@@ -35,13 +35,18 @@ func eventLine(e *api.Entry) line {
 	out := line{Entry: e, Summary: e.Title, Subject: entityName(e.Name), Actor: cmp.Or(e.ByName, actorName(e.By))}
 	switch {
 	case e.Change == "logged" && e.Severity == "":
-		out.Badge, out.Summary = quiet("logged"), e.Text
+		out.Badge = quiet("logged")
+		out.Summary = e.Text
 	case e.Change == "logged":
-		out.Badge, out.Summary = severe(e.Severity, string(e.Severity)), e.Text
+		out.Badge = severe(e.Severity, string(e.Severity))
+		out.Summary = e.Text
 	case e.Alarm == "" && e.Result != "":
-		out.Badge, out.Summary = severe(api.Warning, "refused"), api.AuditLabel(e.Change)
+		out.Badge = severe(api.Warning, "refused")
+		out.Summary = api.AuditLabel(e.Change)
 	case e.Alarm == "":
-		out.Badge, out.Summary, out.Actor = badge{"quiet", "user", out.Actor}, api.AuditLabel(e.Change), ""
+		out.Badge = badge{"quiet", "user", out.Actor}
+		out.Summary = api.AuditLabel(e.Change)
+		out.Actor = ""
 		if kind, _, _ := strings.Cut(e.Entity, "/"); kind == "site" || kind == "update" || kind == "alarm" ||
 			kind == "operator" && e.Entity == e.By || kind == "release" && e.Text != "" {
 			out.Subject = "" // an ID, or redundant
@@ -55,7 +60,8 @@ func eventLine(e *api.Entry) line {
 	default:
 		out.Badge = severe(e.Severity, e.Change)
 	}
-	if out.Summary = cmp.Or(out.Summary, e.Kind); out.Actor == out.Subject { // a host acted on itself
+	out.Summary = cmp.Or(out.Summary, e.Kind)
+	if out.Actor == out.Subject { // a host acted on itself
 		out.Actor = ""
 	}
 	return out

@@ -38,7 +38,8 @@ func readFiles(more ...fs.FS) *files {
 			sum.Write([]byte(name))
 			sum.Write(text)
 			if served, ok := strings.CutPrefix(name, "static/"); ok {
-				f.plain[served], f.gzipped[served] = text, compress(text, gzip.BestCompression)
+				f.plain[served] = text
+				f.gzipped[served] = compress(text, gzip.BestCompression)
 			}
 			return nil
 		})

@@ -51,7 +51,8 @@ func (h *harbour) Call(_ context.Context, who *api.Session, method, path string,
 	defer h.mu.Unlock()
 	if method != http.MethodGet {
 		body, _ := json.Marshal(in)
-		h.calls, h.query = append(h.calls, method+" "+path+" "+string(body)), query
+		h.calls = append(h.calls, method+" "+path+" "+string(body))
+		h.query = query
 	}
 	if path == "/v1/alarm-overview" {
 		return h.overview(query, out.(*api.Overview))
@@ -66,7 +67,8 @@ func (h *harbour) Call(_ context.Context, who *api.Session, method, path string,
 	if all, ok := answer.(*api.DataBackups); ok {
 		asked, _ := url.ParseQuery(query)
 		selected := all.Select(api.DataBackupFilter{Item: asked.Get("item"), Newest: asked.Has("newest")})
-		answer, h.backupsSent = selected, h.backupsSent+len(selected.Items)
+		answer = selected
+		h.backupsSent = h.backupsSent + len(selected.Items)
 	}
 	text, err := json.Marshal(answer)
 	if err != nil || out == nil {
@@ -103,7 +105,8 @@ func excerpt(text []byte, query string) []byte {
 	from, _ := strconv.Atoi(asked.Get("after") + asked.Get("before")) // none: the first
 	all.Items = all.Items[min(from, len(all.Items)):]
 	if len(all.Items) > limit {
-		all.Items, all.Next = all.Items[:limit], strconv.Itoa(from+limit)
+		all.Items = all.Items[:limit]
+		all.Next = strconv.Itoa(from + limit)
 	}
 	text, _ = json.Marshal(all) // of JSON, which does not fail
 	return text
@@ -335,13 +338,15 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 		h.answers[do+"/forget"] = &api.AdminResult{Host: host}
 		h.answers[do+"/move-disks"] = &api.AdminResult{Host: host,
 			Forecast: &api.DiskForecast{Disks: 2, Bytes: 20 << 30, Free: 300 << 30, Seconds: 214}}
-		h.answers[do+"/lock"], h.answers[do+"/shutdown"] = &api.AdminResult{Host: host}, &api.AdminResult{Host: host}
+		h.answers[do+"/lock"] = &api.AdminResult{Host: host}
+		h.answers[do+"/shutdown"] = &api.AdminResult{Host: host}
 		h.answers[at] = host
 		h.answers[do+"/power"] = &api.PowerResult{Host: host}
 		h.answers[at+"/health"] = &api.Health{Host: host.Name, Availability: host.Availability}
 		h.equip(host)
 		h.answers[at+"/links"] = links()
-		h.answers[do+"/encryption"], h.answers[do+"/reset"] = host, &api.AdminResult{Host: host}
+		h.answers[do+"/encryption"] = host
+		h.answers[do+"/reset"] = &api.AdminResult{Host: host}
 		h.answers[do+"/recover"] = &api.SealedHost{Name: host.Name, Reason: "Secure Boot is disabled",
 			Model: host.Product, Serial: host.Serial, Address: "10.77.0.11"}
 		h.answers[at+"/firewall"] = exampleFirewall()
@@ -355,7 +360,8 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	updates := []*api.Update{past}
 	if update != nil {
 		updates = append(updates, update)
-		h.answers["GET /v1/updates/latest"], h.answers["GET /v1/updates/"+update.ID] = update, update
+		h.answers["GET /v1/updates/latest"] = update
+		h.answers["GET /v1/updates/"+update.ID] = update
 	}
 	h.answers["GET /v1/updates"] = &api.List[*api.Update]{Items: updates}
 	plan := &api.Update{Release: *release("2.2.0")}
@@ -408,7 +414,9 @@ func events(hosts []*api.Host, alarms []*api.Alarm) (out []*api.Entry) {
 
 // links returns a bond that has lost a member.
 func links() *api.List[api.LinkStatus] {
-	i, members, addresses := hardware(), []string{"eno1", "eno2"}, []string{"10.77.0.2/24"}
+	i := hardware()
+	members := []string{"eno1", "eno2"}
+	addresses := []string{"10.77.0.2/24"}
 	i.Links = []api.Link{
 		{Name: "eno1", Kind: "ethernet", State: api.LinkUp, Speed: 25000, MTU: 1500, Neighbor: "switch-a Ethernet7"},
 		{Name: "eno2", Kind: "ethernet", State: api.LinkDown, MTU: 1500},
@@ -434,8 +442,12 @@ func hardware() *api.Inventory {
 			{Name: "eno2", MAC: "52:54:00:44:74:63"},
 		},
 	}
-	i.CPU.Model, i.CPU.Cores, i.CPU.Sockets = "Intel(R) Xeon(R) Gold 6338N CPU @ 2.20GHz", 32, 1
-	i.Firmware.Vendor, i.Firmware.Version, i.Firmware.Kind = "Dell Inc.", "1.15.2", "uefi"
+	i.CPU.Model = "Intel(R) Xeon(R) Gold 6338N CPU @ 2.20GHz"
+	i.CPU.Cores = 32
+	i.CPU.Sockets = 1
+	i.Firmware.Vendor = "Dell Inc."
+	i.Firmware.Version = "1.15.2"
+	i.Firmware.Kind = "uefi"
 	return i
 }
 
@@ -460,25 +472,30 @@ func alarm(
 // broken is a site on which much is wrong: a host is off, a disk fails, an update has stopped, two machines ask to
 // join, and one of them calls itself something that is no text.
 func broken() *harbour {
-	controller, first, second := machine(
+	controller := machine(
 		"controller-0",
 		"controller",
 		58,
-	), machine(
+	)
+	first := machine(
 		"worker-0",
 		"worker",
 		40,
-	), machine(
+	)
+	second := machine(
 		"worker-1",
 		"worker",
 		0,
 	)
-	second.Availability, second.LastSeen, second.Reason = api.Offline, before(
-		26*time.Minute,
-	), "no report for 26 minutes"
+	second.Availability = api.Offline
+	second.LastSeen = before(
+		26 * time.Minute,
+	)
+	second.Reason = "no report for 26 minutes"
 	second.Vitals = nil
 	controller.Encryption = &api.Encryption{State: api.Encrypted}
-	first.Availability, first.Reason = api.Degraded, "disk nvme0n1 is failing"
+	first.Availability = api.Degraded
+	first.Reason = "disk nvme0n1 is failing"
 	first.Software.Failures = []api.Failure{{
 		Release: "sha256:22", Version: "2.2.0", Gate: "kubernetes", Reason: "node not ready after 3 min",
 		Time: before(time.Hour),
@@ -494,8 +511,12 @@ func broken() *harbour {
 	joining := machine("new-9c1f03be", "", 0)
 	hostile := machine("new-0b5e1100", "", 0)
 	for _, h := range []*api.Host{joining, hostile} {
-		h.Phase, h.Software, h.Components, h.FirstSeen = api.Discovered, api.Software{}, nil, before(29*time.Minute)
-		h.Availability, h.Vitals = api.Online, nil
+		h.Phase = api.Discovered
+		h.Software = api.Software{}
+		h.Components = nil
+		h.FirstSeen = before(29 * time.Minute)
+		h.Availability = api.Online
+		h.Vitals = nil
 	}
 	hostile.Serial = `"><img src=x onerror=alert(1)><script>alert(2)</script>`
 	off := alarm(
@@ -590,7 +611,9 @@ func stopped(controller, first, second *api.Host) *api.Update {
 // fresh is a site that was made a moment ago: one host and nothing else.
 func fresh() *harbour {
 	h := machine("controller-0", "controller", 3)
-	h.Components, h.FirstSeen, h.Software.Fallback = nil, before(2*time.Minute), nil
+	h.Components = nil
+	h.FirstSeen = before(2 * time.Minute)
+	h.Software.Fallback = nil
 	out := site([]*api.Host{h}, nil, nil)
 	out.answers["GET /v1/updates"] = &api.List[*api.Update]{}
 	out.answers["GET /v1/events"] = &api.List[*api.Entry]{}
@@ -617,7 +640,9 @@ func stormy() *harbour {
 		if i%3 != 0 {
 			continue
 		}
-		h.Availability, h.LastSeen, h.Vitals = api.Offline, before(26*time.Minute), nil
+		h.Availability = api.Offline
+		h.LastSeen = before(26 * time.Minute)
+		h.Vitals = nil
 		off := alarm(
 			fmt.Sprintf("o%02d", i), "host-offline", "Host is offline", api.Critical, h, "",
 			h.Name+" has not been heard of for 26 min", "See that it is on and connected; it returns by itself",

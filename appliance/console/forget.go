@@ -24,8 +24,10 @@ func forgetActions() (list []action) {
 				back: "/hosts", call: "/v1/hosts/{host}/forget", typed: true, body: func(*page) any { return want },
 				effect: func(p *page) (*effect, error) { return forgetEffect(p, v.path, want) },
 			}
-			if want.Force = force; force {
-				a.path, a.verb = a.path+"/force", a.verb+" --force"
+			want.Force = force
+			if force {
+				a.path = a.path + "/force"
+				a.verb = a.verb + " --force"
 				a.title = "Force: " + strings.ToLower(a.title[:1]) + a.title[1:]
 			}
 			list = append(list, a)

@@ -58,7 +58,8 @@ func span(d time.Duration) string {
 
 // shortTime formats a time with as much of its date as is needed.
 func shortTime(t, now time.Time) string {
-	t, now = t.Local(), now.Local()
+	t = t.Local()
+	now = now.Local()
 	switch {
 	case t.IsZero():
 		return "unknown"

@@ -65,7 +65,9 @@ func (p *page) HostGraphs() (*graphs, error) {
 func (p *page) MainGraphs() (*graphs, error) {
 	g, err := p.HostGraphs()
 	if err == nil {
-		g.Charts, g.Listed, g.Paired = g.Charts[:min(2, len(g.Charts))], nil, true
+		g.Charts = g.Charts[:min(2, len(g.Charts))]
+		g.Listed = nil
+		g.Paired = true
 	}
 	return g, err
 }
@@ -122,7 +124,8 @@ func (g *graphs) add(title string, names ...string) {
 	var least, most float64
 	for _, p := range g.Points {
 		for _, name := range names {
-			least, most = min(least, p.Mean[name]), max(most, p.Peak[name])
+			least = min(least, p.Mean[name])
+			most = max(most, p.Peak[name])
 		}
 	}
 	c := chart{Title: title}
@@ -137,7 +140,8 @@ func (g *graphs) add(title string, names ...string) {
 		l := curve{Last: format(last), Mean: format(mean), Peak: format(peak)}
 		l.Means = g.series(gauge, func(p api.GraphPoint) api.Usage { return p.Mean })
 		l.Peaks = g.series(gauge, func(p api.GraphPoint) api.Usage { return p.Peak })
-		if l.Path, l.Area = g.paths(gauge.Name, low, high); len(gauges) > 1 {
+		l.Path, l.Area = g.paths(gauge.Name, low, high)
+		if len(gauges) > 1 {
 			l.Title = gauge.Title
 		}
 		c.Lines = append(c.Lines, l)
@@ -167,15 +171,20 @@ func scale(unit api.Unit, least, most float64) (low, high float64) {
 func (g *graphs) paths(gauge string, low, high float64) (path, area string) {
 	y := func(v float64) int { return int(math.Round(plotHeight * (high - v) / (high - low))) }
 	var means, peaks []byte
-	next, lastMean, lastPeak := -1, 0, 0
+	next := -1
+	lastMean := 0
+	lastPeak := 0
 	for _, p := range g.Points {
 		value, ok := p.Mean[gauge]
 		if !ok {
 			continue
 		}
-		step, mean, peak := g.StepOf(p.Time), y(value), y(p.Peak[gauge])
+		step := g.StepOf(p.Time)
+		mean := y(value)
+		peak := y(p.Peak[gauge])
 		if step == next { // relative coordinates compress better
-			means, peaks = fmt.Appendf(means, " 2 %d", mean-lastMean), fmt.Appendf(peaks, " 2 %d", peak-lastPeak)
+			means = fmt.Appendf(means, " 2 %d", mean-lastMean)
+			peaks = fmt.Appendf(peaks, " 2 %d", peak-lastPeak)
 		} else {
 			if peaks != nil {
 				peaks = fmt.Appendf(peaks, "V%d", plotHeight)
@@ -183,7 +192,9 @@ func (g *graphs) paths(gauge string, low, high float64) (path, area string) {
 			means = fmt.Appendf(means, "M%d %dl0 0", 2*step+1, mean) // a single point is a dot
 			peaks = fmt.Appendf(peaks, "M%d %dV%dl0 0", 2*step+1, plotHeight, peak)
 		}
-		next, lastMean, lastPeak = step+1, mean, peak
+		next = step + 1
+		lastMean = mean
+		lastPeak = peak
 	}
 	return string(means), fmt.Sprintf("%sV%d", peaks, plotHeight)
 }
@@ -191,7 +202,8 @@ func (g *graphs) paths(gauge string, low, high float64) (path, area string) {
 // series formats the means or the peaks of a gauge for the cursor, with commas between the steps. A step without
 // samples is empty. A value has a unit only if that changes, which makes the page a third smaller.
 func (g *graphs) series(gauge api.Gauge, of func(api.GraphPoint) api.Usage) string {
-	cells, previous := make([]string, g.Steps()), ""
+	cells := make([]string, g.Steps())
+	previous := ""
 	for _, p := range g.Points {
 		if v, ok := of(p)[gauge.Name]; ok && g.StepOf(p.Time) < len(cells) {
 			text := gauge.Unit.Format(v)
@@ -230,7 +242,8 @@ func (g *graphs) Ticks() (labels []string) {
 	layout := "15:04"
 	parts := time.Duration(4)
 	if g.Period == "week" {
-		layout, parts = "Mon", 7
+		layout = "Mon"
+		parts = 7
 	} else if g.To.Sub(g.From) > 48*time.Hour {
 		layout = "2 Jan"
 	}
@@ -244,11 +257,16 @@ func (g *graphs) Ticks() (labels []string) {
 func (g *graphs) Bands() map[string]string {
 	bands := map[string]string{}
 	for _, m := range g.Marks {
-		class, top, bottom := string(m.Severity), -14, -8
+		class := string(m.Severity)
+		top := -14
+		bottom := -8
 		if m.Kind == "update" {
-			class, top, bottom = "update", 0, plotHeight
+			class = "update"
+			top = 0
+			bottom = plotHeight
 		}
-		from, to := 2*g.StepOf(m.From), 2*g.StepOf(m.To)
+		from := 2 * g.StepOf(m.From)
+		to := 2 * g.StepOf(m.To)
 		bands[class] += fmt.Sprintf("M%d %dH%dV%dH%[1]dz", from, top, to, bottom)
 	}
 	return bands

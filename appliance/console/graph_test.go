@@ -19,9 +19,11 @@ func exampleGraphs(period string, step time.Duration, steps int, gauges []api.Ga
 	to := today.Truncate(step).Add(step)
 	at := func(i int) time.Time { return to.Add(time.Duration(i-steps) * step) }
 	g := &api.Graphs{Period: period, From: at(0), To: to, Step: int(step.Seconds()), Gauges: gauges}
-	r, outage := rand.New(rand.NewPCG(1, 1)), steps*2/3
+	r := rand.New(rand.NewPCG(1, 1))
+	outage := steps * 2 / 3
 	for i := range steps {
-		wave, grown := 0.5+0.3*math.Sin(float64(i)*12/float64(steps)), float64(i)/float64(steps)
+		wave := 0.5 + 0.3*math.Sin(float64(i)*12/float64(steps))
+		grown := float64(i) / float64(steps)
 		p := api.GraphPoint{Time: at(i), Peak: api.Usage{}, Mean: api.Usage{
 			"cpu": 0.6*wave + 0.1*r.Float64(), "memory": 0.4 + 0.1*wave, "disk": 0.2 + 0.1*grown,
 			"diskRead": 20e6 * r.Float64(), "diskWrite": 80e6*wave + 9e6*r.Float64(), "temperature": 40 + 25*wave,
@@ -33,7 +35,8 @@ func exampleGraphs(period string, step time.Duration, steps int, gauges []api.Ga
 		}
 		if len(gauges) == len(api.CephGauges()) {
 			p.Mean = api.Usage{"stored": 1.6e12 + 0.12e12*math.Floor(6*grown), "capacity": 3.84e12}
-			p.Peak, g.Full = p.Mean, today.AddDate(0, 2, 0)
+			p.Peak = p.Mean
+			g.Full = today.AddDate(0, 2, 0)
 		}
 		if i < outage || i >= outage+3 {
 			g.Points = append(g.Points, p)
@@ -48,10 +51,12 @@ func exampleGraphs(period string, step time.Duration, steps int, gauges []api.Ga
 
 // withYear returns a site whose worker has the largest graphs: a year, with other marks on each day.
 func withYear() *harbour {
-	h, g := healthy(), exampleGraphs("year", 24*time.Hour, 365, api.HostGauges())
+	h := healthy()
+	g := exampleGraphs("year", 24*time.Hour, 365, api.HostGauges())
 	g.Marks = nil
 	for i, p := range g.Points {
-		severity, to := []api.Severity{api.Minor, api.Major, api.Critical}[i*i%7%3], p.Time.Add(24*time.Hour)
+		severity := []api.Severity{api.Minor, api.Major, api.Critical}[i*i%7%3]
+		to := p.Time.Add(24 * time.Hour)
 		g.Marks = append(g.Marks, api.GraphMark{Kind: "update", Name: "2", From: p.Time, To: to},
 			api.GraphMark{Kind: "alarm", Name: "<img src=x>", Severity: severity, From: p.Time, To: to})
 	}
@@ -134,7 +139,9 @@ func TestGraphsInBrowser(t *testing.T) {
 func TestGraphCursor(t *testing.T) {
 	h := healthy()
 	g := h.answers["GET /v1/hosts/worker-0/graphs"].(*api.Graphs)
-	g.Points[1].Mean["cpu"], g.Points[1].Peak["cpu"], g.Marks[1].Name = 0.12, 0.34, "<img src=x>"
+	g.Points[1].Mean["cpu"] = 0.12
+	g.Points[1].Peak["cpu"] = 0.34
+	g.Marks[1].Name = "<img src=x>"
 	b := open(t, browser(t), serve(t, h).URL)
 	b.Size(1280, "light")
 	b.Visit("/hosts/worker-0/graphs")

@@ -16,7 +16,8 @@ func TestServiceGroup(t *testing.T) {
 		{State: api.InstanceActive, Host: "0", HostName: "worker-0", Successor: "worker-1", Exclusive: true},
 	}}
 	h.answers["GET /v1/services"] = &api.List[*api.ServiceGroup]{Items: []*api.ServiceGroup{{Name: "site"}, g}}
-	h.answers["GET /v1/services/db"], h.answers["POST /v1/services/db/move"] = g, g
+	h.answers["GET /v1/services/db"] = g
+	h.answers["POST /v1/services/db/move"] = g
 	const move = "/services/groups/db/move?host=worker-0"
 	for path, want := range map[string]string{
 		"/services": `href="/services/groups/db"`, "/services/groups/db": move, move: "has started on worker-1",

@@ -61,13 +61,16 @@ func (p *page) arrangeHardware() (*hardwareView, error) {
 }
 
 func (p *page) hardwareRecords() (r topology.Records, err error) {
-	if r.Host, err = get[api.Host](p, p.pathFor("/v1/hosts/%s", "host")); err != nil {
+	r.Host, err = get[api.Host](p, p.pathFor("/v1/hosts/%s", "host"))
+	if err != nil {
 		return r, err
 	}
-	if r.Inventory, err = p.Inventory(); err != nil {
+	r.Inventory, err = p.Inventory()
+	if err != nil {
 		return r, err
 	}
-	if r.Config, err = p.hostConfig(); err != nil && !api.NotFound.In(err) { // none before its approval
+	r.Config, err = p.hostConfig()
+	if err != nil && !api.NotFound.In(err) { // none before its approval
 		return r, err
 	}
 	r.Alarms, err = list[api.Alarm](p, "/v1/alarms?all=true&entity="+url.QueryEscape("host/"+r.Host.ID))
@@ -107,7 +110,8 @@ func (n nodeView) Segments() (out []segment) {
 	x := 0.0
 	add := func(class, title string, bytes int64) {
 		width := 100 * float64(bytes) / float64(max(n.Memory, 1))
-		out, x = append(out, segment{class, title, bytes, x, width}), x+width
+		out = append(out, segment{class, title, bytes, x, width})
+		x = x + width
 	}
 	for _, pages := range n.HugePages {
 		class := "huge"

@@ -16,7 +16,8 @@ import (
 // twoNodes returns a server with two NUMA nodes.
 func twoNodes() *api.Inventory {
 	i := hardware()
-	i.CPU.Sockets, i.CPU.Threads = 2, 64
+	i.CPU.Sockets = 2
+	i.CPU.Threads = 64
 	i.NUMA = []api.NUMANode{
 		{ID: 0, CPUs: "0-15,32-47", Memory: 32 << 30, HugePages: map[int64]int{2 << 20: 2048}},
 		{ID: 1, CPUs: "16-31,48-63", Memory: 32 << 30, HugePages: map[int64]int{2 << 20: 2048, 1 << 30: 12}},
@@ -29,7 +30,8 @@ func twoNodes() *api.Inventory {
 		{Address: "0000:b1:00.0", Class: "010802", Vendor: "144d", Device: "a80a", Driver: "nvme", NUMA: 1},
 		{Address: "0000:ca:00.0", Class: "030200", Vendor: "10de", Device: "27b8", NUMA: 1, Driver: "vfio-pci"},
 	}
-	i.NICs[0].Bus, i.NICs[1].Bus = "0000:31:00.0", "0000:98:00.0"
+	i.NICs[0].Bus = "0000:31:00.0"
+	i.NICs[1].Bus = "0000:98:00.0"
 	i.Disks[0].Names = []string{"/dev/disk/by-path/pci-0000:4b:00.0-nvme-1"}
 	i.Disks[1].Names = []string{"/dev/disk/by-path/pci-0000:b1:00.0-nvme-1"}
 	for _, l := range links().Items {
@@ -41,14 +43,19 @@ func twoNodes() *api.Inventory {
 // equip gives a host hardware, a configuration, sensors and a journal.
 func (h *harbour) equip(host *api.Host) {
 	c := &spec.Config{Schema: 1, Revision: 7, Hostname: host.Name}
-	c.NTP, c.Ceph = []string{"10.0.0.5"}, &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/nvme1n1"}}}
+	c.NTP = []string{"10.0.0.5"}
+	c.Ceph = &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/nvme1n1"}}}
 	c.CPU = spec.CPUAllocation{Platform: "0-1,32-33", Machines: "16-27,48-59"}
 	c.HugePages = []spec.HugePages{{Size: "2Mi", Count: 4096}, {Size: "1Gi", Count: 12, Node: new(1)}}
 	c.Devices = spec.Devices{{Name: "l4", PCI: "0000:ca:00.0", ID: "10de:27b8", For: spec.ForVMs}}
-	path, inventory, supply := "/v1/hosts/"+host.Name, twoNodes(), "ok"
-	switch host.Disk = "/dev/nvme0n1"; {
+	path := "/v1/hosts/" + host.Name
+	inventory := twoNodes()
+	supply := "ok"
+	host.Disk = "/dev/nvme0n1"
+	switch {
 	case host.Availability == api.Degraded:
-		c.HugePages[1].Count, supply = 16, "critical"
+		c.HugePages[1].Count = 16
+		supply = "critical"
 		inventory.Disks = append(inventory.Disks, api.Disk{Path: "/dev/sda", Size: 32e9, Model: "<b>Stick</b>"})
 	case host.Phase == api.Discovered: // a small machine that reports little
 		inventory = hardware()
@@ -58,11 +65,13 @@ func (h *harbour) equip(host *api.Host) {
 	if host.Phase == api.Discovered {
 		return
 	}
-	h.answers["GET "+path+"/config"], h.answers["PUT "+path+"/config"] = c, c
+	h.answers["GET "+path+"/config"] = c
+	h.answers["PUT "+path+"/config"] = c
 	plan := &api.ConfigPlan{Revision: 7, Hosts: []api.HostConfigPlan{{
 		Name: host.Name, Changes: []api.FieldChange{{Field: "processors.platform", Before: "0-1,32-33", After: "0-3"}},
 	}}}
-	h.answers["POST "+path+"/config/plan"], h.answers["POST "+path+"/config/follow/plan"] = plan, plan
+	h.answers["POST "+path+"/config/plan"] = plan
+	h.answers["POST "+path+"/config/follow/plan"] = plan
 	h.answers["POST "+path+"/journal"] = journal()
 	h.answers["GET "+path+"/sensors"] = &api.Sensors{Time: before(time.Minute), Sensors: []api.Sensor{
 		{Name: "CPU1 Temp", Value: new(45.5), Unit: "Cel", Health: "ok"},
@@ -199,7 +208,8 @@ func TestDeletedSectionsOfHost(t *testing.T) {
 		"network": {"", `"network":{},"firewall":{"mode":"audit"}`},
 		"":        {"dns: [10.0.0.1]", `"network":{},"firewall":{}`},
 	} {
-		h, have := healthy(), &spec.Config{Revision: 7, Hostname: "worker-0"}
+		h := healthy()
+		have := &spec.Config{Revision: 7, Hostname: "worker-0"}
 		have.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{"eno1": {}}}
 		have.Firewall = &spec.Firewall{Mode: spec.FirewallAudit}
 		h.answers["GET /v1/hosts/worker-0/config"] = have

@@ -127,7 +127,8 @@ func (h hostView) Slots() []slot {
 	if s.Running == nil {
 		return nil
 	}
-	name, other := "A", "B"
+	name := "A"
+	other := "B"
 	if s.Slot == "b" {
 		name, other = other, name
 	}

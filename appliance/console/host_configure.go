@@ -51,7 +51,8 @@ func (p *page) loadHostDraft() (*hostDraft, error) {
 		return nil, err
 	}
 	d := &hostDraft{hostSetting: s, Revision: c.Revision}
-	p.Data, p.route.title = d, cmp.Or(s.title, "Change the "+s.Noun+" of")+" "+c.Hostname
+	p.Data = d
+	p.route.title = cmp.Or(s.title, "Change the "+s.Noun+" of") + " " + c.Hostname
 	d.Inputs, err = s.inputs(c)
 	return d, err
 }
@@ -69,11 +70,13 @@ func (c *Console) configureHost(w http.ResponseWriter, r *http.Request) {
 		c.fail(w, r, who, err)
 		return
 	}
-	applied, again := false, r.PostForm.Has("again")
+	applied := false
+	again := r.PostForm.Has("again")
 	if err = p.permitted("operator", nil); err == nil && !again { // an old session keeps the text in the form
 		applied, err = p.submitHostDraft(d)
 	}
-	switch d.Changed = r.PostFormValue("seal") != ""; {
+	d.Changed = r.PostFormValue("seal") != ""
+	switch {
 	case err != nil:
 		d.Problem = p.problem(err)
 		c.write(w, r, max(d.Problem.Status, http.StatusBadRequest), p, "hostedit.html")
@@ -100,7 +103,8 @@ func (p *page) readHostDraft() (*hostDraft, error) {
 	if err != nil {
 		return nil, err
 	}
-	if d.Revision, err = strconv.ParseInt(p.Entered("revision"), 10, 64); err != nil || d.Revision < 1 {
+	d.Revision, err = strconv.ParseInt(p.Entered("revision"), 10, 64)
+	if err != nil || d.Revision < 1 {
 		return nil, api.Invalid.Errorf("cannot read the form: it has no revision")
 	}
 	p.readInputs(d.Inputs)
@@ -115,27 +119,32 @@ func (p *page) submitHostDraft(d *hostDraft) (applied bool, err error) {
 	}
 	if have.Revision != d.Revision {
 		conflict := api.Conflict.Errorf("the host's configuration has changed since you began; nothing was applied")
-		conflict.Status, conflict.Hint = http.StatusConflict, "copy your changes, and open this form again"
+		conflict.Status = http.StatusConflict
+		conflict.Hint = "copy your changes, and open this form again"
 		if d.ID != "" { // the other settings keep their new values
-			d.Revision, conflict.Hint = have.Revision, "submit again to compare your values with the current ones"
+			d.Revision = have.Revision
+			conflict.Hint = "submit again to compare your values with the current ones"
 		}
 		return false, conflict
 	}
-	want, values := *have, []string{}
+	want := *have
+	values := []string{}
 	for _, in := range d.Inputs {
 		values = append(values, in.Value)
 	}
 	if err := d.set(&want, values); err != nil {
 		return false, api.Invalid.Wrap(err)
 	}
-	want.Schema, want.Revision = 1, d.Revision
+	want.Schema = 1
+	want.Revision = d.Revision
 	request := want.AsEditOf(have)
 	var plan api.ConfigPlan
 	if err := p.post(p.pathFor("/v1/hosts/%s/config/plan", "host"), request, &plan); err != nil {
 		return false, err
 	}
 	d.preview = previewOf(&plan)
-	d.Overrides, d.Undo = nil, "Values that differ from the site's settings stay as overrides until you remove them."
+	d.Overrides = nil
+	d.Undo = "Values that differ from the site's settings stay as overrides until you remove them."
 	d.setDigest(d.Revision)
 	if d.Digest != p.Entered("seal") {
 		return false, nil

@@ -42,7 +42,8 @@ func assignedDevices(r topology.Records, t *topology.Topology) (list []assignedD
 
 // deviceSetting returns the form that changes or removes the device that the URL names, or else adds one.
 func (p *page) deviceSetting() hostSetting {
-	name, removes := cmp.Or(p.Query("remove"), p.Query("device")), p.Query("remove") != ""
+	name := cmp.Or(p.Query("remove"), p.Query("device"))
+	removes := p.Query("remove") != ""
 	find := func(c *spec.Config) int {
 		return slices.IndexFunc(c.Devices, func(d spec.Device) bool { return d.Name == name })
 	}
@@ -65,7 +66,8 @@ func (p *page) deviceSetting() hostSetting {
 		}
 	}
 	s.set = func(c *spec.Config, values []string) error {
-		n, list := find(c), slices.Clone(c.Devices)
+		n := find(c)
+		list := slices.Clone(c.Devices)
 		if removes {
 			c.Devices = slices.Delete(list, n, n+1)
 			return nil
@@ -77,7 +79,8 @@ func (p *page) deviceSetting() hostSetting {
 		if n < 0 {
 			c.Devices = append(list, d)
 		} else {
-			list[n], c.Devices = d, list
+			c.Devices = list
+			list[n] = d
 		}
 		return err
 	}

@@ -27,7 +27,8 @@ func hostRestoreAction() action {
 			}
 			p.route.call = revision + "/restore" + plan.Query()
 			e := planEffect(&plan)
-			e.Effects, e.Undo = orElse(e.Effects, "nothing changes"), "Restore the revision that is current now."
+			e.Effects = orElse(e.Effects, "nothing changes")
+			e.Undo = "Restore the revision that is current now."
 			return e, nil
 		},
 	}

@@ -111,7 +111,9 @@ func setNetwork(c *spec.Config, values []string) error {
 			return fmt.Errorf("cannot read the networks: %w", err)
 		}
 	}
-	c.Network, c.SubnetAddresses, c.Interfaces = n.Network, n.SubnetAddresses, n.Interfaces
+	c.Network = n.Network
+	c.SubnetAddresses = n.SubnetAddresses
+	c.Interfaces = n.Interfaces
 	return nil
 }
 

@@ -41,7 +41,8 @@ type logLine struct {
 func newLogLine(l *api.JournalLine) logLine {
 	out := logLine{Time: l.Time, When: l.Time.Local().Format("Jan 02 15:04:05")}
 	out.Message, out.Omitted = printable(strings.TrimRight(l.Message, "\n"), maxLogMessage)
-	if out.Source, _ = printable(l.Source, maxLogSource); l.PID != 0 {
+	out.Source, _ = printable(l.Source, maxLogSource)
+	if l.PID != 0 {
 		out.Source += "[" + strconv.Itoa(l.PID) + "]"
 	}
 	if priorities := api.Priorities(); slices.Contains(priorities[:slices.Index(priorities, "notice")], l.Priority) {
@@ -74,12 +75,14 @@ func (p *page) journalQuery() (q api.JournalQuery, err error) {
 		Component: p.Query("component"), Priority: p.Query("priority"), Text: p.Query("text"),
 	}
 	lines := cmp.Or(p.Query("lines"), strconv.Itoa(defaultLogLines))
-	if q.Lines, err = strconv.Atoi(lines); err != nil || q.Lines < 1 || q.Lines > maxLogLines {
+	q.Lines, err = strconv.Atoi(lines)
+	if err != nil || q.Lines < 1 || q.Lines > maxLogLines {
 		return q, api.Invalid.Errorf("cannot show %.20q lines: want 1 to %d; roost host logs shows more",
 			lines, maxLogLines)
 	}
 	if since := p.Query("since"); since != "" {
-		if q.Since, err = time.ParseInLocation(localTime, since, time.Local); err != nil {
+		q.Since, err = time.ParseInLocation(localTime, since, time.Local)
+		if err != nil {
 			q.Since, err = time.ParseInLocation(localTime, since+":00", time.Local)
 		}
 		if err != nil {
@@ -191,7 +194,8 @@ func (c *Console) followLogs(w http.ResponseWriter, r *http.Request) {
 			return send(event, string(data))
 		}
 		q, err := p.journalQuery()
-		if q.Follow = true; err == nil {
+		q.Follow = true
+		if err == nil {
 			err = p.readJournal(ctx, q, func(l logLine) error {
 				var b strings.Builder
 				if err := c.templates.ExecuteTemplate(&b, "logline", l); err != nil {
@@ -228,8 +232,10 @@ func (w *journalWriter) Flush()              {}
 
 func (w *journalWriter) Write(b []byte) (int, error) {
 	for part := range bytes.Lines(b) {
-		if w.partial = append(w.partial, part...); w.err == nil && bytes.HasSuffix(part, []byte("\n")) {
-			w.err, w.partial = w.decode(w.partial), nil
+		w.partial = append(w.partial, part...)
+		if w.err == nil && bytes.HasSuffix(part, []byte("\n")) {
+			w.err = w.decode(w.partial)
+			w.partial = nil
 		}
 	}
 	return len(b), w.err

@@ -160,7 +160,8 @@ func TestLogsOfASlowHost(t *testing.T) {
 // TestFollowLogs: new lines appear as text, their number is bounded, and stopping releases the host.
 func TestFollowLogs(t *testing.T) {
 	h := healthy()
-	h.logged, h.unfollowed = make(chan api.JournalLine), make(chan struct{}, 2)
+	h.logged = make(chan api.JournalLine)
+	h.unfollowed = make(chan struct{}, 2)
 	b := open(t, browser(t), serve(t, h).URL)
 	b.Visit("/hosts/worker-0/logs")
 	b.Focus("Follow")

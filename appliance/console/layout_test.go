@@ -36,9 +36,13 @@ func mainPages() map[string]string {
 // working is a site in the middle of an update, on which a disk fails.
 func working() *harbour {
 	controller := machine("controller-0", "controller", 22)
-	first, second := machine("worker-0", "worker", 31), machine("worker-1", "worker", 28)
-	first.Software.Running, first.Software.Fallback = release("2.2.0"), release("2.1.0")
-	second.Software.Wanted, second.Software.Phase, second.Software.Progress = release("2.2.0"), "fetched", 64
+	first := machine("worker-0", "worker", 31)
+	second := machine("worker-1", "worker", 28)
+	first.Software.Running = release("2.2.0")
+	first.Software.Fallback = release("2.1.0")
+	second.Software.Wanted = release("2.2.0")
+	second.Software.Phase = "fetched"
+	second.Software.Progress = 64
 	disk := alarm(
 		"a2", "disk-failing", "Disk is failing", api.Major, first, "/disk/S6XNNS0T312",
 		"4 % of its spare blocks are left, its limit is 10 %",
@@ -61,7 +65,8 @@ func working() *harbour {
 	}
 	h := site([]*api.Host{controller, first, second}, []*api.Alarm{disk, clock}, update)
 	c := h.answers["GET /v1/site/config"].(*spec.SiteConfig)
-	c.TimeZone, c.Updates = "Europe/London", &spec.Updates{Window: &spec.Window{From: "22:00", To: "05:00"}}
+	c.TimeZone = "Europe/London"
+	c.Updates = &spec.Updates{Window: &spec.Window{From: "22:00", To: "05:00"}}
 	h.answers[journalCall] = slices.DeleteFunc(journal(), func(l api.JournalLine) bool {
 		return l.Message == hostileLine
 	})

@@ -262,9 +262,11 @@ func (p *page) Events() (*history, error) {
 	// The log can only be read backward, so the URL carries the cursors of the newer pages.
 	trail := strings.FieldsFunc(p.Query("newer"), func(r rune) bool { return r == '.' })
 	if here != "" {
-		last, rest := "", trail
+		last := ""
+		rest := trail
 		if n := len(trail); n > 0 {
-			last, rest = trail[n-1], trail[:n-1]
+			last = trail[n-1]
+			rest = trail[:n-1]
 		}
 		out.Newer = p.urlWith("before", last, "newer", strings.Join(rest, "."))
 		trail = append(trail, here)

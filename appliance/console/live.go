@@ -63,7 +63,8 @@ func (c *Console) stream(w http.ResponseWriter, r *http.Request, produce produce
 		return
 	}
 	ctx, cancel := context.WithCancel(r.Context())
-	events, done := make(chan [2]string), make(chan struct{})
+	events := make(chan [2]string)
+	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		produce(ctx, who, func(event, data string) error {

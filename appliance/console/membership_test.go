@@ -21,7 +21,8 @@ func (h *harbour) joinFleet(faults bool) {
 	}
 	report := api.FleetReport{Configure: &api.TaskStatus{State: api.TaskDone}}
 	if faults {
-		m.Problem, report.Drift = "the proxy responds with <b>403</b>", []string{"ntp"}
+		m.Problem = "the proxy responds with <b>403</b>"
+		report.Drift = []string{"ntp"}
 		report.Configure = &api.TaskStatus{State: api.TaskFailed, Reason: "the hub was unreachable with it"}
 	}
 	h.answers["GET "+membershipCall] = m

@@ -95,6 +95,8 @@ func (p *page) compare(u *availableUpdate) error {
 	}
 	changes := diff.Packages(from, to)
 	n := min(listedChanges, len(changes))
-	u.First, u.Rest, u.Changes = changes[:n], changes[n:], len(changes)
+	u.First = changes[:n]
+	u.Rest = changes[n:]
+	u.Changes = len(changes)
 	return nil
 }

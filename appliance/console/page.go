@@ -249,7 +249,8 @@ func (p *page) loadSubject() error {
 		p.route.title = h.Name
 	case "hardware", "hostconfig", "logs", "graphs":
 		h, err := get[api.Host](p, p.pathFor("/v1/hosts/%s", "host"))
-		if p.route.title += " of " + h.Name; err != nil || p.route.template != "logs" {
+		p.route.title += " of " + h.Name
+		if err != nil || p.route.template != "logs" {
 			return err
 		}
 		return p.loadLogs()
@@ -348,7 +349,8 @@ func (p *page) seen(revision int64) {
 
 // list returns all objects of a paginated API list.
 func list[T any](p *page, path string) (items []T, err error) {
-	query, after := "?", ""
+	query := "?"
+	after := ""
 	if strings.Contains(path, "?") {
 		query = "&"
 	}
@@ -359,7 +361,8 @@ func list[T any](p *page, path string) (items []T, err error) {
 		}
 		p.seen(part.Revision)
 		items = append(items, part.Items...)
-		if after = part.Next; after == "" {
+		after = part.Next
+		if after == "" {
 			return items, nil
 		}
 	}

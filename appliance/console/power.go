@@ -27,7 +27,9 @@ func powerActions() []action {
 				effect: func(p *page) (*effect, error) { return powerEffect(p, want) },
 			}
 			if force {
-				a.path, a.verb, a.title = a.path+"/force", a.verb+" --force", "Force: "+strings.ToLower(a.title)
+				a.path = a.path + "/force"
+				a.verb = a.verb + " --force"
+				a.title = "Force: " + strings.ToLower(a.title)
 			}
 			list = append(list, a)
 		}

@@ -26,7 +26,9 @@ type redundancy struct {
 
 // Redundancy returns the redundancy of the page's service, or of all services.
 func (p *page) Redundancy() *redundancy {
-	status, family, out := p.status(), p.request.PathValue("service"), &redundancy{}
+	status := p.status()
+	family := p.request.PathValue("service")
+	out := &redundancy{}
 	services := slices.DeleteFunc(slices.Clone(status.Services), func(s api.Service) bool {
 		return family != "" && s.Component != family
 	})
@@ -36,7 +38,8 @@ func (p *page) Redundancy() *redundancy {
 	for _, o := range status.Operations {
 		out.Operations = append(out.Operations, operationView{o})
 	}
-	out.Steps, out.Addresses = api.NextSteps(services), status.Addresses
+	out.Steps = api.NextSteps(services)
+	out.Addresses = status.Addresses
 	return out
 }
 
@@ -49,11 +52,13 @@ func (r *redundancy) Verdict() string {
 		if s.State == api.Down {
 			down = append(down, s.Title)
 		} else if len(s.StopsWithout) > 0 {
-			fragile, hosts = append(fragile, s.Title), append(hosts, s.StopsWithout...)
+			fragile = append(fragile, s.Title)
+			hosts = append(hosts, s.StopsWithout...)
 		}
 	}
 	slices.Sort(hosts)
-	switch hosts = slices.Compact(hosts); {
+	hosts = slices.Compact(hosts)
+	switch {
 	case len(down) > 0:
 		return "Down: " + join(down) + "."
 	case len(hosts) == 1:

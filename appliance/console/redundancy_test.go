@@ -58,8 +58,10 @@ func TestRedundancy(t *testing.T) {
 }
 
 func TestStoppedPartImpairsItsService(t *testing.T) {
-	h, status := healthy(), withoutOneHost()
-	status.Services[2].State, h.answers["GET /v1/site/services"] = api.Down, status
+	h := healthy()
+	status := withoutOneHost()
+	h.answers["GET /v1/site/services"] = status
+	status.Services[2].State = api.Down
 	if page := ask(h, "/services/ceph").Body.String(); !strings.Contains(page, "Down: S3.") {
 		t.Errorf("the outage is not in %s", page)
 	}

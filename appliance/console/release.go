@@ -65,7 +65,8 @@ func pruneEffect(p *page) (*effect, error) {
 		"the newest " + plural(plan.Keep, "release") + " of each name, and those pushed in the last 24 hours",
 	}}
 	for _, r := range plan.Removed {
-		e.Lost, e.Undo = append(e.Lost, "the release "+version(&r)), "Push them again with roost release push."
+		e.Lost = append(e.Lost, "the release "+version(&r))
+		e.Undo = "Push them again with roost release push."
 	}
 	if len(e.Lost) == 0 {
 		e.Blockers = []string{"no release can be deleted"}

@@ -118,7 +118,8 @@ func (p *page) settingMatches() (out []match, err error) {
 	for _, g := range groups {
 		for _, s := range g.Settings {
 			m := match{Name: s.Name, Detail: s.Lines[0], Path: "/configuration#setting-" + s.ID}
-			if m.keywords = s.ID + " " + join(s.Lines); p.May(s.Role) {
+			m.keywords = s.ID + " " + join(s.Lines)
+			if p.May(s.Role) {
 				m.Path = "/configuration/edit?setting=" + s.ID
 			}
 			for _, f := range settingForms()[s.ID] {

@@ -46,7 +46,8 @@ func TestSearchRespectsTheRole(t *testing.T) {
 		h := healthy()
 		h.role = c.role
 		contains(t, results(h, c.text), c.link)
-		if h.role = c.without; strings.Contains(results(h, c.text), c.link) {
+		h.role = c.without
+		if strings.Contains(results(h, c.text), c.link) {
 			t.Errorf("the role %s finds %s", h.role, c.link)
 		}
 	}
@@ -54,7 +55,8 @@ func TestSearchRespectsTheRole(t *testing.T) {
 
 // TestSearchWhileTyping opens a result by keys alone. Without scripts, the form leads to a page of results.
 func TestSearchWhileTyping(t *testing.T) {
-	parent, site := browser(t), serve(t, broken())
+	parent := browser(t)
+	site := serve(t, broken())
 	b := open(t, parent, site.URL)
 	b.Size(1280, "light")
 	b.Visit("/events")

@@ -72,7 +72,9 @@ func newPart(h hostView, c api.Component) part {
 	out := part{Host: h, Role: h.RoleIn(c.Name), serving: c.State == api.Ready || c.Serving}
 	switch {
 	case h.Availability == api.Offline:
-		out.State, out.serving, out.off = h.State(), false, h.isOff()
+		out.State = h.State()
+		out.serving = false
+		out.off = h.isOff()
 		return out
 	case c.State == api.Ready:
 		out.State = good("ready")
@@ -123,7 +125,8 @@ func (p *page) serviceAlarms() (map[string][]alarmView, error) {
 
 // summarize derives the state from the parts and the alarms.
 func (s *service) summarize() {
-	serving, starting := 0, true
+	serving := 0
+	starting := true
 	var rest []string
 	hosts := map[string]bool{}
 	for _, p := range s.Parts {
@@ -141,22 +144,29 @@ func (s *service) summarize() {
 	impaired := slices.ContainsFunc(s.Alarms, func(a alarmView) bool { return a.Service })
 	switch {
 	case impaired:
-		s.State, s.Sentence = severe(api.Critical, "impaired"), "A fault in "+s.Name+" affects users."
+		s.State = severe(api.Critical, "impaired")
+		s.Sentence = "A fault in " + s.Name + " affects users."
 	case serving == 0 && len(rest) > 0 && starting:
-		s.State, s.Sentence = busy("starting"), s.Name+" is starting."
+		s.State = busy("starting")
+		s.Sentence = s.Name + " is starting."
 	case serving == 0:
-		s.State, s.Sentence = severe(api.Critical, "down"), s.Name+" is not running on any host."
+		s.State = severe(api.Critical, "down")
+		s.Sentence = s.Name + " is not running on any host."
 	case len(s.Down) > 0 && (len(rest) == 0 || !starting):
-		s.State, s.Sentence = severe(api.Critical, "impaired"), "Down: "+join(s.Down)+"."
+		s.State = severe(api.Critical, "impaired")
+		s.Sentence = "Down: " + join(s.Down) + "."
 	case len(rest) > 0 && starting:
-		s.State, s.Sentence = busy("starting"), s.Name+" is running, and is starting on "+others+"."
+		s.State = busy("starting")
+		s.Sentence = s.Name + " is running, and is starting on " + others + "."
 	case len(rest) > 0:
-		s.State, s.Sentence = severe(api.Major, "degraded"), s.Name+" is running, but not on "+others+"."
+		s.State = severe(api.Major, "degraded")
+		s.Sentence = s.Name + " is running, but not on " + others + "."
 	case len(s.Alarms) > 0:
 		s.State = severe(s.Alarms[0].Severity, plural(len(s.Alarms), "alarm"))
 		s.Sentence = s.Name + " is running on " + all + ", with active alarms."
 	default:
-		s.State, s.Sentence = good("running"), s.Name+" is running on "+all+"."
+		s.State = good("running")
+		s.Sentence = s.Name + " is running on " + all + "."
 	}
 }
 

@@ -19,7 +19,10 @@ func TestServices(t *testing.T) {
 	serves := failed
 	serves.Serving = true
 	off := func(by *api.Restart) *harbour {
-		return about(func(w *api.Host) { w.Availability, w.Restart = api.Offline, by })
+		return about(func(w *api.Host) {
+			w.Availability = api.Offline
+			w.Restart = by
+		})
 	}
 	for want, h := range map[string]*harbour{
 		"Ceph is running on 2 hosts.":           about(func(*api.Host) {}),

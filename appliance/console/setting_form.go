@@ -93,7 +93,8 @@ func isTextList(s *schema.Schema) bool { return s.Type == "array" && s.Items.Typ
 func valueAt(c *spec.SiteConfig, path string) reflect.Value {
 	v := reflect.ValueOf(c)
 	for name := range strings.SplitSeq(path, ".") {
-		if v = reflect.Indirect(v); !v.IsValid() {
+		v = reflect.Indirect(v)
+		if !v.IsValid() {
 			break
 		}
 		all := reflect.VisibleFields(v.Type())
@@ -140,9 +141,11 @@ func (f formField) input(c *spec.SiteConfig) (in input, err error) {
 	case isTextList(s), strings.Contains(f.label+s.Description, "PEM"):
 		in.Rows = 5
 	case f.path == "updates.window.additional":
-		in.Rows, in.Example = 3, "- {days: [wed], from: 12:00, to: 14:00}"
+		in.Rows = 3
+		in.Example = "- {days: [wed], from: 12:00, to: 14:00}"
 	case s.Type == "object" || s.Type == "array":
-		if in.Rows = 18; len(s.Examples) > 0 {
+		in.Rows = 18
+		if len(s.Examples) > 0 {
 			in.Example, _ = toYAML(s.Examples[0]) // it was parsed from YAML
 		}
 	}

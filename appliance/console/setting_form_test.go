@@ -19,11 +19,14 @@ import (
 // configured returns a site, of which the user is an admin, with the given sections in its configuration.
 func configured(t *testing.T, sections string) (*harbour, *spec.SiteConfig) {
 	t.Helper()
-	h, c := healthy(), &spec.SiteConfig{}
+	h := healthy()
+	c := &spec.SiteConfig{}
 	if err := document.Read([]byte(sections), c); err != nil {
 		t.Fatal(err)
 	}
-	h.role, c.Schema, c.Revision = "admin", 1, 14
+	h.role = "admin"
+	c.Schema = 1
+	c.Revision = 14
 	for _, call := range []string{"GET /v1/site/config", "GET /v1/site/config/revisions/14", "PUT /v1/site/config"} {
 		h.answers[call] = c
 	}
@@ -124,7 +127,8 @@ func TestFormKeepsMistakes(t *testing.T) {
 		"ptp.domain": "Cannot set ptp.domain", "ptp.interface": "Cannot use interface",
 	} {
 		w := press(h, "/configuration/edit", url.Values{"revision": {"14"}, "setting": {"ptp"}, field: {"<x>"}})
-		if contains(t, w.Body.String(), want, `value="&lt;x&gt;"`); w.Code != http.StatusBadRequest {
+		contains(t, w.Body.String(), want, `value="&lt;x&gt;"`)
+		if w.Code != http.StatusBadRequest {
 			t.Errorf("%s: status %d", field, w.Code)
 		}
 	}
@@ -146,7 +150,8 @@ func TestFormKeepsConcurrentChanges(t *testing.T) {
 func TestFormsOfAdmins(t *testing.T) {
 	h := healthy()
 	page := ask(h, "/configuration").Body.String()
-	if contains(t, page, "setting=timeZone", "Needs an admin"); strings.Contains(page, "setting=proxy") ||
+	contains(t, page, "setting=timeZone", "Needs an admin")
+	if strings.Contains(page, "setting=proxy") ||
 		ask(h, "/configuration/edit?setting=proxy").Code != http.StatusForbidden {
 		t.Errorf("an operator is offered the proxy: %s", page)
 	}

@@ -54,7 +54,9 @@ var siteSchema = sync.OnceValue(func() *schema.Schema {
 // settings returns a section for each setting with a title. A new setting needs no code here: it is in the last group,
 // and its form takes YAML.
 func settings(c *spec.SiteConfig) (groups []settingGroup) {
-	custom, all, listed := summaries(c), fields(c), map[string]bool{}
+	custom := summaries(c)
+	all := fields(c)
+	listed := map[string]bool{}
 	for _, g := range []struct {
 		name string
 		ids  []string
@@ -72,7 +74,8 @@ func settings(c *spec.SiteConfig) (groups []settingGroup) {
 				s.Lines = orElse(values(all[id]), "None")
 			}
 			if s.Name != "" && !listed[id] {
-				group.Settings, listed[id] = append(group.Settings, s), true
+				group.Settings = append(group.Settings, s)
+				listed[id] = true
 			}
 		}
 		groups = append(groups, group)
@@ -260,7 +263,8 @@ func summarizeFencing(f *spec.Fencing) []string {
 }
 
 func summarizeUpdates(c *spec.SiteConfig) []string {
-	u, out := cmp.Or(c.Updates, &spec.Updates{}), []string{"No window: an update starts at once"}
+	u := cmp.Or(c.Updates, &spec.Updates{})
+	out := []string{"No window: an update starts at once"}
 	if w := u.Window; w != nil {
 		out = nil
 		for _, p := range append([]spec.Period{{Days: w.Days, From: w.From, To: w.To}}, w.Additional...) {
@@ -403,7 +407,8 @@ func differenceOf(c api.FieldChange, where, effect string) difference {
 		Name: fieldName(c.Field), Before: values(c.Before), After: values(c.After), Where: where, Effect: effect,
 	}
 	if slices.Equal(d.Before, d.After) { // passwords are hidden
-		d.Before, d.After = nil, append(d.After, "with another password")
+		d.Before = nil
+		d.After = append(d.After, "with another password")
 	}
 	return d
 }

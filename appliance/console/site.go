@@ -99,7 +99,8 @@ func (p *page) Summary() (*summary, error) {
 		case h.Phase == api.Discovered:
 			out.Joining = append(out.Joining, h)
 		case h.Phase == api.InService && (h.Availability == api.Offline || h.Availability == api.Failed):
-			if down = h.Name + " is " + string(h.Availability) + "."; h.isOff() {
+			down = h.Name + " is " + string(h.Availability) + "."
+			if h.isOff() {
 				down = h.Name + " is powered off."
 			}
 		}

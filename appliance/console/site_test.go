@@ -32,9 +32,12 @@ func (h *harbour) administer(faults bool) {
 			Severity: api.Major},
 	}
 	if faults {
-		status.Store.Members[2].UnreachableSince, status.Receivers.Heartbeats = before(26*time.Minute), 0
-		status.Store.Fragile, status.Store.Reason = true, "one of its three voters is unreachable"
-		status.Backup.TargetError, receivers[1].Problem = "nas.example refuses the password", "<b>554</b> relay denied"
+		status.Store.Members[2].UnreachableSince = before(26 * time.Minute)
+		status.Receivers.Heartbeats = 0
+		status.Store.Fragile = true
+		status.Store.Reason = "one of its three voters is unreachable"
+		status.Backup.TargetError = "nas.example refuses the password"
+		receivers[1].Problem = "<b>554</b> relay denied"
 	}
 	h.answers["GET /v1/site/status"] = status
 	h.answers["POST /v1/site/handover"] = &api.Handover{Host: "controller-1", From: "controller-0"}
@@ -87,7 +90,8 @@ func TestRetirementIsAnnounced(t *testing.T) {
 
 // TestButtons: each is linked from its page, needs its role, and makes its call.
 func TestButtons(t *testing.T) {
-	bert, digest := keyOf("bert"), string(release("2.2.0").Digest)
+	bert := keyOf("bert")
+	digest := string(release("2.2.0").Digest)
 	hook := url.Values{"name": {"chat"}, "type": {"webhook"}, "url": {"https://chat.example/x"}, "secret": {"k"}}
 	for _, c := range []struct {
 		page, path, role, shown string
@@ -123,7 +127,8 @@ func TestButtons(t *testing.T) {
 		held := h.answers["GET /v1/updates/latest"].(*api.Update)
 		held.SetReason(api.CodeBlockedByAlarm, "held back, or resume --despite disk-failing")
 		held.BlockedBy = "disk-failing"
-		if h.role = c.role; h.answers[c.call] == nil {
+		h.role = c.role
+		if h.answers[c.call] == nil {
 			h.answers[c.call] = struct{}{}
 		}
 		contains(t, strings.ReplaceAll(ask(h, c.page).Body.String(), "%3a", ":"), `href="`+c.path+`"`)
@@ -133,7 +138,8 @@ func TestButtons(t *testing.T) {
 			t.Fatalf("%s: %d %s", c.path, status, question)
 		}
 		contains(t, h.calls[len(h.calls)-1], c.call+" ", c.body)
-		h.role, h.calls = map[string]string{"admin": "operator", "operator": "reader"}[c.role], nil
+		h.role = map[string]string{"admin": "operator", "operator": "reader"}[c.role]
+		h.calls = nil
 		if w := press(h, c.path, c.form); w.Code != http.StatusForbidden || len(h.calls) > 0 ||
 			ask(h, c.path).Code != http.StatusForbidden {
 			t.Errorf("%s as %s: %d, %q", c.path, h.role, w.Code, h.calls)

@@ -146,7 +146,8 @@ func (p *page) Releases() ([]releaseView, error) {
 	var out []releaseView
 	for _, r := range releases {
 		s := releaseView{Release: r}
-		older, others := false, 0
+		older := false
+		others := 0
 		for _, h := range hosts {
 			switch running := h.Software.Running; {
 			case h.Phase != api.InService || running == nil:

@@ -12,7 +12,8 @@ import (
 func confirms(t *testing.T, h *harbour, path, shown, call string) {
 	t.Helper()
 	question, status := agree(t, h, path, nil)
-	if contains(t, question, shown); status != http.StatusSeeOther {
+	contains(t, question, shown)
+	if status != http.StatusSeeOther {
 		t.Fatalf("%s: %d %s", path, status, question)
 	}
 	contains(t, h.calls[len(h.calls)-1], call)
@@ -25,7 +26,10 @@ func TestSchedule(t *testing.T) {
 		{Host: "a", Name: "worker-0", State: "waiting", ExpectedStart: start, ExpectedSeconds: 600, Canary: true},
 	}
 	u := h.answers["GET /v1/updates/latest"].(*api.Update)
-	u.State, u.Hosts, u.WaitsFor, u.Reason = api.Running, planned, api.WaitsForWindow, "wait, or resume --now instead"
+	u.State = api.Running
+	u.Hosts = planned
+	u.WaitsFor = api.WaitsForWindow
+	u.Reason = "wait, or resume --now instead"
 	u.ReasonCode = api.CodeOutsideWindow
 	contains(t, ask(h, "/updates").Body.String(), "canary", "at about "+zonedTime(start, today), "about 10 min",
 		"Ends at about "+zonedTime(start.Add(10*time.Minute), today), `href="/updates/18a3f2/now"`)
@@ -46,10 +50,12 @@ func TestStaging(t *testing.T) {
 	h := healthy()
 	hosts := h.answers["GET /v1/hosts"].(*api.List[*api.Host]).Items
 	order := &api.StageOrder{ID: "1", Name: "kubernetes-ceph", Version: "2.2.0"}
-	hosts[0].Software.Stage, hosts[1].Software.Stage = order, order
+	hosts[0].Software.Stage = order
+	hosts[1].Software.Stage = order
 	hosts[1].Software.Staged = &api.StageStatus{ID: "1", Progress: 40}
 	contains(t, ask(h, "/updates").Body.String(), "downloading, 40 %", `href="/staging/discard"`)
-	h.answers["POST /v1/staging"], h.answers["DELETE /v1/staging"] = api.StagingOf(hosts), api.StagingOf(hosts)
+	h.answers["POST /v1/staging"] = api.StagingOf(hosts)
+	h.answers["DELETE /v1/staging"] = api.StagingOf(hosts)
 	confirms(t, h, "/releases/kubernetes-ceph:2.2.0/stage", "downloads and verifies", `"version":"2.2.0"`)
 	confirms(t, h, "/staging/discard", "copy of kubernetes-ceph 2.2.0", "DELETE /v1/staging")
 }

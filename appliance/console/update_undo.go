@@ -37,7 +37,8 @@ func undoEffect(p *page) (*effect, error) {
 		e.Stays = []string{plan.Summary()}
 		return e, nil
 	}
-	e.Lost, e.Undo = []string{plan.Summary()}, "The lost changes cannot be recovered."
+	e.Lost = []string{plan.Summary()}
+	e.Undo = "The lost changes cannot be recovered."
 	for _, c := range plan.Changes {
 		e.Lost = append(e.Lost, "the "+c.Kind+" "+cmp.Or(c.Name, c.ID)+" was "+c.Change)
 	}

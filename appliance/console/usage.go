@@ -74,7 +74,8 @@ func (p *page) withUsage(hosts []hostView) []hostView {
 	}
 	hosts = slices.Clone(hosts)
 	for i, h := range hosts {
-		if hosts[i].Usage = current[h.ID]; hosts[i].Usage == nil && h.Monitored() && h.Used() > 0 {
+		hosts[i].Usage = current[h.ID]
+		if hosts[i].Usage == nil && h.Monitored() && h.Used() > 0 {
 			hosts[i].Usage = api.Usage{api.GaugeMemory: float64(h.Used()) / 100}
 		}
 	}
@@ -119,7 +120,8 @@ func (p *page) SiteTiles() (out tiles, err error) {
 	online := tile{Title: "Hosts online", Detail: "none is offline"}
 	all := only(hosts, func(h hostView) bool { return h.Phase == api.InService })
 	offline := len(only(all, hostView.Offline))
-	if online.Value = fmt.Sprintf("%d of %d", len(all)-offline, len(all)); offline > 0 {
+	online.Value = fmt.Sprintf("%d of %d", len(all)-offline, len(all))
+	if offline > 0 {
 		online.Detail = fmt.Sprintf("%d offline, not in the totals", offline)
 	}
 	return append(out, online), nil

@@ -58,7 +58,8 @@ func TestUsageOnAStandby(t *testing.T) {
 	h.answers["GET /v1/usage"] = &api.Problem{Kind: api.Misdirected, Controller: "https://10.77.0.3:7443"}
 	for _, path := range []string{"/", "/hosts/worker-0"} {
 		page := ask(h, path).Body.String()
-		if contains(t, page, "62 %", `href="https://10.77.0.3:7443`+path+`"`); strings.Contains(page, `"failed"`) {
+		contains(t, page, "62 %", `href="https://10.77.0.3:7443`+path+`"`)
+		if strings.Contains(page, `"failed"`) {
 			t.Errorf("a panel of %s fails: %s", path, page)
 		}
 	}
@@ -76,8 +77,10 @@ func TestHeadlineAgreesWithServices(t *testing.T) {
 		{[]api.Component{{Name: "ceph", State: api.Failed}}, true, "Ceph is down. 1 item needs attention."},
 		{[]api.Component{{Name: "ceph", State: api.Starting}}, false, "Ceph is starting."},
 	} {
-		host, alarms := machine("controller-0", "controller", 3), []*api.Alarm{}
-		if host.Components = c.components; c.alarm {
+		host := machine("controller-0", "controller", 3)
+		alarms := []*api.Alarm{}
+		host.Components = c.components
+		if c.alarm {
 			alarms = append(alarms, alarm("a", "disk-failing", "Disk", api.Major, host, "", "worn", "", time.Hour))
 		}
 		contains(t, ask(site([]*api.Host{host}, alarms, nil), "/").Body.String(), ">"+c.want+"</h1>")

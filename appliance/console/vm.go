@@ -111,7 +111,8 @@ func (p *page) VM() (vmView, error) {
 // loadVM loads the VM of a page, and sets the title.
 func (p *page) loadVM() error {
 	vm, err := p.VM()
-	if p.route.title = vm.Name; err == nil && p.route.template == "vmlog" {
+	p.route.title = vm.Name
+	if err == nil && p.route.template == "vmlog" {
 		p.route.title = "Serial log of " + vm.Name
 		_, err = p.VMLog()
 	}
@@ -157,7 +158,8 @@ func (p *page) VMEvents() (out []line, err error) {
 		for _, e := range entries.Items {
 			e.Text = strings.TrimSpace(strings.TrimPrefix(e.Text, vm.ID)) // the audit log repeats it
 			shown := eventLine(e)
-			shown.When, shown.Subject = shortTime(e.Time, p.now), ""
+			shown.When = shortTime(e.Time, p.now)
+			shown.Subject = ""
 			out = append(out, shown)
 		}
 	}

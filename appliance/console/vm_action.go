@@ -31,7 +31,8 @@ func always(e effect) func(*page, vmView) *effect { return func(*page, vmView) *
 
 // deleting returns the action as a DELETE request below the VM.
 func (a action) deleting(path string) action {
-	a.method, a.call = http.MethodDelete, "/v1/vms/{vm}"+path
+	a.method = http.MethodDelete
+	a.call = "/v1/vms/{vm}" + path
 	return a
 }
 
@@ -49,9 +50,11 @@ func vmLifecycleActions() []action {
 	reset := vmAction("reset", "Reset {vm}", "restart {vm} --force", always(effect{
 		Effects: []string{"it boots again without a shutdown"}, Lost: []string{"data that the guest has not written"},
 	}))
-	reset.call, reset.body = "/v1/vms/{vm}/restart", func(*page) any { return api.VMRestartRequest{Force: true} }
+	reset.call = "/v1/vms/{vm}/restart"
+	reset.body = func(*page) any { return api.VMRestartRequest{Force: true} }
 	remove := vmAction("delete", "Delete {vm}", "delete {vm}", deleteVMEffect).deleting("")
-	remove.typed, remove.back = true, vmsPage
+	remove.typed = true
+	remove.back = vmsPage
 	return []action{
 		create.withForm("vm-create", (*vmForm).creation), cancel, reset, remove,
 		vmAction("start", "", "start {vm}", nil),
@@ -119,7 +122,8 @@ func onDisk(describe func(*effect, vmView, api.VMDisk)) func(*page, vmView) *eff
 func vmDeviceActions() []action {
 	grow := vmAction("disks/{disk}/grow", "Grow {disk} of {vm}", "resize {vm} --device {disk} --disk 80G",
 		onDisk(func(e *effect, _ vmView, disk api.VMDisk) {
-			e.Effects, e.Undo = []string{"it has " + api.FormatVMSize(disk.Size) + " now"}, "A disk cannot shrink."
+			e.Effects = []string{"it has " + api.FormatVMSize(disk.Size) + " now"}
+			e.Undo = "A disk cannot shrink."
 			if disk.Volume == "" {
 				e.Effects = append(e.Effects, "a running VM restarts, because the disk is local")
 			}
@@ -127,7 +131,8 @@ func vmDeviceActions() []action {
 	grow.call = "/v1/vms/{vm}/resize"
 	remove := vmAction("disks/{disk}/remove", "Remove {disk} of {vm}", "disk remove {vm} {disk}",
 		onDisk(func(e *effect, vm vmView, disk api.VMDisk) {
-			if e.addRemoval(disk); vm.State == api.VMInstalling {
+			e.addRemoval(disk)
+			if vm.State == api.VMInstalling {
 				e.Effects = []string{"the VM restarts from its disk"}
 			}
 		})).deleting("/disks/{disk}")

@@ -51,7 +51,8 @@ func (f *vmForm) creation() any {
 	}
 	sources, _ := f.VMSources() // the effect has already reported the error
 	if slices.ContainsFunc(sources, func(i vmImageView) bool { return i.ID == r.Image && i.Format == "iso" }) {
-		r.Image, r.ISOs = "", []string{r.Image}
+		r.ISOs = []string{r.Image}
+		r.Image = ""
 	}
 	if drivers := f.text("drivers"); drivers != "" {
 		r.ISOs = append(r.ISOs, drivers)

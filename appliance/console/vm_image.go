@@ -36,7 +36,8 @@ func enteredVMImage(p *page) any {
 	text := func(field string) string { return strings.TrimSpace(p.Entered(field)) }
 	r := &api.VMImageRequest{Name: text("name"), Source: text("source"), SHA256: text("sum"), UEFI: text("uefi") != ""}
 	if len(r.SHA256) > 64 {
-		r.SHA256, r.SHA512 = "", r.SHA256
+		r.SHA512 = r.SHA256
+		r.SHA256 = ""
 	}
 	return r
 }

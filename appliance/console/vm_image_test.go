@@ -27,7 +27,8 @@ func TestVMImages(t *testing.T) {
 	h := healthy()
 	contains(t, ask(h, "/workloads/vm-images").Body.String(), "&lt;b&gt;debian", "1 GiB of 2 GiB", "UEFI",
 		`href="/vm-images/i1/remove`, `href="/vm-images/add`)
-	h.answers["DELETE /v1/vm-images/i1"], h.answers["POST /v1/vm-images"] = struct{}{}, &api.VMImage{}
+	h.answers["DELETE /v1/vm-images/i1"] = struct{}{}
+	h.answers["POST /v1/vm-images"] = &api.VMImage{}
 	for _, path := range []string{"/vm-images/i1/remove", "/vm-images/add"} {
 		seal := regexp.MustCompile(`name="seal" value="(\w+)"`).FindStringSubmatch(ask(h, path).Body.String())
 		form := url.Values{"seal": seal[1:], "name": {"debian-13"}, "source": {"debian-13"}}
@@ -52,7 +53,8 @@ func TestSnapshotsAmongImages(t *testing.T) {
 		"/vms/web/snapshots/keepme/delete": irreversible,
 	} {
 		page := ask(h, path).Body.String()
-		if contains(t, page, want); strings.Contains(page, "Add it again") != strings.Contains(path, "i5") {
+		contains(t, page, want)
+		if strings.Contains(page, "Add it again") != strings.Contains(path, "i5") {
 			t.Errorf("%s makes a false promise", path)
 		}
 	}

@@ -25,7 +25,8 @@ func answerVMs(h *harbour) {
 	}
 	hostile := api.VM{ID: "other", Name: "<img src=x>/..", State: api.VMFailed, Fault: "<script>"}
 	h.answers["GET /v1/vms"] = &api.VMs{Items: []api.VM{hostile, web}}
-	h.answers["GET /v1/vms/web"], h.answers["GET /v1/vms/other"] = &web, &hostile
+	h.answers["GET /v1/vms/web"] = &web
+	h.answers["GET /v1/vms/other"] = &hostile
 	h.answers["GET /v1/vms/web/log"] = &api.VMLog{Text: "\x1b[0;32m<b>login:"}
 	h.answers["GET /v1/vms/"+webID+"/graphs"] = &api.Graphs{
 		Period: "hour", From: before(time.Hour), To: today, Step: 60, Gauges: api.VMGauges(),
@@ -78,7 +79,8 @@ func TestVMActions(t *testing.T) {
 		{"web/delete", "typed=wbe", ""},
 		{"web/delete", "typed=web", "DELETE /v1/vms/web null"},
 	} {
-		h, path := healthy(), "/vms/"+c.path
+		h := healthy()
+		path := "/vms/" + c.path
 		images := h.answers["GET /v1/vm-images"].(*api.List[api.VMImage])
 		images.Items = append(images.Items, api.VMImage{ID: "i2", State: api.VMImageReady, Format: "iso"})
 		form, _ := url.ParseQuery(c.form)
@@ -96,7 +98,8 @@ func TestScreenPage(t *testing.T) {
 		"core/rfb.js": {Data: []byte("export default 1")}, "vnc.html": {},
 	}})
 	request := func(path, etag string) *httptest.ResponseRecorder {
-		r, w := httptest.NewRequest(http.MethodGet, path, nil), httptest.NewRecorder()
+		r := httptest.NewRequest(http.MethodGet, path, nil)
+		w := httptest.NewRecorder()
 		r.RemoteAddr = "127.0.0.1:1234"
 		r.Header.Set("If-None-Match", etag)
 		r.AddCookie(&http.Cookie{Name: cookie, Value: "secret"})

@@ -49,7 +49,8 @@ func TestWorkloads(t *testing.T) {
 	check("/workloads?q=host:controller-0", "No workload matches", "Migrations")
 
 	stale := workloads()
-	stale.Sources[0].Updated, stale.Sources[0].Error = before(time.Minute), "controller-0 does not respond"
+	stale.Sources[0].Updated = before(time.Minute)
+	stale.Sources[0].Error = "controller-0 does not respond"
 	h.answers["GET /v1/workloads"] = stale
 	check("/workloads", "The list of VMs is stale, last read 1m0s ago: controller-0 does not respond", "list of pods")
 	h.answers["GET /v1/workloads"] = &api.Workloads{Sources: []api.WorkloadSource{{Kind: "pod", Error: "timeout"}}}

@@ -46,13 +46,15 @@ func TestAccountEnds(t *testing.T) {
 		}},
 		{"removal", func() (*api.Operator, error) { return r.trust.RemoveOperator(t.Context(), r.ann, ed.Key) }},
 	} {
-		users, backup := r.cloudAccess(ed), r.placement().Accounts
+		users := r.cloudAccess(ed)
+		backup := r.placement().Accounts
 		if len(users) != 1 || !r.hasAccount(users[0]) {
 			t.Fatalf("before the %s, a new site issues %q, and has %+v", change.name, users, backup)
 		}
 		r.now = r.now.Add(time.Second)
 		_, err := change.apply()
-		if r.check(err); r.hasAccount(users[0]) {
+		r.check(err)
+		if r.hasAccount(users[0]) {
 			t.Errorf("%s remains after the %s", users[0], change.name)
 		}
 	}

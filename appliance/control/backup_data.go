@@ -95,13 +95,15 @@ func (c *core) addCephAccess(ctx context.Context, config *worker.Config, creator
 func (c *core) startBackupWorker(ctx context.Context, config worker.Config) (_ data.Worker, err error) {
 	config.Site = c.config.Authority.Site()
 	if config.Password == "" {
-		if config.Password, err = c.backupPassword(ctx); err != nil {
+		config.Password, err = c.backupPassword(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
 	if !config.ReadOnly {
 		config.Signer = string(c.config.Authority.Fingerprint())
-		if config.Signature, err = provenance.Sign(config.Password, c.config.Authority); err != nil {
+		config.Signature, err = provenance.Sign(config.Password, c.config.Authority)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -21,7 +21,8 @@ const secretPassword = "password" // frozen: the store has it
 func (backupAuthority) Name() string { return "backup" } // frozen: likewise
 
 func (backupAuthority) EnsureSecrets(have component.Secrets, _ *api.Site, _ time.Time) (added bool, err error) {
-	if added = have[secretPassword] == nil; added {
+	added = have[secretPassword] == nil
+	if added {
 		have[secretPassword] = []byte(rand.Text() + rand.Text())
 	}
 	return added, nil
@@ -35,7 +36,8 @@ func (backupAuthority) Issue(
 
 // backupPassword returns the password of the site's backups of data. It remains when the site gets Ceph.
 func (c *core) backupPassword(ctx context.Context) (string, error) {
-	own, derived := backupAuthority{}.Name(), false
+	own := backupAuthority{}.Name()
+	derived := false
 	err := c.store.View(ctx, func(tx *store.Tx) error {
 		derived = component.HasSecrets(tx, ceph.Authority{}.Name()) && !component.HasSecrets(tx, own)
 		return nil

@@ -62,7 +62,8 @@ func (c backupSetup) propose(tx *store.Tx, in *api.BackupSetup) (have, want *spe
 		return nil, nil, api.Conflict.Errorf("cannot set backups up: backup.data has the setting readOnly, as in a " +
 			"drill, and the backups belong to the running site; if this is the real site, remove the setting first")
 	}
-	if want.Backup, err = have.Backup.SectionAt(&in.Location); err != nil {
+	want.Backup, err = have.Backup.SectionAt(&in.Location)
+	if err != nil {
 		return nil, nil, api.Invalid.Wrap(err)
 	}
 	if _, err := exec.LookPath("backupd"); err != nil && have.DataBackup() == nil {

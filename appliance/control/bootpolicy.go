@@ -86,11 +86,17 @@ func (r *bootPolicy) Ensure(ctx context.Context) error {
 		hosts := store.Hosts().Scan(tx)
 		own := addressesOfHosts(hosts)
 		hosts = slices.DeleteFunc(hosts, func(h *api.Host) bool { return h.Reinstalling(tx.Now()) })
-		blocked, configs := blocklist(hosts), store.Configs().List(tx)
-		fixed, fixed6 := fixedAddresses(configs, netip.Addr.Is4), fixedAddresses(configs, isGlobal6)
+		blocked := blocklist(hosts)
+		configs := store.Configs().List(tx)
+		fixed := fixedAddresses(configs, netip.Addr.Is4)
+		fixed6 := fixedAddresses(configs, isGlobal6)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		r.loaded, r.blocked, r.fixed, r.fixed6, r.current = true, blocked, fixed, fixed6, current
+		r.loaded = true
+		r.blocked = blocked
+		r.fixed = fixed
+		r.fixed6 = fixed6
+		r.current = current
 		r.own = own
 		r.cloud = slices.ContainsFunc(configs, func(c *spec.Config) bool { return c.OpenStack != nil })
 		return nil
@@ -111,14 +117,16 @@ func (r *bootPolicy) Fixed(c *spec.Config) map[string]netip.Addr {
 func isGlobal6(a netip.Addr) bool { return a.Is6() && a.IsGlobalUnicast() }
 
 func fixedAddresses(configs []*spec.Config, family func(netip.Addr) bool) map[string]netip.Addr {
-	out, taken := map[string]netip.Addr{}, map[netip.Addr]bool{}
+	out := map[string]netip.Addr{}
+	taken := map[netip.Addr]bool{}
 	for _, c := range configs {
 		for _, i := range c.Interfaces {
 			for _, text := range i.Addresses {
 				prefix, err := netip.ParsePrefix(text)
 				if mac := strings.ToLower(i.MAC); err == nil && family(prefix.Addr()) && !taken[prefix.Addr()] &&
 					!out[mac].IsValid() {
-					out[mac], taken[prefix.Addr()] = prefix.Addr(), true
+					out[mac] = prefix.Addr()
+					taken[prefix.Addr()] = true
 				}
 			}
 		}

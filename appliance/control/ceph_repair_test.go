@@ -43,7 +43,8 @@ func TestRepairCeph(t *testing.T) {
 	request("osd.2", "in progress")
 	edit(func(h *api.Host) { h.CephRepair = &api.CephRepairResult{ID: first.ID} })
 	request("osd.2", "")
-	if r.now = r.now.Add(api.CephRepairPeriod); r.placement().Repair != nil {
+	r.now = r.now.Add(api.CephRepairPeriod)
+	if r.placement().Repair != nil {
 		t.Error("the expired repair remains")
 	}
 }

@@ -124,7 +124,8 @@ func TestSpareWitnessIsNotDown(t *testing.T) {
 	} {
 		u := NewUnit(t.TempDir(), slog.New(slog.DiscardHandler))
 		u.Identity = membertest.Site(t, test.answer)
-		u.Identity.Assignment.Personality, u.Identity.Assignment.JoinAuthority = test.personality, "chain"
+		u.Identity.Assignment.Personality = test.personality
+		u.Identity.Assignment.JoinAuthority = "chain"
 		u.status.setError(u.log, errors.New("not asked"))
 		ctx, stop := context.WithCancel(t.Context())
 		var asking sync.WaitGroup

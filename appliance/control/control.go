@@ -110,7 +110,8 @@ func (c *Config) store() store.Config {
 		Existing: c.existing, Trial: c.trial, OnFatal: c.onFatal, Unlock: unlock(c.hostKey),
 	}
 	if c.membership != nil {
-		out.Name, out.Peer = c.membership.Member, c.membership.Peer(c.Dir)
+		out.Name = c.membership.Member
+		out.Peer = c.membership.Peer(c.Dir)
 	}
 	return out
 }

@@ -33,9 +33,11 @@ func (c *Config) isolate(ctx context.Context, restored *store.Store) error {
 	})
 	if err == nil && site != nil && site.Config.Backup != nil {
 		next := *site.Config
-		if next.Backup = nil; site.Config.DataBackup() != nil {
+		next.Backup = nil
+		if site.Config.DataBackup() != nil {
 			readOnly := *site.Config.DataBackup()
-			readOnly.ReadOnly, next.Backup = true, &spec.BackupTarget{Data: &readOnly}
+			next.Backup = &spec.BackupTarget{Data: &readOnly}
+			readOnly.ReadOnly = true
 		}
 		configs := config.New(config.Config{Store: restored, Host: c.Self.ID, Initial: c.Config, Log: c.Log})
 		_, err = configs.ChangeSite(ctx, by, &next)

@@ -31,17 +31,23 @@ func TestOnlySeedRestoresOpenStack(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r, content := newRestoreRig(t), dumptest.New("db")
+			r := newRestoreRig(t)
+			content := dumptest.New("db")
 			r.update(func(tx *store.Tx) {
-				config, p := store.Configs().Get(tx, "first"), store.Placement(tx).Clone()
+				config := store.Configs().Get(tx, "first")
+				p := store.Placement(tx).Clone()
 				config.OpenStack = &spec.OpenStack{}
 				store.FirstConfig(tx, "first", config)
-				p.Cloud, p.Databases.Series, p.Databases.Restore.ID = c.cloud, "2025.1", "old"
+				p.Cloud = c.cloud
+				p.Databases.Series = "2025.1"
+				p.Databases.Restore.ID = "old"
 				store.Placements().Put(tx, p)
 			})
 			r.check(dump.Seed(r.config.dumpDir(), "old", r.now, bytes.NewReader(content)))
 			next := r.controller("next", false)
-			next.hostKey, next.existing, next.placement = r.config.hostKey, true, c.stored
+			next.hostKey = r.config.hostKey
+			next.existing = true
+			next.placement = c.stored
 			path := backup.PathOf(next.Dir, c.file)
 			r.check(os.MkdirAll(filepath.Dir(path), 0o700))
 			r.check(os.WriteFile(path, r.backUp(), 0o600))

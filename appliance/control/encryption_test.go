@@ -44,7 +44,9 @@ func witnessed(t *testing.T) (*Control, *store.Store, store.Config) {
 	}
 	t.Cleanup(c.Close)
 	config := places[1]
-	config.Host, config.Witness, config.Peer.Join = "", true, map[string]string{"a": place.URL}
+	config.Host = ""
+	config.Witness = true
+	config.Peer.Join = map[string]string{"a": place.URL}
 	var witness *store.Store
 	until(t, func() (err error) {
 		if _, err = c.store.AddLearner(t.Context(), config.Name, config.Peer.URL); err == nil {
@@ -71,7 +73,8 @@ func TestEncryptionForExistingWitness(t *testing.T) {
 	reconcile := func() (alarm string, encrypted bool) {
 		t.Helper()
 		_, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
-			h, k := h, k
+			h := h
+			k := k
 			store.Hosts().Put(tx, &h)
 			store.Configs().PutAs(tx, "a", &spec.Config{
 				Shared: spec.Shared{Components: spec.Components{Kubernetes: &k}},

@@ -31,7 +31,8 @@ func (l *factCollector) collect(ctx context.Context, f *fault.Facts) {
 	for id, contact := range c.host.Contacts() {
 		f.Contacts[id] = fault.Contact(contact)
 	}
-	f.Refused, f.Removed = c.server.Refused(), c.server.Removed()
+	f.Refused = c.server.Refused()
+	f.Removed = c.server.Removed()
 	if own, err := c.trust.ConsoleCertificate(ctx); err == nil {
 		f.Console = &own.Expires
 	} else if api.NotFound.In(err) {
@@ -101,7 +102,8 @@ func (s *Depot) state(ctx context.Context, full func() error) (*fault.Depot, err
 	if full != nil {
 		out.Full = full()
 	}
-	if out.Free, err = freeSpace(s.dir); err != nil {
+	out.Free, err = freeSpace(s.dir)
+	if err != nil {
 		return nil, err
 	}
 	return out, nil
@@ -111,10 +113,13 @@ func (s *Depot) state(ctx context.Context, full func() error) (*fault.Depot, err
 func (p *provisioner) state(host string) *fault.BootServer {
 	out := &fault.BootServer{Host: host, Err: p.lastError()}
 	p.mu.Lock()
-	server, wanted := p.server, p.server != nil || p.err != nil
+	server := p.server
+	wanted := p.server != nil || p.err != nil
 	p.mu.Unlock()
 	if !wanted {
-		out.Free, out.Repeated, out.Conflicts = map[string]int{}, map[string]time.Time{}, []fault.DHCPConflict{}
+		out.Free = map[string]int{}
+		out.Repeated = map[string]time.Time{}
+		out.Conflicts = []fault.DHCPConflict{}
 		out.FromDisk = map[string]time.Time{}
 	}
 	stateful, ok := server.(interface{ State() pxe.State })
@@ -122,7 +127,9 @@ func (p *provisioner) state(host string) *fault.BootServer {
 		return out
 	}
 	now := stateful.State()
-	out.Free, out.Repeated, out.FromDisk = now.Free, now.Repeated, now.FromDisk
+	out.Free = now.Free
+	out.Repeated = now.Repeated
+	out.FromDisk = now.FromDisk
 	if len(now.Foreign) > 0 {
 		out.Conflicts = []fault.DHCPConflict{}
 	}

@@ -42,7 +42,8 @@ func TestFactsArrive(t *testing.T) {
 	c.host.RecordContact("a", time.Now().Add(-time.Hour), &api.Report{})
 	if _, err := c.store.Update(t.Context(), func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, "a")
-		h.Phase, h.Availability = api.InService, api.Available
+		h.Phase = api.InService
+		h.Availability = api.Available
 		store.Hosts().Put(tx, h)
 		return nil
 	}); err != nil {

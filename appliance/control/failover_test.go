@@ -28,7 +28,8 @@ func TestEachTakeoverIsAnEvent(t *testing.T) {
 			}
 		})
 	}
-	first, second := places[0].Name, places[1].Name
+	first := places[0].Name
+	second := places[1].Name
 	until(t, func() error {
 		_, err := stores[0].Update(t.Context(), func(tx *store.Tx) error {
 			for _, p := range places {
@@ -154,7 +155,8 @@ func awaitLeader(t *testing.T, stores []*store.Store) (leader *store.Store) {
 }
 
 func TestCauseOfTakeover(t *testing.T) {
-	up, down := &store.Member{Reachable: true}, &store.Member{}
+	up := &store.Member{Reachable: true}
+	down := &store.Member{}
 	leaving := &api.Host{}
 	leaving.Lock = &api.Lock{Forget: true}
 	for want, evidence := range map[string]takeover{

@@ -24,7 +24,8 @@ func (c *core) fenceModule() module {
 
 // guarded returns, by host ID, the service groups and VMs that another host could take over.
 func guarded(tx *store.Tx) map[string][]string {
-	out, p := group.Guarded(tx), store.Placement(tx)
+	out := group.Guarded(tx)
+	p := store.Placement(tx)
 	if id := verify.Drilled(tx); id != "" { // a drained host would get no lease
 		out[id] = append(out[id], "a drill")
 	}

@@ -105,7 +105,8 @@ func connectTarget(ctx context.Context, calls *link.Listener, target string) (co
 	}
 	// The proxy to all API servers of Kubernetes comes before this host's own.
 	for _, port := range map[string][]string{"kubernetes": {"6444", "6443"}, "ssh": {"22"}}[target] {
-		if conn, err = new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port); err == nil {
+		conn, err = new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+port)
+		if err == nil {
 			return conn, nil
 		}
 	}
@@ -124,7 +125,8 @@ func (c *Control) storeUplink(ctx context.Context) error {
 	var r *fleet.Record
 	var ignored bool
 	err := c.store.View(ctx, func(tx *store.Tx) error {
-		r, ignored = memberships().Get(tx, membershipKind), software.IgnoresHub(tx)
+		r = memberships().Get(tx, membershipKind)
+		ignored = software.IgnoresHub(tx)
 		return nil
 	})
 	if err != nil {
@@ -138,7 +140,9 @@ func (c *Control) storeUplink(ctx context.Context) error {
 		return os.RemoveAll(path)
 	}
 	own := uplink{Campaign: r.Update != nil && r.Update.State == api.TaskUpdating, Linked: r.Linked}
-	own.Fleet, own.Documents.Charter, own.FormerURLs = r.Fleet, r.Documents.Charter, r.FormerURLs
+	own.Fleet = r.Fleet
+	own.Documents.Charter = r.Documents.Charter
+	own.FormerURLs = r.FormerURLs
 	text, err := json.Marshal(own)
 	if err != nil {
 		return err

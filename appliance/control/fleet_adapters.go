@@ -128,7 +128,8 @@ func (c fleetReleases) Copy(ctx context.Context, by fleet.Actor, r *depot.Releas
 	if err := c.releases.trusted(r.Bundle); err != nil {
 		return api.Invalid.Errorf("cannot accept release %s %s: %v", r.Document.Name, r.Document.Version, err)
 	}
-	listener, served := link.NewListener(api.HubSource), make(chan struct{})
+	listener := link.NewListener(api.HubSource)
+	served := make(chan struct{})
 	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		c.registry.ServeHTTP(w, request.WithContext(software.WithActor(request.Context(), store.Actor(by))))
 	})}
@@ -202,7 +203,8 @@ func (c fleetPaths) Show(ctx context.Context) (*fleet.Snapshot, error) {
 			if config == nil {
 				continue
 			}
-			if out.Settings.Add(h.ID, config); h.ID == out.Active {
+			out.Settings.Add(h.ID, config)
+			if h.ID == out.Active {
 				out.Applied, out.Holding = c.configs.Progress(tx, h)
 				out.Refused = h.ConfigError != ""
 			}
@@ -264,13 +266,15 @@ func (f fleetAPI) SignedReport(ctx context.Context) (*api.SignedReport, error) {
 		return nil, err
 	}
 	out := &api.SignedReport{Time: time.Now().UTC(), Documents: membership.Documents}
-	if out.Report, err = f.Report(ctx); err != nil {
+	out.Report, err = f.Report(ctx)
+	if err != nil {
 		return nil, err
 	}
 	signature, err := f.control.config.Authority.Sign(api.ReportSignature, out.Statement())
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign report: %w", err)
 	}
-	out.Signature, out.Chain = signature.Signature, signature.Chain
+	out.Signature = signature.Signature
+	out.Chain = signature.Chain
 	return out, nil
 }

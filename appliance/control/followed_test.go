@@ -214,7 +214,8 @@ func startController(t *testing.T, place store.Config, root *trust.Authority) *e
 	}
 	c := exec.CommandContext(t.Context(), os.Args[0])
 	c.Env = append(os.Environ(), controllerVariable+"="+place.Dir)
-	c.Stdout, c.Stderr = log, log
+	c.Stdout = log
+	c.Stderr = log
 	c.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
@@ -255,7 +256,9 @@ func report(
 type listener struct{ epoch *atomic.Int64 }
 
 func (l listener) Report(_ context.Context, r *api.Report) error {
-	r.Healthy, r.BootID, r.Origin = true, "b1", "disk"
+	r.Healthy = true
+	r.BootID = "b1"
+	r.Origin = "disk"
 	return nil
 }
 

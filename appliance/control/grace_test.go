@@ -13,7 +13,8 @@ func TestOnlyAStopLingers(t *testing.T) {
 			unit, stop := context.WithCancel(t.Context())
 			defer stop()
 			active, lose := context.WithCancel(unit)
-			if lose(); stops {
+			lose()
+			if stops {
 				stop()
 			}
 			start := time.Now()

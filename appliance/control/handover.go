@@ -65,12 +65,15 @@ func checkRemoval(host string, members []store.Member, hosts []*api.Host) error 
 	if at < 0 {
 		return nil
 	}
-	voters, reachable, staying := 0, 0, 0
+	voters := 0
+	reachable := 0
+	staying := 0
 	for _, m := range members {
 		if m.Learner || m.Name == host {
 			continue
 		}
-		if voters++; !m.Reachable {
+		voters++
+		if !m.Reachable {
 			continue
 		}
 		reachable++

@@ -26,7 +26,8 @@ func TestRemovalKeepsQuorum(t *testing.T) {
 			if id == test.restarts {
 				h.Restart = &api.Restart{}
 			}
-			members, hosts = append(members, store.Member{Name: id, Reachable: id != test.down}), append(hosts, h)
+			members = append(members, store.Member{Name: id, Reachable: id != test.down})
+			hosts = append(hosts, h)
 		}
 		if err := checkRemoval("c", members, hosts); api.Conflict.In(err) != test.refused {
 			t.Errorf("%s: %v", name, err)

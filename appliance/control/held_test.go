@@ -90,7 +90,9 @@ func (o *storage) restarts(name string) {
 		if h.Software.Wanted == nil {
 			o.t.Fatalf("host %s was not told to update", name)
 		}
-		h.Software.Attempted, h.Software.Running, h.Software.Phase = h.Software.Attempt, h.Software.Wanted, "committed"
+		h.Software.Attempted = h.Software.Attempt
+		h.Software.Running = h.Software.Wanted
+		h.Software.Phase = "committed"
 		store.Hosts().Put(tx, h)
 	})
 }

@@ -14,18 +14,22 @@ import (
 func TestIdleManagerIsNotStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := slog.New(slog.DiscardHandler)
-		watchdog, rounds := linux.NewWatchdog(time.Now, log), 0
+		watchdog := linux.NewWatchdog(time.Now, log)
+		rounds := 0
 		m := loop{name: "hourly", every: time.Hour, reconcile: func(ctx context.Context) error {
-			if rounds++; rounds == 2 {
+			rounds++
+			if rounds == 2 {
 				<-ctx.Done()
 			}
 			return nil
 		}}
 		go m.run(t.Context(), nil, watchdog, log) // it follows no records
-		if time.Sleep(59 * time.Minute); !watchdog.Alive() {
+		time.Sleep(59 * time.Minute)
+		if !watchdog.Alive() {
 			t.Error("a manager that waits counts as stuck")
 		}
-		if time.Sleep(2*time.Minute + linux.RoundLimit); watchdog.Alive() {
+		time.Sleep(2*time.Minute + linux.RoundLimit)
+		if watchdog.Alive() {
 			t.Error("a manager that hangs counts as alive")
 		}
 	})

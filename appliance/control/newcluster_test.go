@@ -152,7 +152,8 @@ func bundle(t *testing.T, site *client.Client) map[string]string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	files, archive := map[string]string{}, tar.NewReader(plain)
+	files := map[string]string{}
+	archive := tar.NewReader(plain)
 	for header, err := archive.Next(); err == nil; header, err = archive.Next() {
 		text, _ := io.ReadAll(archive)
 		files[header.Name] = string(text)

@@ -101,7 +101,8 @@ func TestWhoIsMissing(t *testing.T) {
 		t.Fatal(err)
 	}
 	url := "https://" + listener.Addr().String()
-	ann, stranger := clientOf(t, root, key, url), clientOf(t, root, unknown, url)
+	ann := clientOf(t, root, key, url)
+	stranger := clientOf(t, root, unknown, url)
 	const want = "controller-b cannot be reached"
 	judgeMissing(t, ann, stranger, want)
 	if n := <-notified; n.Change != "raised" || n.Alarm.Kind != "quorum-lost" || !strings.Contains(n.Alarm.Text, want) {

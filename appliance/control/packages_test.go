@@ -19,7 +19,8 @@ func TestPackages(t *testing.T) {
 	d := depottest.Open(t, dir)
 	packagesOf := func(version images.Version, sbom []byte) ([]api.ReleasePackage, error) {
 		p := depottest.Publication(t, imagestest.Release("edge", version), nil)
-		if p.Attachments[images.MediaTypeSBOM] = sbom; sbom == nil {
+		p.Attachments[images.MediaTypeSBOM] = sbom
+		if sbom == nil {
 			delete(p.Attachments, images.MediaTypeSBOM)
 		}
 		r, err := d.Publish(t.Context(), p)

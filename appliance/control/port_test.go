@@ -17,7 +17,9 @@ import (
 // TestGrowFailsNoRequest has operators write while the only controller restarts to admit another one.
 func TestGrowFailsNoRequest(t *testing.T) {
 	t.Parallel()
-	c, key, port := only(t, nil), newKey(t), apiPort{address: "127.0.0.1:0"}
+	c := only(t, nil)
+	key := newKey(t)
+	port := apiPort{address: "127.0.0.1:0"}
 	c.config.Addresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	config := c.config
 	operator := api.Operator{Schema: 1, Fingerprint: trust.Fingerprint(key.Public()), Name: "ann", Role: "admin"}

@@ -48,7 +48,8 @@ func (p *predecessor) read(ctx context.Context, s *store.Store) error {
 func (p *predecessor) follow(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.seen, p.lastReport = now, time.Time{}
+	p.seen = now
+	p.lastReport = time.Time{}
 }
 
 // take records that this controller becomes active, and returns what preceded that.
@@ -61,7 +62,9 @@ func (p *predecessor) take(now time.Time) (gap leaderGap, lastReport time.Time) 
 	case now.Sub(p.seen) > maxElection:
 		gap = longGap
 	}
-	lastReport, p.seen, p.lastReport = p.lastReport, now, time.Time{}
+	lastReport = p.lastReport
+	p.seen = now
+	p.lastReport = time.Time{}
 	return gap, lastReport
 }
 

@@ -66,7 +66,8 @@ func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.
 		Site:   pxe.Site{Name: a.Site, Controller: control.config.Registry, CAFingerprint: string(fingerprint)},
 		Leases: filepath.Join(root, linux.ControlDir, "leases"), Records: leases.New(control.store, log), Log: log,
 	}
-	if base.IPXE, err = os.ReadFile(filepath.Join("/", root, ipxePath)); err != nil {
+	base.IPXE, err = os.ReadFile(filepath.Join("/", root, ipxePath))
+	if err != nil {
 		log.Warn("machines with BIOS firmware cannot be discovered", "error", err)
 	}
 	open := func(desired *provisioning) (bootServer, error) {
@@ -172,7 +173,8 @@ func awaitMove(ctx context.Context, desired *provisioning) {
 func (p *provisioner) setState(server bootServer, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.server, p.err = server, err
+	p.server = server
+	p.err = err
 }
 
 // bootInterface derives the boot server's settings for the provisioning interface.
@@ -190,12 +192,14 @@ func bootInterface(c *provisioning) (*pxe.Interface, error) {
 	address := c.Provisioning
 	if n := slices.IndexFunc(c.Interfaces, func(i spec.Interface) bool { return i.Name == address }); n >= 0 {
 		address = c.Interfaces[n].Addresses[0] // a bond, its members and its VLANs share their MAC address
-		out.MAC, out.Name = "", linux.LinkWith(address)
+		out.MAC = ""
+		out.Name = linux.LinkWith(address)
 	}
 	for _, i := range c.Interfaces {
 		if i.Bridge != "" && len(i.Addresses) > 0 && strings.EqualFold(i.MAC, c.Provisioning) {
 			address = i.Addresses[0] // likewise a NIC and its bridge
-			out.MAC, out.Name = "", linux.LinkWith(address)
+			out.MAC = ""
+			out.Name = linux.LinkWith(address)
 		}
 	}
 	if out.Name == "" {
@@ -212,7 +216,8 @@ func bootInterface(c *provisioning) (*pxe.Interface, error) {
 		out.Address = prefix.Addr()
 		out.Network.Prefix = prefix.Masked()
 		if i.Gateway != "" {
-			if out.Network.Router, err = netip.ParseAddr(i.Gateway); err != nil {
+			out.Network.Router, err = netip.ParseAddr(i.Gateway)
+			if err != nil {
 				return nil, fmt.Errorf("cannot serve on %s: %w", out.Name, err)
 			}
 		}

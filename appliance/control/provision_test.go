@@ -62,7 +62,10 @@ func TestProvisionerFollowsConfiguration(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			var got string
-			locked(func() { got, said = strings.Join(said, " "), nil })
+			locked(func() {
+				got = strings.Join(said, " ")
+				said = nil
+			})
 			if err := p.lastError(); got != want || !strings.Contains(fmt.Sprint(err), trouble) {
 				t.Errorf("%s: %q, trouble %v; want %q, %s", step, got, err, want, trouble)
 			}
@@ -123,7 +126,8 @@ func TestBootInterface(t *testing.T) {
 		if r := got.Network.Reservations; len(r) != 2 || r["52:54:00:00:00:12"] != fixed["52:54:00:00:00:12"] {
 			t.Errorf("of %v, %v are kept for their machines", fixed, r)
 		}
-		config.PXE, config.Range = "proxy", ""
+		config.PXE = "proxy"
+		config.Range = ""
 		if got, err := bootInterface(config); err != nil || got.Mode != pxe.Proxy || got.Network.First.IsValid() {
 			t.Errorf("as a proxy: %+v, %v", got, err)
 		}

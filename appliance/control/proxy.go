@@ -32,7 +32,8 @@ func (r *componentProxy) follow(ctx context.Context) error {
 }
 
 func (r *componentProxy) configure(ctx context.Context) error {
-	checksAPI, rotation := false, ""
+	checksAPI := false
+	rotation := ""
 	routes := func(tx *store.Tx) error {
 		site := proxy.Site{
 			Host: r.control.config.hostID(), Placement: store.Placement(tx), Image: r.image, APIServer: r.apiServer,
@@ -54,7 +55,8 @@ func (r *componentProxy) configure(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if r.apiServer, err = kubernetes.Readiness(secrets, time.Now()); err != nil {
+	r.apiServer, err = kubernetes.Readiness(secrets, time.Now())
+	if err != nil {
 		return err
 	}
 	r.rotation = rotation

@@ -32,7 +32,8 @@ func Alone(ctx context.Context, in io.Reader, out io.Writer, log *slog.Logger) e
 	if err != nil {
 		return err
 	}
-	if u.Boot, err = u.machine.Boot(); err != nil {
+	u.Boot, err = u.machine.Boot()
+	if err != nil {
 		return err
 	}
 	if err := u.machine.StopUnit(ctx, UnitName); err != nil {

@@ -17,7 +17,8 @@ func (c *Control) registryModule() module {
 		Now: c.config.Now, Log: c.config.Log,
 	}
 	if peers := c.config.peers; peers != nil {
-		config.Self, config.Peers = peers.Self, peers.Transport
+		config.Self = peers.Self
+		config.Peers = peers.Transport
 	}
 	if c.config.root != "" {
 		config.InUse = c.podImages

@@ -40,9 +40,11 @@ func TestRegistryAlarms(t *testing.T) {
 	}
 	send := func(method, path, body string, want int) {
 		t.Helper()
-		w, r := httptest.NewRecorder(), httptest.NewRequest(method, "/v2/a.example/web/"+path, strings.NewReader(body))
+		w := httptest.NewRecorder()
+		r := httptest.NewRequest(method, "/v2/a.example/web/"+path, strings.NewReader(body))
 		r.Header.Set("Content-Type", "application/vnd.oci.image.manifest.v1+json")
-		if c.images.ServePush(w, r, store.Actor{}); w.Code != want {
+		c.images.ServePush(w, r, store.Actor{})
+		if w.Code != want {
 			t.Fatalf("%s %s: %d %s", method, path, w.Code, w.Body)
 		}
 	}

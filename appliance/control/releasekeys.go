@@ -58,7 +58,8 @@ func (t *depotTrust) verify(b release.Bundle) error {
 // retain is like verify, but accepts a release that the site recorded before its key was retired. Such a release
 // cannot be selected, but it is listed, mirrored and pruned like any other, and raises no alarm.
 func (t *depotTrust) retain(b release.Bundle) error {
-	err, digest := t.verify(b), images.DigestOf(b.Manifest)
+	err := t.verify(b)
+	digest := images.DigestOf(b.Manifest)
 	if errors.Is(err, release.ErrWrongKey) &&
 		slices.ContainsFunc(t.recorded, func(r *store.Release) bool { return r.Digest == digest }) {
 		return nil

@@ -22,10 +22,12 @@ func TestNoRepairBesideLearner(t *testing.T) {
 	config := c.config
 	places := membertest.Members(t, config.Dir, t.TempDir())
 	var err error
-	if config.membership, err = member.Load(config.Dir); err != nil {
+	config.membership, err = member.Load(config.Dir)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if c, err = Open(t.Context(), config); err != nil {
+	c, err = Open(t.Context(), config)
+	if err != nil {
 		t.Fatal(err)
 	}
 	until(t, func() error { _, err := c.store.AddLearner(t.Context(), "b", places[1].Peer.URL); return err })
@@ -55,7 +57,8 @@ func TestNoRepairBesideLearner(t *testing.T) {
 	if err := places[0].ForceNewCluster(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
-	if c, err = openOrRepair(t.Context(), config); err != nil {
+	c, err = openOrRepair(t.Context(), config)
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()

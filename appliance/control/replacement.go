@@ -93,7 +93,8 @@ func (c *Config) origin(tx *store.Tx) *backup.Origin {
 
 // takeOver completes the restored store of a spare.
 func (c *Config) takeOver(tx *store.Tx) error {
-	if config.Replace(tx, c.Self.ID, c.Config); c.placement == nil || c.placement.Revision == 0 { // its first start
+	config.Replace(tx, c.Self.ID, c.Config)
+	if c.placement == nil || c.placement.Revision == 0 { // its first start
 		service.AwaitData(tx)
 	}
 	return nil
@@ -104,7 +105,8 @@ func (c *Control) ensureReplacement(ctx context.Context) error {
 	var replaced, changed bool
 	step := func(tx *store.Tx) error {
 		var conditions []api.Condition
-		if replaced = c.isReplaced(tx); replaced {
+		replaced = c.isReplaced(tx)
+		if replaced {
 			conditions = append(conditions, fault.NewCondition("site-replaced", "site", nil,
 				"another machine has replaced host "+c.config.Self.Name+"; its workloads and backups are stopped"))
 		}
@@ -144,7 +146,8 @@ func (c *Control) requestHubBackup(tx *store.Tx, replaced bool) {
 	if r == nil {
 		return
 	}
-	o, state := c.config.origin(tx), ""
+	o := c.config.origin(tx)
+	state := ""
 	if o.Hosts == 1 && o.Config != nil && o.Release != nil {
 		state = fmt.Sprintln(o.Config.Revision, o.Release.Digest, replaced)
 	}
@@ -152,7 +155,8 @@ func (c *Control) requestHubBackup(tx *store.Tx, replaced bool) {
 		state += fmt.Sprint(o.Data.Complete.Unix())
 	}
 	if state != r.BackupState {
-		r.BackupState, r.BackupDue = state, r.BackupDue+1
+		r.BackupState = state
+		r.BackupDue = r.BackupDue + 1
 		memberships().PutAs(tx, membershipKind, r)
 	}
 }

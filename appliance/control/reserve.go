@@ -83,7 +83,8 @@ func (r *diskReserve) check() error {
 		if err := r.allocate(); err != nil {
 			return err
 		}
-		allocated, free = true, free-r.size
+		allocated = true
+		free = free - r.size
 	}
 	switch {
 	case allocated && free >= r.headroom:

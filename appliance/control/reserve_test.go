@@ -11,7 +11,8 @@ import (
 func TestRoom(t *testing.T) {
 	free := int64(0)
 	r := newDiskReserve(t.TempDir(), slog.New(slog.DiscardHandler))
-	r.size, r.headroom = 1<<20, 300<<20
+	r.size = 1 << 20
+	r.headroom = 300 << 20
 	r.space = func(string) (int64, error) { return free, nil }
 	for _, test := range []struct {
 		name  string
@@ -33,7 +34,8 @@ func TestRoom(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		told, refused := r.check(), r.err()
+		told := r.check()
+		refused := r.err()
 		if linux.Exists(r.path) != test.kept || (told != nil) != test.short || (refused != nil) != test.short {
 			t.Errorf("%s: reserve kept %v, told %v, pushes refused with %v",
 				test.name, linux.Exists(r.path), told, refused)

@@ -29,7 +29,10 @@ func TestComponentRestarts(t *testing.T) {
 		want        string
 	}{
 		{"time servers", "all-in-one", func(c *spec.Config) { c.NTP = []string{"10.0.0.1"} }, ""},
-		{"copies and pools", "all-in-one", func(c *spec.Config) { c.Ceph.Copies, c.Ceph.Pools = 3, []string{"a"} }, ""},
+		{"copies and pools", "all-in-one", func(c *spec.Config) {
+			c.Ceph.Copies = 3
+			c.Ceph.Pools = []string{"a"}
+		}, ""},
 		{"disk of another host", "all-in-one", func(c *spec.Config) {
 			c.Ceph.Disks = append(c.Ceph.Disks, spec.CephDisk{Path: "/dev/b", Host: "two"})
 		}, ""},

@@ -15,7 +15,8 @@ import (
 func (r *restoreRig) setRecovery(emptied, recovered int64) {
 	r.update(func(tx *store.Tx) {
 		p := store.Placement(tx).Clone()
-		p.Schema, p.Emptied = 1, emptied
+		p.Schema = 1
+		p.Emptied = emptied
 		store.Placements().Put(tx, p)
 		store.DataBackups().PutAs(tx, store.DataBackupKind, &api.DataBackupStatus{Recovered: recovered})
 	})

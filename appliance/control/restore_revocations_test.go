@@ -68,7 +68,8 @@ func TestRepairKeepsRevocations(t *testing.T) {
 		oldKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl bob"
 		newKey = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAfuCHKVTjquxvt6CM6tdG4SLp1Btn/nOeHHE5UOzRdf ann"
 	)
-	r, ctx := newRestoreRig(t), t.Context()
+	r := newRestoreRig(t)
+	ctx := t.Context()
 	stolen := r.controller("stolen", true)
 	r.addController(stolen)
 	r.addWorkers("gone", "stays")
@@ -192,7 +193,8 @@ func TestRepairKeepsRestrictions(t *testing.T) {
 			r.check(r.backups.Create(t.Context(), "hourly"))
 
 			strict := &spec.SiteConfig{Schema: 1}
-			strict.Firewall, strict.DiskEncryption = &spec.Firewall{Mode: spec.FirewallEnforce}, spec.EncryptionAuto
+			strict.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
+			strict.DiskEncryption = spec.EncryptionAuto
 			r.update(func(tx *store.Tx) {
 				memberships().Delete(tx, membershipKind)
 				if now != nil {
@@ -214,7 +216,8 @@ func TestRepairKeepsRestrictions(t *testing.T) {
 				if certificates.Get(tx, "console") != nil {
 					t.Error("the removed certificate is back")
 				}
-				site, host := store.SiteRevisions().Last(tx).Config, store.Configs().Get(tx, "w")
+				site := store.SiteRevisions().Last(tx).Config
+				host := store.Configs().Get(tx, "w")
 				for _, s := range []spec.Shared{site.Shared, host.Shared} {
 					if !s.Firewall.Equal(strict.Firewall) || s.DiskEncryption != strict.DiskEncryption {
 						t.Errorf("firewall %+v, encryption %q", s.Firewall, s.DiskEncryption)

@@ -186,7 +186,8 @@ func (r *restoreRig) alarm(kind string) (found *api.Alarm) {
 }
 
 func TestRestoreKeepsRevocations(t *testing.T) {
-	r, ctx := newRestoreRig(t), t.Context()
+	r := newRestoreRig(t)
+	ctx := t.Context()
 	stolen := r.controller("stolen", true)
 	r.addController(stolen)
 	r.addWorkers("forgotten", "reinstalled", "same")
@@ -301,7 +302,8 @@ func TestRestoreKeepsHistory(t *testing.T) {
 			t.Errorf("events %+v", events)
 		}
 		r.wantLines(store.Releases().IDs(tx), "sha256:1", "sha256:2")
-		current, running := store.Sites().Get(tx, "site").Current, store.Hosts().Get(tx, "w").Software.Running
+		current := store.Sites().Get(tx, "site").Current
+		running := store.Hosts().Get(tx, "w").Software.Running
 		if current != "sha256:2" || running.Digest != "sha256:2" {
 			t.Errorf("new machines get %s, and the host runs %s", current, running.Digest)
 		}
@@ -315,7 +317,8 @@ func TestRestoreKeepsHistory(t *testing.T) {
 }
 
 func TestRestoreOfSettings(t *testing.T) {
-	r, ctx := newRestoreRig(t), t.Context()
+	r := newRestoreRig(t)
+	ctx := t.Context()
 	const key = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl "
 	configure := func(dns, owner string) {
 		r.update(func(tx *store.Tx) {
@@ -354,7 +357,8 @@ func TestRestoreOfSettings(t *testing.T) {
 // TestRestoreAtLaterController restores a backup that is older than the active controller.
 func TestRestoreAtLaterController(t *testing.T) {
 	r := newRestoreRig(t)
-	first, content := r.config, r.backUp()
+	first := r.config
+	content := r.backUp()
 	r.open(r.controller("second", true))
 	r.addController(first)
 	r.addController(r.controller("third", true))
@@ -397,14 +401,16 @@ func TestEpochAndRevisionOnlyRise(t *testing.T) {
 			if next <= epoch || tx.Revision() <= revision {
 				t.Errorf("%s: epoch %d after %d, revision %d after %d", step, next, epoch, tx.Revision(), revision)
 			}
-			epoch, revision = next, tx.Revision()
+			epoch = next
+			revision = tx.Revision()
 		})
 	}
 	repair := func(known int64) {
 		r.Close()
 		r.check(os.RemoveAll(filepath.Join(r.config.Dir, "etcd")))
 		config := r.config
-		config.existing, config.epoch = true, known
+		config.existing = true
+		config.epoch = known
 		r.open(config)
 	}
 	for _, step := range []string{"repair", "second repair from the same backup"} {
@@ -424,7 +430,8 @@ func TestEpochAndRevisionOnlyRise(t *testing.T) {
 
 // TestRepairReportsAccess loses the store, and with it the knowledge of what was revoked.
 func TestRepairReportsAccess(t *testing.T) {
-	r, ctx := newRestoreRig(t), t.Context()
+	r := newRestoreRig(t)
+	ctx := t.Context()
 	r.addController(r.controller("stolen", true))
 	r.addWorkers("w")
 	r.check(r.backups.Create(ctx, "hourly"))
@@ -454,7 +461,8 @@ func TestRepairReportsAccess(t *testing.T) {
 
 // TestAuthorityRenewal has the authorities of two controllers come near their end, and renews them in place.
 func TestAuthorityRenewal(t *testing.T) {
-	r, ctx := newRestoreRig(t), t.Context()
+	r := newRestoreRig(t)
+	ctx := t.Context()
 	second := r.controller("second", true)
 	r.addController(second)
 	presented := func(a *trust.Authority) *x509.Certificate {

@@ -120,7 +120,9 @@ func (m *testMember) start() {
 	ctx, end := context.WithCancel(context.Background())
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.store, m.end, m.ended = s, end, make(chan struct{})
+	m.store = s
+	m.end = end
+	m.ended = make(chan struct{})
 	control := &Control{core: core{store: s}}
 	updates := software.New(software.Config{
 		Store: s,
@@ -232,7 +234,8 @@ func (c *crew) machine(host string, release images.Digest) {
 		}
 		c.change(func(tx *store.Tx) error {
 			h := store.Hosts().Get(tx, host)
-			h.Software.Attempted, h.Software.Phase = h.Software.Attempt, "committed"
+			h.Software.Attempted = h.Software.Attempt
+			h.Software.Phase = "committed"
 			h.Software.Running = h.Software.Wanted
 			store.Hosts().Put(tx, h)
 			return nil
@@ -264,7 +267,8 @@ func TestUpdateOutlivesItsLeader(t *testing.T) {
 	for fatal := 1; ; fatal++ {
 		release := api.Release{Digest: images.Digest(fmt.Sprintf("sha256:%064d", fatal)), Name: "edge", Version: "1"}
 		c.mu.Lock()
-		c.steps, c.fatal = 0, fatal
+		c.steps = 0
+		c.fatal = fatal
 		c.mu.Unlock()
 		c.change(func(tx *store.Tx) error {
 			u := &api.Update{
@@ -296,7 +300,8 @@ func TestUpdateOutlivesItsLeader(t *testing.T) {
 			return nil
 		})
 		c.mu.Lock()
-		steps, survived := c.steps, c.fatal != 0
+		steps := c.steps
+		survived := c.fatal != 0
 		c.mu.Unlock()
 		if last.Reason != "" || t.Failed() {
 			t.Fatalf("ended at step %d, it is %+v", fatal, last)

@@ -146,7 +146,8 @@ func (s *secretsSite) received(t *testing.T, db *store.Store, all []component.Au
 	if err != nil {
 		t.Fatal(err)
 	}
-	components, serial := component.New(component.Config{Store: db, Authorities: all}), regexp.MustCompile(`\d+`)
+	components := component.New(component.Config{Store: db, Authorities: all})
+	serial := regexp.MustCompile(`\d+`)
 	for _, a := range all {
 		issued, err := components.Join(t.Context(), store.Actor{Name: "host/id"}, a.Name(),
 			&api.CredentialRequest{Schema: 1})
@@ -185,8 +186,10 @@ func TestSecretsMatrix(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, head := bytes.NewBufferString(secretsHeader), "# SOURCE\tSECRET"
-	columns, holders := secretsColumns(), map[string][]string{}
+	got := bytes.NewBufferString(secretsHeader)
+	head := "# SOURCE\tSECRET"
+	columns := secretsColumns()
+	holders := map[string][]string{}
 	for _, c := range columns {
 		fmt.Fprintf(got, "# %-6s %s\n", c.name, c.meaning)
 		head += "\t" + c.name

@@ -23,10 +23,13 @@ func (r *restoreRig) completeStep() {
 	r.update(func(tx *store.Tx) {
 		for _, h := range store.Hosts().List(tx) {
 			if h.Restart != nil {
-				h.Restart, h.BootID = nil, h.Restart.ID
+				h.BootID = h.Restart.ID
+				h.Restart = nil
 			}
-			h.SecretsStep, h.Placement = store.Placement(tx).Secrets.Rotation.Step(), store.Placement(tx).Revision
-			h.Availability, h.Stop = api.Available, &api.RestartImpact{}
+			h.SecretsStep = store.Placement(tx).Secrets.Rotation.Step()
+			h.Placement = store.Placement(tx).Revision
+			h.Availability = api.Available
+			h.Stop = &api.RestartImpact{}
 			store.Hosts().Put(tx, h)
 		}
 	})
@@ -46,7 +49,8 @@ func (r *restoreRig) rotateSecrets() {
 }
 
 func TestRotationAndBackups(t *testing.T) {
-	r, ctx := newRotationRig(t), t.Context()
+	r := newRotationRig(t)
+	ctx := t.Context()
 	read := func() (constant, seed string) {
 		have, err := r.components.Secrets(ctx, "ceph")
 		password, failed := r.backupPassword(ctx)
@@ -90,12 +94,14 @@ func TestDismissExposure(t *testing.T) {
 		store.Hosts().Put(tx, h)
 	})
 	r.forget("w", api.ForgetRequest{})
-	if r.check(r.faults.Ensure(t.Context())); r.alarm("secrets-exposed") == nil {
+	r.check(r.faults.Ensure(t.Context()))
+	if r.alarm("secrets-exposed") == nil {
 		t.Fatal("a lost host raises no alarm")
 	}
 	scenario.SawAlarm(t, r.alarm("secrets-exposed").Kind)
 	_, err := r.secrets.Dismiss(t.Context(), r.ann)
-	if r.check(errors.Join(err, r.faults.Ensure(t.Context()))); r.alarm("secrets-exposed") != nil {
+	r.check(errors.Join(err, r.faults.Ensure(t.Context())))
+	if r.alarm("secrets-exposed") != nil {
 		t.Error("the alarm remains")
 	}
 }

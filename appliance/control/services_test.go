@@ -29,7 +29,8 @@ func (r *restoreRig) placement() (p *api.Placement) {
 func (r *restoreRig) report(id string, addresses []string, status api.ServiceStatus) {
 	r.t.Helper()
 	report := &api.Report{Schema: 1, Phase: api.InService, ServiceStatus: status}
-	report.Healthy, report.Addresses = true, addresses
+	report.Healthy = true
+	report.Addresses = addresses
 	r.update(func(tx *store.Tx) {
 		if lock := store.Hosts().Get(tx, id).Lock; lock != nil {
 			report.Locked = lock.ID
@@ -41,7 +42,8 @@ func (r *restoreRig) report(id string, addresses []string, status api.ServiceSta
 
 // reportData lets the first controller report the state of Ceph.
 func (r *restoreRig) reportData(data api.DataStatus) {
-	data.OSDs, data.Replicas = 1, 1
+	data.OSDs = 1
+	data.Replicas = 1
 	r.report("first", []string{"10.0.0.2", "10.9.0.1"},
 		api.ServiceStatus{Monitor: &api.MonitorStatus{Exists: true}, Data: &data})
 }
@@ -87,7 +89,8 @@ func TestDrain(t *testing.T) {
 		t.Fatal("the drain does not start")
 	}
 	_, err := r.host.Unlock(t.Context(), r.ann, "w", &api.AdminRequest{})
-	if r.check(err); r.placement().Departure("w") != nil {
+	r.check(err)
+	if r.placement().Departure("w") != nil {
 		t.Fatal("an unlock does not cancel the drain")
 	}
 	r.drain("w")
@@ -173,7 +176,8 @@ func TestRepairUsesStoredPlacement(t *testing.T) {
 	r.reportData(api.DataStatus{})
 	r.forget("w", api.ForgetRequest{})
 	config := r.config
-	config.existing, config.placement = true, r.placement()
+	config.existing = true
+	config.placement = r.placement()
 	r.Close()
 	r.check(os.RemoveAll(filepath.Join(config.Dir, "etcd")))
 	r.open(config)
@@ -194,7 +198,8 @@ func TestPlacementOnBlankMachine(t *testing.T) {
 	key, err := b.Unlock(r.rootKey)
 	r.check(err)
 	next := r.controller("next", false)
-	next.Self.Name, next.Registry = "first", "https://10.0.0.9:7443"
+	next.Self.Name = "first"
+	next.Registry = "https://10.0.0.9:7443"
 	_, err = next.backups(nil, nil, nil).Restore(t.Context(), b, key, r.ann, "")
 	r.check(err)
 	r.open(next)

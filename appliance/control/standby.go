@@ -24,7 +24,8 @@ func (c *Config) openStore(ctx context.Context) (*store.Store, error) {
 // standBy serves reads from the local copy of the store and notifies receivers of the missing quorum, until ctx ends.
 // Nothing else of a control plane runs: no manager of the site, boot server, virtual IP, backup or gateway.
 func (c *Config) standBy(ctx context.Context, local *store.Store) error {
-	control, stale := &Control{core: core{config: *c, store: local}}, new(atomic.Bool)
+	control := &Control{core: core{config: *c, store: local}}
+	stale := new(atomic.Bool)
 	defer func() {
 		control.store = nil // store.Open owns it
 		control.Close()

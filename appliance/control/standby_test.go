@@ -35,7 +35,8 @@ func darkSite(t *testing.T, ann, w *ecdsa.PrivateKey, hook string) []store.Confi
 		recordSurvivorSite(tx, ann, w, hook)
 		return nil
 	})
-	if s.Close(); err != nil {
+	s.Close()
+	if err != nil {
 		t.Fatal(err)
 	}
 	membertest.FormCluster(t, places)
@@ -46,14 +47,16 @@ func darkSite(t *testing.T, ann, w *ecdsa.PrivateKey, hook string) []store.Confi
 // no host's gate and notifies nobody yet. When the other one starts, it opens as a full member.
 func TestStartWithoutQuorum(t *testing.T) {
 	t.Parallel()
-	key, hostKey := newKey(t), newKey(t)
+	key := newKey(t)
+	hostKey := newKey(t)
 	root, err := trust.NewRoot("lab", key, time.Now())
 	if err != nil {
 		t.Fatal(err)
 	}
 	hook, notified := webhook(t)
 	places := darkSite(t, key, hostKey, hook)
-	urls, opened := make(chan string, 1), make(chan *Control, 1)
+	urls := make(chan string, 1)
+	opened := make(chan *Control, 1)
 	go func() {
 		c, err := Open(t.Context(), Config{
 			Dir: places[0].Dir, Authority: root, Registry: "https://127.0.0.1:7443", existing: true,
@@ -77,7 +80,8 @@ func TestStartWithoutQuorum(t *testing.T) {
 	if !standsBy {
 		return
 	}
-	ann, stranger := clientOf(t, root, key, url), clientOf(t, root, newKey(t), url)
+	ann := clientOf(t, root, key, url)
+	stranger := clientOf(t, root, newKey(t), url)
 	signInErr := make(chan error, 1)
 	go func() { // the client searches for an active controller for some seconds
 		_, _, err := ann.Ticket(t.Context(), api.Ticket{})

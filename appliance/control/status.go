@@ -68,7 +68,8 @@ func (s *status) write(log *slog.Logger) {
 	if err == nil {
 		err = linux.Replace(filepath.Join("/", s.root, controlStatusFile), b, 0o644)
 	}
-	if s.written = err == nil; !s.written {
+	s.written = err == nil
+	if !s.written {
 		log.Warn("cannot write the state of the control plane", "error", err)
 	}
 }

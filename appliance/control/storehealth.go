@@ -48,7 +48,8 @@ const (
 
 // Ensure runs one check.
 func (s *storeHealth) Ensure(ctx context.Context) error {
-	c, now := s.control, time.Now()
+	c := s.control
+	now := time.Now()
 	active, err := c.store.Active(ctx)
 	epoch := int64(0)
 	if c.config.membership != nil && active != nil {
@@ -62,15 +63,18 @@ func (s *storeHealth) Ensure(ctx context.Context) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	kinds, revision := s.kinds, s.revision
+	kinds := s.kinds
+	revision := s.revision
 	readErr := c.store.LocalView(ctx, func(tx *store.Tx) error {
 		if tx.Revision() != revision {
-			kinds, revision = fault.ReadKinds(tx), tx.Revision()
+			kinds = fault.ReadKinds(tx)
+			revision = tx.Revision()
 		}
 		return nil
 	})
 	if readErr == nil {
-		s.kinds, s.revision = kinds, revision
+		s.kinds = kinds
+		s.revision = revision
 		c.faults.SetKinds(kinds)
 	}
 	usage, usageErr := c.store.Usage(ctx)
@@ -120,7 +124,8 @@ func (s *storeHealth) hostConditions(used, slowest, memory float64) (conditions 
 			m.kind, "host/"+host.ID, map[string]string{"HOST": host.Name}, m.value, s.severities[m.kind],
 			host.Name+": "+m.text,
 		)
-		if s.severities[m.kind] = c.Severity; exceeded {
+		s.severities[m.kind] = c.Severity
+		if exceeded {
 			conditions = append(conditions, c)
 		}
 	}
@@ -155,7 +160,8 @@ func (s *storeHealth) flapping(epoch int64, now time.Time) bool {
 
 // percentile99 returns a lower bound for the 99th percentile between two histograms, or 0 if there are no samples.
 func percentile99(before, after map[float64]uint64) float64 {
-	all, below := after[math.Inf(1)]-before[math.Inf(1)], 0.0
+	all := after[math.Inf(1)] - before[math.Inf(1)]
+	below := 0.0
 	for _, bound := range slices.Sorted(maps.Keys(after)) {
 		if 100*(after[bound]-before[bound]) >= 99*all {
 			break

@@ -52,7 +52,8 @@ func TestSelf(t *testing.T) {
 		var got []string
 		for _, c := range s.hostConditions(step.used, step.slowest, step.memory) {
 			scenario.SawAlarm(t, c.Kind)
-			if got = append(got, string(c.Severity)+" "+c.Kind); c.Entity != "host/a" || c.Text == "" {
+			got = append(got, string(c.Severity)+" "+c.Kind)
+			if c.Entity != "host/a" || c.Text == "" {
 				t.Errorf("a condition is %+v", c)
 			}
 		}
@@ -107,7 +108,8 @@ func TestTakeovers(t *testing.T) {
 		"four in one hour":   {[]int64{7, 8, 9, 10, 11}, 15 * time.Minute, "", nil},
 		"none can take over": {[]int64{7}, time.Minute, "controller-1 cannot be reached", []string{"quorum-lost"}},
 	} {
-		s, got := &storeHealth{}, []string(nil)
+		s := &storeHealth{}
+		got := []string(nil)
 		for n, epoch := range test.epochs {
 			got = nil
 			for _, c := range s.siteConditions(test.leaderless, epoch, now.Add(time.Duration(n)*test.every)) {
@@ -137,7 +139,9 @@ func TestDamaged(t *testing.T) {
 
 // TestHangs has the watchdog end a control plane twice. The next one, and the daemon, know it from a file.
 func TestHangs(t *testing.T) {
-	root, log, now := t.TempDir(), slog.New(slog.DiscardHandler), time.Now()
+	root := t.TempDir()
+	log := slog.New(slog.DiscardHandler)
+	now := time.Now()
 	for n := range 3 {
 		s := &status{root: root}
 		if err := s.loadHangs(); err != nil {

@@ -58,7 +58,8 @@ func (s *storeShare) conditions(kinds *fault.Kinds, u store.Usage) []api.Conditi
 	used := 100 * float64(u.Bytes) / float64(u.Share)
 	c, exceeded := kinds.Measure("kubernetes-store-full", "kubernetes", nil, used, s.severity,
 		fmt.Sprintf("Kubernetes uses %.0f %% of its %d MiB in the site's store", used, u.Share>>20))
-	if s.severity = c.Severity; !exceeded {
+	s.severity = c.Severity
+	if !exceeded {
 		return nil
 	}
 	return []api.Condition{c}

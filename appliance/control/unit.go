@@ -73,7 +73,8 @@ func NewUnit(root string, log *slog.Logger) *Unit {
 // node returns this host as a member of the site's cluster.
 func (u *Unit) node() *member.Node {
 	n := member.NewNode(u.root, u.Identity, u.log)
-	n.Trial, n.Report = u.onTrial, func(err error) { u.status.setError(u.log, err) }
+	n.Trial = u.onTrial
+	n.Report = func(err error) { u.status.setError(u.log, err) }
 	return n
 }
 
@@ -99,10 +100,12 @@ func (u *Unit) run(ctx context.Context) (err error) {
 	} else if u.Identity == nil || u.Identity.Authority == nil {
 		return u.machine.Notify(true, "this machine controls no site")
 	}
-	if u.Boot, err = u.machine.Boot(); err != nil {
+	u.Boot, err = u.machine.Boot()
+	if err != nil {
 		return err
 	}
-	if u.keys, err = linux.ReleaseKeys(u.root); err != nil {
+	u.keys, err = linux.ReleaseKeys(u.root)
+	if err != nil {
 		return err
 	}
 	if err := u.status.loadHangs(); err != nil {
@@ -156,7 +159,8 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	}
 	node := u.node()
 	config.Dir = node.Dir
-	if config.membership, err = node.Join(ctx); err != nil {
+	config.membership, err = node.Join(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if config.membership == nil {
@@ -171,13 +175,19 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if err != nil {
 		return nil, err
 	}
-	config.root, config.egress = u.root, &egress.Policy{Root: u.root, Config: u.committed}
+	config.root = u.root
+	config.egress = &egress.Policy{Root: u.root, Config: u.committed}
 	config.epoch = host.HighestEpoch(linux.ReadOnly(filepath.Join(u.root, linux.IdentityDir)))
 	config.placement, _ = service.Stored(u.state.Read, u.Identity.Assignment) // the daemon reports the error
 	config.peers = &software.Peers{Self: config.Registry, Transport: transport}
 	marker := filepath.Join(config.Dir, linux.BootstrapFile)
-	config.Addresses, config.Keys, config.Log, config.watchdog = ownAddresses(u.machine), u.keys, u.log, u.watchdog
-	config.existing, config.trial, config.full = !linux.Exists(marker), u.onTrial(), u.reserve.err
+	config.Addresses = ownAddresses(u.machine)
+	config.Keys = u.keys
+	config.Log = u.log
+	config.watchdog = u.watchdog
+	config.existing = !linux.Exists(marker)
+	config.trial = u.onTrial()
+	config.full = u.reserve.err
 	config.listen = u.port.listen
 	config.stop = u.stop
 	config.recoveryFailure = u.recoveryFailure
@@ -187,7 +197,8 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 			member.ResetFailedStarts(config.Dir) // the data is intact
 		}
 	}
-	if config.bootID, err = u.machine.BootID(); err != nil {
+	config.bootID, err = u.machine.BootID()
+	if err != nil {
 		u.log.Warn("starts of the store are counted across boots", "error", err)
 	}
 	control, err := openMember(ctx, node, config)
@@ -239,7 +250,8 @@ func (u *Unit) serve(ctx context.Context) error {
 		return err
 	}
 	gateway := newKubernetesGateway(control, u.log)
-	held, repaired := control.store.Held(), control.Repaired(ctx)
+	held := control.store.Held()
+	repaired := control.Repaired(ctx)
 	addresses := &siteAddresses{vip.New(u.log), vip.NewPool(u.log), control.store, u.log}
 	components := &componentProxy{Forwarder: proxy.New(u.log), control: control, image: image}
 	control.RunWhileActive(provisioner.run, withGracePeriod(ctx, addresses.run), components.Run, components.follow)

@@ -46,7 +46,8 @@ func TestTrialHoldsTheStore(t *testing.T) {
 
 // TestControlTrouble tells a host what its control plane said, and what systemd knows where it said nothing.
 func TestControlTrouble(t *testing.T) {
-	root, log := t.TempDir(), slog.New(slog.DiscardHandler)
+	root := t.TempDir()
+	log := slog.New(slog.DiscardHandler)
 	machine := unitStates{UnitName: "active"}
 	said := &status{root: root}
 	for _, test := range []struct {
@@ -77,7 +78,8 @@ func TestStopWhileJoining(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	served := 0
 	err := repeat(ctx, func(context.Context) error {
-		if served++; served == 2 {
+		served++
+		if served == 2 {
 			cancel()
 		}
 		return errors.Join(ctx.Err(), store.ErrNotMember)

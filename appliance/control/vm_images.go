@@ -35,7 +35,8 @@ func (c *core) vmImageModule(sessions *openstack.Sessions) module {
 func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) (*session.Session, error) {
 	var address string
 	err := c.store.View(ctx, func(tx *store.Tx) error {
-		config, p := c.configs.Components(tx), store.Placement(tx)
+		config := c.configs.Components(tx)
+		p := store.Placement(tx)
 		if config == nil || config.OpenStack == nil || len(p.OpenStack) == 0 {
 			return api.Conflict.Errorf("the site does not run OpenStack; enable it with roost site config --edit")
 		}

@@ -79,7 +79,8 @@ func (m *Manager) uploadBackup(ctx context.Context, after time.Time) error {
 		return err
 	}
 	m.mu.Lock()
-	s, recent := m.session, m.backup.After(after)
+	s := m.session
+	recent := m.backup.After(after)
 	m.mu.Unlock()
 	if m.outgoing != nil && (m.outgoing.opened.Before(after) || m.outgoing.due != r.BackupDue) {
 		m.closeOutgoing()
@@ -123,11 +124,13 @@ func upload(ctx context.Context, hub *link.Client, file *os.File, rate int64) er
 	path := fmt.Sprintf("/v1/link/backups/%s?size=%d&offset=", hex.EncodeToString(hash.Sum(nil)), size)
 	offset, err := putChunk(ctx, hub, path+"0", nil)
 	for buffer := make([]byte, chunkSize); err == nil && offset < size; {
-		chunk, from := buffer[:min(chunkSize, size-offset)], offset
+		chunk := buffer[:min(chunkSize, size-offset)]
+		from := offset
 		if _, err := file.ReadAt(chunk, from); err != nil {
 			return err
 		}
-		if offset, err = putChunk(ctx, hub, fmt.Sprint(path, from), chunk); err == nil && offset <= from {
+		offset, err = putChunk(ctx, hub, fmt.Sprint(path, from), chunk)
+		if err == nil && offset <= from {
 			return fmt.Errorf("the hub did not store the backup beyond byte %d", offset)
 		}
 		if rate > 0 {

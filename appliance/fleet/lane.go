@@ -36,7 +36,10 @@ func (l *lane) forget() {
 	if l.cancel != nil {
 		l.cancel()
 	}
-	l.task, l.progress, l.refusal, l.cancel = nil, nil, nil, nil
+	l.task = nil
+	l.progress = nil
+	l.refusal = nil
+	l.cancel = nil
 }
 
 // status returns the progress to report, given the last task that has begun.
@@ -69,7 +72,8 @@ func (m *Manager) prepare(ctx context.Context, l *lane, last *Task, f func(conte
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	m.mu.Lock()
-	task, refused := l.task, l.refusal != nil
+	task := l.task
+	refused := l.refusal != nil
 	l.cancel = cancel
 	m.mu.Unlock()
 	if task == nil || refused || last != nil && last.ID == task.ID {
@@ -83,14 +87,17 @@ func (m *Manager) prepare(ctx context.Context, l *lane, last *Task, f func(conte
 	defer m.mu.Unlock()
 	defer m.report.notify()
 	status := api.TaskStatus{ID: task.ID, State: api.TaskStaging, Reason: api.Sanitize(err.Error(), maxReason)}
-	if status.Queued = api.Busy.In(err); l.progress != nil {
+	status.Queued = api.Busy.In(err)
+	if l.progress != nil {
 		status.State = l.progress.State
 	}
 	if l.task == nil || l.task.ID != task.ID {
 		return nil
 	}
-	if l.progress = &status; errors.As(err, new(refusalError)) {
-		l.refusal, status.State = err, api.TaskFailed
+	l.progress = &status
+	if errors.As(err, new(refusalError)) {
+		l.refusal = err
+		status.State = api.TaskFailed
 	}
 	return err
 }

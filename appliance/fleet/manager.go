@@ -99,9 +99,11 @@ type Manager struct {
 // New returns a manager.
 func New(config Config) *Manager {
 	t := &config.Timing
-	t.Poll, t.Redial, t.Retry = cmp.Or(t.Poll, 5*time.Second), cmp.Or(t.Redial, 10*time.Second),
-		cmp.Or(t.Retry, 30*time.Second)
-	t.Confirm, t.Deadline = cmp.Or(t.Confirm, 2*time.Minute), cmp.Or(t.Deadline, trialDeadline)
+	t.Poll = cmp.Or(t.Poll, 5*time.Second)
+	t.Redial = cmp.Or(t.Redial, 10*time.Second)
+	t.Retry = cmp.Or(t.Retry, 30*time.Second)
+	t.Confirm = cmp.Or(t.Confirm, 2*time.Minute)
+	t.Deadline = cmp.Or(t.Deadline, trialDeadline)
 	if config.Route == nil {
 		config.Route = func() link.Route { return link.Route{} }
 	}
@@ -109,7 +111,8 @@ func New(config Config) *Manager {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	m := &Manager{config: config, changed: newSignal(), report: newSignal(), moving: newSignal()}
-	m.update.wake, m.order.wake = newSignal(), newSignal()
+	m.update.wake = newSignal()
+	m.order.wake = newSignal()
 	return m
 }
 
@@ -158,7 +161,8 @@ func (m *Manager) serve(ctx context.Context) {
 	loops.Go(func() { m.dropFormerURLs(serving) })
 	var moved *testedMove
 	loops.Go(func() {
-		if moved = m.awaitMove(serving); moved != nil {
+		moved = m.awaitMove(serving)
+		if moved != nil {
 			m.changed.notify()
 		}
 	})
@@ -176,7 +180,8 @@ func (m *Manager) serve(ctx context.Context) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.problem, m.refusal = nil, nil
+	m.problem = nil
+	m.refusal = nil
 	m.update.forget()
 	m.order.forget()
 }

@@ -53,7 +53,8 @@ func (m *Manager) Move(ctx context.Context, by Actor, want *api.FleetMembership)
 		if err := r.checkMove(next); err != nil {
 			return err
 		}
-		r.Move, r.FailedMove = &Move{Next: *next, Began: time.Now().UTC()}, nil
+		r.Move = &Move{Next: *next, Began: time.Now().UTC()}
+		r.FailedMove = nil
 		return nil
 	})
 	if err != nil {
@@ -187,7 +188,8 @@ func (m *Manager) abandonMove(ctx context.Context, move *Move) error {
 	}
 	m.mu.Unlock()
 	return m.endMove(ctx, move, "undo", func(r *Record) {
-		r.Move, r.FailedMove = nil, &Undone{text, time.Now().UTC()}
+		r.Move = nil
+		r.FailedMove = &Undone{text, time.Now().UTC()}
 	})
 }
 
@@ -202,7 +204,10 @@ func (m *Manager) completeMove(ctx context.Context, tested *testedMove) error {
 	}
 	return m.endMove(ctx, tested.Move, "confirm", func(r *Record) {
 		next := tested.Next
-		next.Path, next.Linked, next.Sealing = r.Path, true, r.Sealing // a change since the test is a trial
+		// A change since the test is a trial.
+		next.Path = r.Path
+		next.Linked = true
+		next.Sealing = r.Sealing
 		*r = next
 	})
 }

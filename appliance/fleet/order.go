@@ -164,9 +164,11 @@ func (t *Task) onTrial() bool { return t.busy() && t.Applied != 0 }
 // startOrder applies an order that has begun, which puts it on trial.
 func (m *Manager) startOrder(ctx context.Context, r *Record) (err error) {
 	t := *r.Configure
-	switch _, t.Applied, err = m.apply(ctx, r, t.Order, false); {
+	_, t.Applied, err = m.apply(ctx, r, t.Order, false)
+	switch {
 	case isFinal(err):
-		t.State, t.Reason = api.TaskFailed, err.Error()
+		t.State = api.TaskFailed
+		t.Reason = err.Error()
 	case err != nil:
 		return err
 	case t.Applied == t.Before: // nothing has changed
@@ -179,7 +181,8 @@ func (m *Manager) startOrder(ctx context.Context, r *Record) (err error) {
 
 // saveOrder records the progress of an order.
 func (r *Record) saveOrder(t Task) {
-	if t.Reason = api.Sanitize(t.Reason, maxReason); t.State == api.TaskDone {
+	t.Reason = api.Sanitize(t.Reason, maxReason)
+	if t.State == api.TaskDone {
 		r.Documents.Order = t.Order
 		r.BackupDue++
 	}
@@ -187,7 +190,8 @@ func (r *Record) saveOrder(t Task) {
 		r.Failed = t.Order.Version()
 	}
 	if t.State != api.TaskUpdating {
-		t.Order, t.Confirmed = nil, nil
+		t.Order = nil
+		t.Confirmed = nil
 	}
 	r.Configure = &t
 }
@@ -203,8 +207,10 @@ func (m *Manager) confirmOrder(ctx context.Context, t Task) error {
 	if err != nil {
 		return err
 	}
-	if t.State = api.TaskDone; len(drift) > 0 {
-		t.State, t.Reason = api.TaskFailed, "the site has changed "+strings.Join(drift, ", ")+" during the trial"
+	t.State = api.TaskDone
+	if len(drift) > 0 {
+		t.State = api.TaskFailed
+		t.Reason = "the site has changed " + strings.Join(drift, ", ") + " during the trial"
 	}
 	return m.change(ctx, hub(), "", func(r *Record) error { r.saveOrder(t); return nil })
 }
@@ -216,7 +222,8 @@ func (m *Manager) rollBackOrder(ctx context.Context, t *Task) error {
 		return err
 	}
 	// Uplink stays unset: after an outage, it would make the hub repeat an order that the site now refuses.
-	t.State, t.Reason = api.TaskFailed, "the site could not reach the hub with the new configuration"
+	t.State = api.TaskFailed
+	t.Reason = "the site could not reach the hub with the new configuration"
 	if have.Revision != t.Applied {
 		return nil
 	}
@@ -234,7 +241,8 @@ func (m *Manager) ApplyOrder(ctx context.Context, by Actor, d *api.FleetDocument
 	defer m.working.Unlock()
 	var r *Record
 	err := m.change(ctx, by, "accept documents of fleet", func(stored *Record) error {
-		if r = stored; r.Update.busy() || r.Configure.busy() {
+		r = stored
+		if r.Update.busy() || r.Configure.busy() {
 			return api.Conflict.Errorf("cannot accept order: a task of the hub is in progress")
 		}
 		return r.accept(m.config.Site, d.NewerThan(d.Versions(), r.Documents.Versions()))

@@ -12,7 +12,8 @@ import (
 // TestNetworkDrift compares orders with the configurations that they have led to.
 func TestNetworkDrift(t *testing.T) {
 	bridge := func(fields string) string { return `"network": {"bridges": {"br0": {` + fields + `}}}` }
-	off, on := bridge(`"parameters": {"stp": false}`), bridge(`"parameters": {"stp": true}`)
+	off := bridge(`"parameters": {"stp": false}`)
+	on := bridge(`"parameters": {"stp": true}`)
 	for name, test := range map[string]struct{ stored, order, drift string }{
 		"the marker":             {"", `"networkDefaults": "netplan"`, ""},
 		"the legacy marker":      {"", `"networkDefaults": "legacy"`, ""},

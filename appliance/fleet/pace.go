@@ -30,11 +30,13 @@ func (p *pace) served(began, now time.Time, cause error) {
 	p.down = now
 	switch lasted := now.Sub(began); {
 	case lasted > sessionTime-time.Hour:
-		p.cuts, p.limit = 0, 0
+		p.cuts = 0
+		p.limit = 0
 	case errors.Is(cause, errRedial) || lasted > 3*p.interval+link.Timeout:
 		p.cuts = 0
 	default:
-		if p.cuts++; p.cuts >= 2 {
+		p.cuts++
+		if p.cuts >= 2 {
 			p.limit = max(min(p.interval, lasted)/2, p.least)
 		}
 	}

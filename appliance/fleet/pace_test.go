@@ -27,7 +27,8 @@ func TestPace(t *testing.T) {
 		}
 		began := now
 		now = now.Add(link.lasts * time.Second)
-		if p.served(began, now, link.cause); p.backoff(now) != p.least {
+		p.served(began, now, link.cause)
+		if p.backoff(now) != p.least {
 			t.Fatalf("the backoff after link %d is %s", i, p.backoff(now))
 		}
 	}

@@ -82,7 +82,8 @@ func WithSettings[T spec.SiteConfig | spec.Config](have *T, settings Settings) (
 		}
 	}
 	want := new(T)
-	if text, err = json.Marshal(fields); err == nil {
+	text, err = json.Marshal(fields)
+	if err == nil {
 		err = json.Unmarshal(text, want)
 	}
 	return want, err
@@ -127,7 +128,8 @@ func (p Path) observe(present Settings, linked bool) Path {
 		confirmed, known := p.Confirmed[key]
 		seen, pending := p.Pending[key]
 		if known && value != confirmed && (linked || pending && value == seen) {
-			next.Confirmed[key], next.Pending[key] = confirmed, value
+			next.Confirmed[key] = confirmed
+			next.Pending[key] = value
 		}
 	}
 	return next
@@ -151,7 +153,8 @@ func (p Path) inFormOf(present Settings) Path {
 
 // writeOutNetwork gives the legacy network of a scope explicit values, if it has one.
 func (s Settings) writeOutNetwork(scope string) {
-	key, legacy := scope+"/network", &spec.Config{}
+	key := scope + "/network"
+	legacy := &spec.Config{}
 	if json.Unmarshal([]byte(s[key]), &legacy.Network) == nil {
 		text, _ := json.Marshal(legacy.WithNetplanDefaults().Network) // plain structs always marshal
 		s[key] = string(text)

@@ -125,7 +125,9 @@ func (r *Record) accept(site string, d api.FleetDocuments) error {
 	}
 	r.keepURLs(charter.Content[api.Charter](r.Documents.Charter).URLs, f.Charter.URLs)
 	r.Fleet = f.Charter.Fleet
-	r.Documents.Charter, r.Documents.People, r.Changes = f.Documents.Charter, f.Documents.People, f.Changes
+	r.Documents.Charter = f.Documents.Charter
+	r.Documents.People = f.Documents.People
+	r.Changes = f.Changes
 	if d.Admission == nil || charter.Same(d.Admission, r.Documents.Admission) {
 		return nil
 	}
@@ -175,16 +177,20 @@ func (m *Manager) Membership(ctx context.Context) (*api.FleetMembership, error) 
 		if err != nil {
 			return nil, err
 		}
-		r.Trial, r.Undone = r.Path.observe(now.Settings, r.Linked).onTrial(now.Active).fields(), r.LastUndone.recent()
+		r.Trial = r.Path.observe(now.Settings, r.Linked).onTrial(now.Active).fields()
+		r.Undone = r.LastUndone.recent()
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if r.Connected = m.session != nil; m.problem != nil {
+	r.Connected = m.session != nil
+	if m.problem != nil {
 		r.Problem = m.problem.Error()
 	}
 	r.ProblemCode = api.CodeOf(m.problem)
-	if r.MoveProblem = r.FailedMove.recent(); r.Move != nil {
-		r.MovingTo, r.MoveProblem = r.Move.Next.fleetName(), m.moveProblem
+	r.MoveProblem = r.FailedMove.recent()
+	if r.Move != nil {
+		r.MovingTo = r.Move.Next.fleetName()
+		r.MoveProblem = m.moveProblem
 	}
 	return &r.FleetMembership, nil
 }
@@ -225,7 +231,8 @@ func (m *Manager) Join(ctx context.Context, by Actor, want *api.FleetMembership)
 // newRecord returns a record that pins the fleet of a valid request. [Record.join] completes it.
 func newRecord(want *api.FleetMembership) *Record {
 	r := &Record{Schema: 1}
-	r.Fleet, r.Documents.Charter = want.Fleet, want.Documents.Charter
+	r.Fleet = want.Fleet
+	r.Documents.Charter = want.Documents.Charter
 	r.Failed = want.Documents.Admission.Version() // the hub may still have orders of an earlier membership
 	r.Failed.Serial--
 	return r
@@ -249,9 +256,14 @@ func Installed(r *Record, site string, want *api.FleetMembership) (*Record, erro
 
 // join takes the settings and the documents of a valid request.
 func (r *Record) join(site string, want *api.FleetMembership) error {
-	r.Allow, r.HeartbeatSeconds, r.Rate, r.Offline = want.Allow, want.HeartbeatSeconds, want.Rate, want.Offline
-	if r.BackupDue++; r.Offline { // its changes have no trial
-		r.Path, r.Linked = Path{}, false
+	r.Allow = want.Allow
+	r.HeartbeatSeconds = want.HeartbeatSeconds
+	r.Rate = want.Rate
+	r.Offline = want.Offline
+	r.BackupDue++
+	if r.Offline { // its changes have no trial
+		r.Path = Path{}
+		r.Linked = false
 	}
 	return r.accept(site, want.Documents)
 }

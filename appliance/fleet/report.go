@@ -23,7 +23,8 @@ func (m *Manager) Report(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	m.mu.Lock()
-	report.Update, report.Configure = m.update.status(r.Update), m.order.status(r.Configure)
+	report.Update = m.update.status(r.Update)
+	report.Configure = m.order.status(r.Configure)
 	m.mu.Unlock()
 	return encodeReport(report)
 }
@@ -34,10 +35,12 @@ func (m *Manager) reportOf(ctx context.Context, r *Record) (*api.FleetReport, er
 	if err != nil {
 		return nil, err
 	}
-	if report.Retired, err = m.config.Records.Retired(ctx); err != nil {
+	report.Retired, err = m.config.Records.Retired(ctx)
+	if err != nil {
 		return nil, err
 	}
-	if report.SealingKey, err = m.sealingKey(ctx, r, len(report.Retired)); err != nil {
+	report.SealingKey, err = m.sealingKey(ctx, r, len(report.Retired))
+	if err != nil {
 		return nil, err
 	}
 	report.SealedURLs = true
@@ -49,7 +52,9 @@ func (m *Manager) reportOf(ctx context.Context, r *Record) (*api.FleetReport, er
 	slices.SortStableFunc(report.Alarms, func(a, b api.FleetAlarm) int { return b.Severity.Rank() - a.Severity.Rank() })
 	report.Alarms = report.Alarms[:min(len(report.Alarms), api.MaxReportAlarms)]
 	report.Hosts = report.Hosts[:min(len(report.Hosts), api.MaxReportHosts)]
-	report.Allow, report.HeartbeatSeconds, report.Offline = r.Allow, r.HeartbeatSeconds, r.Offline
+	report.Allow = r.Allow
+	report.HeartbeatSeconds = r.HeartbeatSeconds
+	report.Offline = r.Offline
 	report.Versions = r.Documents.Versions()
 	if !r.Configure.busy() {
 		report.Drift, err = m.drift(ctx, r.Documents.Order)
@@ -82,7 +87,8 @@ func (m *Manager) sendReport(ctx context.Context, s *session, last []byte) ([]by
 // cannot read its own state becomes silent.
 func (m *Manager) keepReporting(ctx context.Context, s *session, sent []byte, interval time.Duration) (err error) {
 	for due := time.Now().Add(interval); m.report.wait(ctx, min(m.config.Timing.Poll, time.Until(due))); {
-		if sent, err = m.sendReport(ctx, s, sent); endsSession(err) {
+		sent, err = m.sendReport(ctx, s, sent)
+		if endsSession(err) {
 			return err
 		}
 		if time.Now().Before(due) {

@@ -37,9 +37,11 @@ func (m *Manager) sealingKey(ctx context.Context, r *Record, retired int) (*api.
 	if err != nil {
 		return nil, err
 	}
-	public.Signature, public.Chain = signature.Signature, signature.Chain
+	public.Signature = signature.Signature
+	public.Chain = signature.Chain
 	err = m.change(ctx, hub(), "", func(stored *Record) error {
-		if r = stored; r.Sealing.Public == nil || r.Sealing.Retired != retired { // unless another report was faster
+		r = stored
+		if r.Sealing.Public == nil || r.Sealing.Retired != retired { // unless another report was faster
 			r.Sealing = SealingKey{private, public, retired}
 		}
 		return nil

@@ -61,7 +61,8 @@ var errRedial = errors.New("the link is being renewed")
 
 // keepLink dials the hub again and again, with full jitter.
 func (m *Manager) keepLink(ctx context.Context) {
-	instance, pace := rand.Text(), &pace{least: m.config.Timing.Redial, down: time.Now()}
+	instance := rand.Text()
+	pace := &pace{least: m.config.Timing.Redial, down: time.Now()}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := m.runSession(ctx, instance, pace)
@@ -73,8 +74,10 @@ func (m *Manager) keepLink(ctx context.Context) {
 			m.warn(ctx, "cannot check whether this controller was replaced", m.followAdmission(ctx))
 		}
 		m.mu.Lock()
-		known, served := m.problem != nil, m.session != nil
-		if m.session = nil; !errors.Is(err, errRedial) {
+		known := m.problem != nil
+		served := m.session != nil
+		m.session = nil
+		if !errors.Is(err, errRedial) {
 			m.problem = err
 		}
 		m.mu.Unlock()
@@ -216,7 +219,8 @@ func isOversized(task *api.Task) bool {
 // reconcile takes documents before tasks and calls, so that those are checked against the newest list of people.
 func (m *Manager) reconcile(ctx context.Context, s *session, d *api.Desired, dialed *api.SignedDocument) error {
 	var refusal error
-	if d.Documents.Order = nil; d.Documents != (api.FleetDocuments{}) {
+	d.Documents.Order = nil
+	if d.Documents != (api.FleetDocuments{}) {
 		refusal = m.acceptDocuments(ctx, d.Documents)
 	}
 	if refusal != nil && !api.Invalid.In(refusal) && !api.Conflict.In(refusal) {
@@ -235,13 +239,17 @@ func (m *Manager) reconcile(ctx context.Context, s *session, d *api.Desired, dia
 	}
 	m.hasLinked.Store(true)
 	m.mu.Lock()
-	m.session, m.problem, m.refusal, m.backup = s, nil, refusal, d.Backup
+	m.session = s
+	m.problem = nil
+	m.refusal = refusal
+	m.backup = d.Backup
 	m.update.assign(d.Update)
 	m.order.assign(d.Configure)
 	m.mu.Unlock()
 	var ids []string
 	for _, call := range d.Calls[:min(len(d.Calls), api.MaxCalls)] {
-		if ids = append(ids, call.ID); !slices.Contains(s.answered, call.ID) {
+		ids = append(ids, call.ID)
+		if !slices.Contains(s.answered, call.ID) {
 			m.answer(ctx, s, call, r.Allows(api.AllowReach))
 		}
 	}

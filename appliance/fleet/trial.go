@@ -31,10 +31,12 @@ func (r *Record) TrialWarnings(before, after any) []string {
 	if r == nil || !r.Linked {
 		return nil
 	}
-	have, changed := Settings{}, Settings{}
+	have := Settings{}
+	changed := Settings{}
 	have.Add(SiteScope, before)
 	changed.Add(SiteScope, after)
-	if maps.DeleteFunc(changed, func(key, value string) bool { return have[key] == value }); len(changed) == 0 {
+	maps.DeleteFunc(changed, func(key, value string) bool { return have[key] == value })
+	if len(changed) == 0 {
 		return nil
 	}
 	const text = "The change of %s is a trial: the site undoes it unless it reaches its hub within %.0f minutes; " +
@@ -89,7 +91,8 @@ func (m *Manager) observeLocked(ctx context.Context) (*Record, *Snapshot, error)
 		m.trial.since = time.Now()
 	}
 	err = m.change(ctx, hub(), "", func(stored *Record) error {
-		if r = stored; r.Offline {
+		r = stored
+		if r.Offline {
 			return nil
 		}
 		if changed {
@@ -154,7 +157,8 @@ func (m *Manager) reviewTrial(ctx context.Context) error {
 	fields := slices.DeleteFunc(r.Path.onTrial(now.Active).fields(), func(name string) bool {
 		return !slices.Contains(inUse, name)
 	})
-	if m.trial.since = time.Now(); len(fields) == 0 {
+	m.trial.since = time.Now()
+	if len(fields) == 0 {
 		return nil
 	}
 	return m.change(ctx, hub(), "confirm change of "+strings.Join(fields, ", "), func(r *Record) error {

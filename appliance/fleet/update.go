@@ -190,7 +190,8 @@ func (m *Manager) awaitDelta(ctx context.Context, s *session, want api.ReleaseRe
 // followUpdate advances a task that has begun: one update for each recipe. It does not need the hub.
 func (m *Manager) followUpdate(ctx context.Context, r *Record) error {
 	t := *r.Update
-	t.Window, t.Hosts = false, 0
+	t.Window = false
+	t.Hosts = 0
 	latest, err := m.config.Updates.Latest(ctx)
 	if err != nil {
 		return err
@@ -205,12 +206,17 @@ func (m *Manager) followUpdate(ctx context.Context, r *Record) error {
 		}
 		t.Revert = false
 	case ours && latest.State == api.Paused && latest.PausedBy == "":
-		t.State, t.Reason, t.Revert = api.TaskFailed, failureOf(latest), true
-		if t.Uplink = cutUplink(latest); t.Uplink {
+		t.State = api.TaskFailed
+		t.Reason = failureOf(latest)
+		t.Revert = true
+		t.Uplink = cutUplink(latest)
+		if t.Uplink {
 			t.Outage = Probe(ctx, &r.FleetMembership, m.config.Route()) != nil
 		}
 	case latest != nil && latest.State != api.Done:
-		t.Reason, t.Window, t.Hosts = latest.Reason, latest.WaitsFor == api.WaitsForWindow, finishedHosts(latest)
+		t.Reason = latest.Reason
+		t.Window = latest.WaitsFor == api.WaitsForWindow
+		t.Hosts = finishedHosts(latest)
 	default:
 		if err := m.continueUpdate(ctx, &t, latest); err != nil {
 			return err
@@ -233,16 +239,19 @@ func (m *Manager) continueUpdate(ctx context.Context, t *Task, latest *api.Updat
 	behind := site.Behind(t.Releases)
 	switch {
 	case len(behind) == 0:
-		t.State, t.Reason = api.TaskDone, ""
+		t.State = api.TaskDone
+		t.Reason = ""
 		return nil
 	case latest != nil && latest.By == hub().Name && joinedSince(site, latest):
 	case latest != nil && latest.ID > t.After && (latest.By != hub().Name || latest.Release.Digest == behind[0].Digest):
-		t.State, t.Reason = api.TaskFailed, cmp.Or(latest.Reason, "an operator of the site has replaced the update")
+		t.State = api.TaskFailed
+		t.Reason = cmp.Or(latest.Reason, "an operator of the site has replaced the update")
 		return nil
 	}
 	_, err = m.config.Updates.Start(ctx, hub(), &api.Update{Release: api.Release{Digest: behind[0].Digest}})
 	if api.Invalid.In(err) || api.Conflict.In(err) || api.NotFound.In(err) {
-		t.State, t.Reason = api.TaskFailed, err.Error()
+		t.State = api.TaskFailed
+		t.Reason = err.Error()
 		return nil
 	}
 	return err

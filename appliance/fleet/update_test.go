@@ -23,7 +23,8 @@ func TestHostJoinsDuringUpdate(t *testing.T) {
 	done := &api.Update{ID: "2", By: hub().Name, Release: release, Hosts: []api.HostUpdate{{Name: "known"}}}
 	for name, want := range map[string]int{"new": 1, "known": 0} {
 		host := api.FleetHost{Name: name, Running: &api.ReleaseRef{Name: "edge", Version: "1.0.0"}}
-		updates, task := &countedUpdates{}, &Task{Releases: []api.ReleaseRef{*release.Ref()}, After: "1"}
+		updates := &countedUpdates{}
+		task := &Task{Releases: []api.ReleaseRef{*release.Ref()}, After: "1"}
 		m := &Manager{config: Config{Updates: updates, Observe: func(context.Context) (*api.FleetReport, error) {
 			return &api.FleetReport{Hosts: []api.FleetHost{host}}, nil
 		}}}

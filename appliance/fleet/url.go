@@ -45,7 +45,8 @@ func (m *Manager) dropFormerURLs(ctx context.Context) {
 		if err != nil || len(tested.Path.onTrial(now.Active)) > 0 || tested.Configure.busy() {
 			continue
 		}
-		if tested.FormerURLs = nil; Probe(ctx, &tested.FleetMembership, m.config.Route()) != nil {
+		tested.FormerURLs = nil
+		if Probe(ctx, &tested.FleetMembership, m.config.Route()) != nil {
 			continue
 		}
 		err = m.change(ctx, hub(), "confirm URLs of hub", func(r *Record) error {

@@ -49,7 +49,8 @@ func peerOf(r *http.Request) *peer {
 		if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 			return
 		}
-		p.site, p.chain = trust.LinkedSite(r.TLS.PeerCertificates), r.TLS.PeerCertificates
+		p.site = trust.LinkedSite(r.TLS.PeerCertificates)
+		p.chain = r.TLS.PeerCertificates
 		if key, ok := r.TLS.PeerCertificates[0].PublicKey.(*ecdsa.PublicKey); ok && key.Curve == elliptic.P256() {
 			p.key = trust.ShowKey(key)
 		}
@@ -79,7 +80,8 @@ func (h *Hub) authorize(c *call, r *route) error {
 		if c.peer.site == "" {
 			return api.Denied.Errorf("cannot do this without the link certificate of a site")
 		}
-		if c.site = h.sites[c.peer.site]; c.site == nil && r.access == member {
+		c.site = h.sites[c.peer.site]
+		if c.site == nil && r.access == member {
 			return api.NotFound.Errorf("cannot serve site: the hub has no admission for it")
 		}
 		if r.retired {
@@ -92,11 +94,13 @@ func (h *Hub) authorize(c *call, r *route) error {
 	}
 	if name := c.request.PathValue("site"); slices.Contains(r.Query, "removed") && c.query("removed") == "true" {
 		var err error
-		if c.site, err = h.findRemoved(c.person, name); err != nil {
+		c.site, err = h.findRemoved(c.person, name)
+		if err != nil {
 			return err
 		}
 	} else if name != "" {
-		if c.site = h.find(c.person, name); c.site == nil {
+		c.site = h.find(c.person, name)
+		if c.site == nil {
 			return errNoSite(name)
 		}
 	}

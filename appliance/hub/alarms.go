@@ -16,7 +16,8 @@ import (
 const maxShelve = 30 * 24 * time.Hour
 
 func (h *Hub) alarmRoutes() []*route {
-	post, path := http.MethodPost, "/v1/alarms/{alarm}/"
+	post := http.MethodPost
+	path := "/v1/alarms/{alarm}/"
 	return []*route{
 		on(http.MethodGet, "/v1/alarms", reader, "listAlarms", h.listAlarms).
 			reads("select", "kind", "all", "after", "limit").withoutLock(),

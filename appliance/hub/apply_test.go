@@ -24,7 +24,8 @@ func TestRevert(t *testing.T) {
 	f := startHub(t, "")
 	f.logIn()
 	f.Timing.Deadline = time.Hour
-	sites, onTrial := f.sites("shops", 3), new(atomic.Bool)
+	sites := f.sites("shops", 3)
+	onTrial := new(atomic.Bool)
 	f.canary(sites[0])
 	sites[0].With(func(s *hubtest.State) { s.Blocked = func(*spec.SiteConfig) bool { return onTrial.Load() } })
 	write(t, "fleet.yaml", "ntp: [good.example]\n")

@@ -25,7 +25,8 @@ func Backup(ctx context.Context, at database.Location, w io.Writer) error {
 		return err
 	}
 	defer db.Close()
-	if id.Charter, err = storedCharter(ctx, db, id.Charter); err != nil { // a replaced key must not open it
+	id.Charter, err = storedCharter(ctx, db, id.Charter)
+	if err != nil { // a replaced key must not open it
 		return fmt.Errorf("cannot back up hub: %w", err)
 	}
 	return archive.Write(ctx, w, id, db)

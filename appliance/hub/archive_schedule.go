@@ -69,7 +69,8 @@ func (h *Hub) keepArchives(ctx context.Context) {
 	var tried time.Time
 	for sleep.For(ctx, h.config.Interval) {
 		h.mu.Lock()
-		now, stored := h.config.Now(), h.archives.stored
+		now := h.config.Now()
+		stored := h.archives.stored
 		h.mu.Unlock()
 		recent := func(b api.FleetBackup) bool { return now.Sub(b.Time).Abs() < archiveInterval } // the clock may step
 		if h.warmingUp(now) || now.Sub(tried).Abs() < archiveRetry || slices.ContainsFunc(stored, recent) {
@@ -77,7 +78,8 @@ func (h *Hub) keepArchives(ctx context.Context) {
 		}
 		failure := h.writeArchive(ctx, now)
 		stored, err := h.trimArchives()
-		if tried = now; errors.Join(failure, err) != nil {
+		tried = now
+		if errors.Join(failure, err) != nil {
 			h.config.Log.Error("cannot back up hub; retrying in an hour", "error", errors.Join(failure, err))
 		}
 		h.mu.Lock()
@@ -114,10 +116,13 @@ func (h *Hub) trimArchives() ([]api.FleetBackup, error) {
 
 // archiveAlarms returns the alarm of a hub whose newest backup is old, or that has failed to make its first.
 func (h *Hub) archiveAlarms(now time.Time) []alarm.Alarm {
-	newest, failure := h.archives.newest().Time, h.archives.failure
-	raised, text := newest.Add(backupAge), "the newest is from "+newest.Format(time.DateOnly)
+	newest := h.archives.newest().Time
+	failure := h.archives.failure
+	raised := newest.Add(backupAge)
+	text := "the newest is from " + newest.Format(time.DateOnly)
 	if newest.IsZero() {
-		raised, text = h.started.Add(warmUp), "it has none"
+		raised = h.started.Add(warmUp)
+		text = "it has none"
 	}
 	if h.warmingUp(now) || now.Before(raised) || newest.IsZero() && failure == nil {
 		return nil
@@ -135,7 +140,8 @@ func (h *Hub) listArchives(c *call, _ *nothing) (*api.HubPage[api.FleetBackup], 
 func (h *Hub) sendArchive(c *call, w http.ResponseWriter) error {
 	name := c.request.PathValue("backup")
 	h.mu.Lock()
-	stored, record := h.archives.stored, h.audit(c, "hub", name)
+	stored := h.archives.stored
+	record := h.audit(c, "hub", name)
 	h.mu.Unlock()
 	i := slices.IndexFunc(stored, func(b api.FleetBackup) bool { return b.Name == name || name == "latest" })
 	if i < 0 {

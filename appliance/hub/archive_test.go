@@ -63,7 +63,8 @@ func TestScheduledBackups(t *testing.T) {
 	f.awaitNoAlarm("hub-backup-old")
 
 	f.stop()
-	f.config.Dir, f.config.Database = "restored", ""
+	f.config.Dir = "restored"
+	f.config.Database = ""
 	file := must(os.Open("hub.backup"))
 	defer file.Close()
 	check(t, archive.Restore(t.Context(), database.Location{Dir: f.config.Dir}, file, f.Key))

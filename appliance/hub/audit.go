@@ -25,8 +25,12 @@ func auditID(nanoseconds int64) string { return fmt.Sprintf("%019d", nanoseconds
 func (h *Hub) record(group string, r api.Record) database.Change {
 	now := h.config.Now()
 	h.audited = max(h.audited+1, now.UnixNano())
-	r.Schema, r.ID, r.Time, r.Result = 1, auditID(h.audited), now.UTC(), cmp.Or(r.Result, "ok")
-	r.Subject, r.Detail = api.Sanitize(r.Subject, 250), api.Sanitize(r.Detail, 1000)
+	r.Schema = 1
+	r.ID = auditID(h.audited)
+	r.Time = now.UTC()
+	r.Result = cmp.Or(r.Result, "ok")
+	r.Subject = api.Sanitize(r.Subject, 250)
+	r.Detail = api.Sanitize(r.Detail, 1000)
 	return database.Change{Table: database.Audit, ID: r.ID, Group: group, Value: r}
 }
 
@@ -42,7 +46,8 @@ func (h *Hub) auditResult(c *call, subject, result, detail string) database.Chan
 		r.Actor = "key/" + cmp.Or(c.peer.key, "none")
 	}
 	if c.site != nil {
-		r.Actor, group = "site/"+c.site.name, c.site.group
+		r.Actor = "site/" + c.site.name
+		group = c.site.group
 	}
 	if c.person != nil {
 		r.Actor = "person/" + c.person.Name

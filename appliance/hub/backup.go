@@ -51,7 +51,8 @@ func shortDigest(digest images.Digest) string { return digest.Hex()[:12] }
 
 func (h *Hub) loadBackups() (err error) {
 	for _, s := range h.sites {
-		if s.backups, err = listBackups(h.backupDir(s.id)); err != nil {
+		s.backups, err = listBackups(h.backupDir(s.id))
+		if err != nil {
 			return err
 		}
 	}
@@ -81,7 +82,8 @@ func listBackups(dir string) (out []api.FleetBackup, err error) {
 // only two a day, whatever it uploads.
 func expiredBackups(backups []api.FleetBackup) (out []api.FleetBackup) {
 	day := func(i int) string { return backups[i].Time.Format(time.DateOnly) }
-	daily, weeks := 0, map[[2]int]bool{}
+	daily := 0
+	weeks := map[[2]int]bool{}
 	for i, b := range backups {
 		year, week := b.Time.ISOWeek()
 		switch {
@@ -144,7 +146,8 @@ func (h *Hub) storeChunk(c *call, digest images.Digest, size, offset int64) (int
 	defer file.Close()
 	if offset == received {
 		n, err := io.Copy(file, io.LimitReader(c.request.Body, min(maxChunk, size-received)))
-		if received += n; err != nil {
+		received += n
+		if err != nil {
 			return 0, err
 		}
 	}
@@ -193,7 +196,8 @@ func (h *Hub) keepBackup(s *site, file *os.File, digest images.Digest) error {
 	if err != nil {
 		return api.Invalid.Wrap(err)
 	}
-	dir, name := h.backupDir(s.id), backupName(h.config.Now(), digest, opened.Time)
+	dir := h.backupDir(s.id)
+	name := backupName(h.config.Now(), digest, opened.Time)
 	if err := durable.Move(file.Name(), filepath.Join(dir, name)); err != nil {
 		return err
 	}
@@ -213,14 +217,16 @@ func (h *Hub) keepBackup(s *site, file *os.File, digest images.Digest) error {
 func (h *Hub) setBackups(s *site, backups []api.FleetBackup) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s.backups, s.backedUp = backups, h.config.Now().UTC()
+	s.backups = backups
+	s.backedUp = h.config.Now().UTC()
 	s.wake()
 }
 
 func (h *Hub) sendBackup(c *call, w http.ResponseWriter) error {
 	name := c.request.PathValue("backup")
 	h.mu.Lock()
-	backups, record := c.site.backups, h.audit(c, "site/"+c.site.name, name)
+	backups := c.site.backups
+	record := h.audit(c, "site/"+c.site.name, name)
 	h.mu.Unlock()
 	i := slices.IndexFunc(backups, func(b api.FleetBackup) bool { return b.Name == name || name == "latest" })
 	if i < 0 {

@@ -27,7 +27,8 @@ func newBackup(t *testing.T, s *hubtest.Site, size int64) []byte {
 	var out bytes.Buffer
 	m := &backup.Manifest{Site: s.Name, Host: "controller-0", Time: time.Now()}
 	check(t, backup.Write(&out, m, s.Authority, nil, func(w io.Writer, m *backup.Manifest) error {
-		m.Revision, m.Engine = 1, "3.7.3"
+		m.Revision = 1
+		m.Engine = "3.7.3"
 		_, err := io.CopyN(w, rand.Reader, size)
 		return err
 	}))
@@ -60,7 +61,9 @@ func TestFirstBackupOfDay(t *testing.T) {
 		check(t, f.upload(site, newBackup(t, site, 1)))
 		return f.backups(site)[0]
 	}
-	first, _, last := upload(time.Hour), upload(time.Hour), upload(time.Hour)
+	first := upload(time.Hour)
+	_ = upload(time.Hour)
+	last := upload(time.Hour)
 	if got := f.backups(site); !slices.Equal(got, []api.FleetBackup{last, first}) {
 		t.Errorf("of one day, the hub has %v", got)
 	}
@@ -105,7 +108,8 @@ func (c *shortConn) Write(p []byte) (int, error) {
 func TestResumeBackup(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	site, path := f.site("shop", "shops"), filepath.Join(t.TempDir(), "newest")
+	site := f.site("shop", "shops")
+	path := filepath.Join(t.TempDir(), "newest")
 	site.Route.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, address)
 		if err != nil {

@@ -46,10 +46,12 @@ func (f *fixture) tab() *consoletest.Tab {
 // inspect checks pages as those of a site's console are checked. The browser logs the status of error pages.
 func inspect(b *consoletest.Tab, paths map[string]string) {
 	for name, path := range paths {
-		if b.Inspect(path); strings.HasPrefix(name, "error") {
+		b.Inspect(path)
+		if strings.HasPrefix(name, "error") {
 			b.Forget()
 		}
-		if b.Clean(path); *shots != "" {
+		b.Clean(path)
+		if *shots != "" {
 			b.Photograph(*shots, name)
 		}
 	}
@@ -59,7 +61,8 @@ func inspect(b *consoletest.Tab, paths map[string]string) {
 // hub-pages, it inspects only the main pages of a small fleet.
 func TestBrowser(t *testing.T) {
 	t.Parallel()
-	n, all := 12, scenario.Is("pages/hub") || *shots != ""
+	n := 12
+	all := scenario.Is("pages/hub") || *shots != ""
 	if all || *pictures != "" {
 		n = 300
 	}

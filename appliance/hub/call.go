@@ -45,7 +45,8 @@ func (h *Hub) callRoutes() []*route {
 
 // placeCall asks a site to connect, and copies bytes that the hub cannot read.
 func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
-	id, pending := rand.Text(), &siteCall{
+	id := rand.Text()
+	pending := &siteCall{
 		target: c.query("target"), caller: c.person, response: http.NewResponseController(w),
 		answer: make(chan callAnswer, 1),
 	}
@@ -115,7 +116,8 @@ func (h *Hub) offerCall(c *call, id string, pending *siteCall) error {
 
 // checkCalls returns an error if a person may not open another call.
 func (s *site) checkCalls(p *api.Person) error {
-	own, nonAdmin := 0, 0
+	own := 0
+	nonAdmin := 0
 	for _, open := range s.openCalls {
 		if open.caller.Key == p.Key {
 			own++
@@ -150,7 +152,8 @@ func (h *Hub) endRevokedCalls() {
 func (h *Hub) answerCall(c *call, w http.ResponseWriter) error {
 	near, far := net.Pipe()
 	answer := callAnswer{conn: far}
-	if answer.refusal = api.Sanitize(c.query("refused"), maxText); answer.refusal != "" {
+	answer.refusal = api.Sanitize(c.query("refused"), maxText)
+	if answer.refusal != "" {
 		answer.conn = nil
 		answer.code = cmp.Or(api.Code(c.query("code")), api.CodeOfSentence(answer.refusal))
 	}

@@ -21,7 +21,9 @@ const (
 )
 
 func (h *Hub) campaignRoutes() []*route {
-	get, post, path := http.MethodGet, http.MethodPost, "/v1/campaigns/{campaign}"
+	get := http.MethodGet
+	post := http.MethodPost
+	path := "/v1/campaigns/{campaign}"
 	return []*route{
 		on(get, "/v1/campaigns", reader, "listCampaigns", h.listCampaigns).reads("after", "limit"),
 		on(post, "/v1/campaigns", operator, "startCampaign", h.startCampaign).
@@ -89,7 +91,8 @@ func (h *Hub) listCampaignSites(c *call, _ *nothing) (*api.HubPage[api.CampaignS
 		}
 	}
 	return page(c, sites, func(s api.CampaignSite) api.CampaignSite {
-		s.Reason, s.KnownAlarms = h.explain(r, &s), ""
+		s.Reason = h.explain(r, &s)
+		s.KnownAlarms = ""
 		return s
 	})
 }
@@ -140,8 +143,11 @@ func (h *Hub) startCampaign(c *call, in *api.CampaignRequest) (out api.Campaign,
 	var sites []*site
 	if len(in.Orders) > 0 {
 		sites = h.includeOrdered(r)
-	} else if sites, err = h.includeBehind(c, r, in); err != nil {
-		return out, err
+	} else {
+		sites, err = h.includeBehind(c, r, in)
+		if err != nil {
+			return out, err
+		}
 	}
 	sites, outdated := h.splitOutdated(r, sites)
 	if len(sites) == 0 && len(outdated) > 0 {
@@ -173,9 +179,14 @@ func (h *Hub) verifyOrders(c *call, r *run, orders []api.SignedDocument) error {
 		signed := &orders[i]
 		id := charter.Content[api.SiteOrder](signed).Site
 		h.mu.Lock()
-		f, s, admission, last := h.fleet, h.sites[id], &api.Admission{Site: id}, api.DocumentVersion{}
+		f := h.fleet
+		s := h.sites[id]
+		admission := &api.Admission{Site: id}
+		last := api.DocumentVersion{}
 		if s != nil {
-			admission.Name, admission.Group, last = s.name, s.group, s.ordered
+			admission.Name = s.name
+			admission.Group = s.group
+			last = s.ordered
 		}
 		h.mu.Unlock()
 		if s == nil || !c.person.Covers(admission.Group) || signed.Key != c.person.Key || r.orders[id].signed != nil {
@@ -199,7 +210,8 @@ func (h *Hub) includeOrdered(r *run) (sites []*site) {
 	r.Kind = api.CampaignConfigure
 	for _, s := range h.byName {
 		if r.orders[s.id].signed != nil {
-			sites, r.Groups = append(sites, s), append(r.Groups, s.group)
+			sites = append(sites, s)
+			r.Groups = append(r.Groups, s.group)
 		}
 	}
 	r.Groups = slices.Compact(slices.Sorted(slices.Values(r.Groups)))
@@ -212,7 +224,8 @@ func (h *Hub) includeBehind(c *call, r *run, in *api.CampaignRequest) ([]*site, 
 	if err != nil {
 		return nil, err
 	}
-	r.Kind, r.Groups = api.CampaignUpdate, c.person.Groups
+	r.Kind = api.CampaignUpdate
+	r.Groups = c.person.Groups
 	if named := selector.Groups(); named != nil {
 		r.Groups = slices.DeleteFunc(slices.Clone(named), func(group string) bool { return !c.person.Covers(group) })
 	}
@@ -257,7 +270,8 @@ func (h *Hub) plan(r *run, sites []*site) (api.Campaign, []api.CampaignSite, err
 			maxOpenCampaigns)
 	}
 	now := h.config.Now()
-	next, at := r.Campaign, now.UTC()
+	next := r.Campaign
+	at := now.UTC()
 	if n := len(h.campaigns); n > 0 { // IDs increase even if the clock does not
 		if last, _ := time.Parse(campaignIDFormat, h.campaigns[n-1].ID); at.Before(last.Add(time.Second)) {
 			at = last.Add(time.Second)
@@ -330,7 +344,8 @@ func (h *Hub) begin(c *call, in *api.TaskRequest) (nothing, error) {
 		switch other, s := h.assignment(c.site.id, kind); {
 		case other == nil:
 		case campaign.TaskID(&other.Campaign, s) == in.ID:
-			r, step = other, s
+			r = other
+			step = s
 		case isUnderway(*s):
 			return nothing{}, api.Busy.Errorf("the site has not finished campaign %s", other.ID)
 		}

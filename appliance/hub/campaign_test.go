@@ -36,9 +36,12 @@ func countUpdates(sites []*hubtest.Site) (n int) {
 // TestBadReleases sends releases that fail in three ways. Each campaign stops by itself at its canary.
 func TestBadReleases(t *testing.T) {
 	t.Parallel()
-	f, n := startHub(t, ""), 4
+	f := startHub(t, "")
+	n := 4
 	if scenario.Is("hub-server/fleet") {
-		n, f.Timing = 1000, fleet.Timing{Poll: 2 * time.Second} // the fixture's intervals would need several cores
+		// The fixture's intervals would need several cores.
+		n = 1000
+		f.Timing = fleet.Timing{Poll: 2 * time.Second}
 	}
 	sites := f.sites("shops", n)
 	f.canary(sites[0])
@@ -81,7 +84,8 @@ func TestHungCanary(t *testing.T) {
 	f := startHub(t, "")
 	site := f.sites("shops", 1)[0]
 	site.With(func(s *hubtest.State) {
-		s.Closed, s.Faults = true, map[images.Version]hubtest.Fault{"2.0": hubtest.Hangs}
+		s.Closed = true
+		s.Faults = map[images.Version]hubtest.Fault{"2.0": hubtest.Hangs}
 	})
 	f.push("2.0")
 	f.update("2.0")
@@ -164,7 +168,8 @@ func TestRollout(t *testing.T) {
 func TestOutageDuringTrial(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	site, first := f.sites("shops", 1)[0], new(atomic.Bool)
+	site := f.sites("shops", 1)[0]
+	first := new(atomic.Bool)
 	site.With(func(s *hubtest.State) {
 		s.Faults = map[images.Version]hubtest.Fault{"2.0": hubtest.CutsUplink}
 		s.Blocked = func(*spec.SiteConfig) bool { // the first connection after the rollback fails, too
@@ -230,7 +235,9 @@ func TestOrders(t *testing.T) {
 	}
 	site.With(func(s *hubtest.State) {
 		local := s.Configs[1]
-		local.Revision, local.NTP, local.DNS = 3, []string{"b.example"}, []string{"192.0.2.2"}
+		local.Revision = 3
+		local.NTP = []string{"b.example"}
+		local.DNS = []string{"192.0.2.2"}
 		s.Configs = append(s.Configs, local)
 	})
 	if a := f.awaitAlarm("site-drifted"); !strings.HasSuffix(a.Text, "changed ntp") {

@@ -55,7 +55,8 @@ func TestRemovedBackups(t *testing.T) {
 	f.ahead.Add(11 * day)
 	deleted := func(i int) bool { return isMissing(filepath.Join(f.config.Dir, "backups", sites[i].ID)) }
 	await(t, "deletion", func() (any, bool) { return nil, deleted(0) })
-	if f.stop(); deleted(1) || deleted(2) {
+	f.stop()
+	if deleted(1) || deleted(2) {
 		t.Errorf("deleted those of the late site: %v; of the member: %v", deleted(1), deleted(2))
 	}
 }
@@ -66,7 +67,8 @@ func TestDeltaAfterFailure(t *testing.T) {
 	f := newFixture(t, "")
 	scratch := filepath.Join(f.config.Dir, "delta.tmp")
 	check(t, os.MkdirAll(filepath.Join(scratch, "roost-delta1"), 0o700))
-	if f.start(); !isMissing(scratch) {
+	f.start()
+	if !isMissing(scratch) {
 		t.Fatal("the files of a killed hub remain")
 	}
 	check(t, os.WriteFile(scratch, nil, 0o600))
@@ -82,7 +84,8 @@ func TestDeltaAfterFailure(t *testing.T) {
 	}
 	check(t, os.Remove(scratch))
 	f.ahead.Add(int64(11 * time.Minute))
-	c, request := f.asSite(site), api.DeltaRequest{Release: target.Manifest.Digest, Base: f.first.Digest}
+	c := f.asSite(site)
+	request := api.DeltaRequest{Release: target.Manifest.Digest, Base: f.first.Digest}
 	await(t, "delta", func() (error, bool) {
 		err := c.Do(t.Context(), http.MethodPost, "/v1/link/deltas", request, nil)
 		return err, err == nil && must(target.HasDelta(t.Context(), f.first.Digest))

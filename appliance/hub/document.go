@@ -47,7 +47,8 @@ func documentsChange(f *charter.Fleet) database.Change {
 }
 
 func (h *Hub) setFleet(f *charter.Fleet) {
-	h.fleet, h.people = f, map[string]api.Person{}
+	h.fleet = f
+	h.people = map[string]api.Person{}
 	for _, p := range f.Everyone() {
 		h.people[p.Key] = p
 	}
@@ -78,9 +79,11 @@ func (h *Hub) replaceCharter(c *call, in *api.SignedDocument) (nothing, error) {
 
 // newestCharter returns the newer of the charters in the hub's directory and in its database, which may be nil.
 func newestCharter(initial, stored *api.SignedDocument) (*api.SignedDocument, error) {
-	older, newer := initial, cmp.Or(stored, initial)
+	older := initial
+	newer := cmp.Or(stored, initial)
 	if initial.Version().Compare(newer.Version()) > 0 {
-		older, newer = stored, initial
+		older = stored
+		newer = initial
 	}
 	if _, err := charter.Open(older.Key, api.FleetDocuments{Charter: newer}); err != nil {
 		return nil, fmt.Errorf("its database belongs to another fleet: %w", err)
@@ -173,9 +176,12 @@ func (h *Hub) takeFromSite(c *call, id string, d api.FleetDocuments) error {
 // admit adds a site, or changes its name or group. If only is not empty, the admission must be for that site.
 func (h *Hub) admit(c *call, signed *api.SignedDocument, only string) error {
 	id := charter.Content[api.Admission](signed).Site
-	s, next, after := h.sites[id], siteRecord{}, h.removed[id].Removed
+	s := h.sites[id]
+	next := siteRecord{}
+	after := h.removed[id].Removed
 	if s != nil {
-		next, after = s.siteRecord, s.admitted
+		next = s.siteRecord
+		after = s.admitted
 	}
 	if charter.Same(signed, next.Admission) {
 		return nil

@@ -53,7 +53,9 @@ database={type="sqlite3"; path=%[4]q;}
 `
 
 func startGlewlwyd(t *testing.T, callback string) *glewlwyd {
-	root, dir, address := scenario.Programs(t, "glewlwyd"), t.TempDir(), linuxtest.Port(t)
+	root := scenario.Programs(t, "glewlwyd")
+	dir := t.TempDir()
+	address := linuxtest.Port(t)
 	schema, err := os.ReadFile(filepath.Join(root, "usr/share/dbconfig-common/data/glewlwyd/install/sqlite3"))
 	check(t, err)
 	db := must(sql.Open("sqlite", filepath.Join(dir, "db")))
@@ -79,7 +81,8 @@ func startGlewlwyd(t *testing.T, callback string) *glewlwyd {
 	check(t, os.WriteFile(filepath.Join(dir, "config"), config, 0o600))
 	server := exec.CommandContext(t.Context(), filepath.Join(root, "usr/bin/glewlwyd"), "-c", dir+"/config")
 	server.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(must(filepath.Glob(root+"/usr/lib/*-linux-gnu")), ":")}
-	server.Stdout, server.Stderr = t.Output(), t.Output()
+	server.Stdout = t.Output()
+	server.Stderr = t.Output()
 	check(t, server.Start())
 	t.Cleanup(func() { server.Wait() }) // the end of the test has killed it
 	await(t, "issuer", func() (any, bool) {

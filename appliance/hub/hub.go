@@ -112,8 +112,10 @@ func Open(ctx context.Context, config Config) (*Hub, error) {
 
 func open(ctx context.Context, config Config, lock func(*Hub, database.Location) (*database.DB, error)) (*Hub, error) {
 	config.Lease = cmp.Or(config.Lease, 30*time.Second)
-	config.MaxBackup, config.Interval = cmp.Or(config.MaxBackup, 256<<20), cmp.Or(config.Interval, time.Second)
-	config.Reserve, config.Keepalive = cmp.Or(config.Reserve, 1<<30), cmp.Or(config.Keepalive, DefaultKeepalive)
+	config.MaxBackup = cmp.Or(config.MaxBackup, 256<<20)
+	config.Interval = cmp.Or(config.Interval, time.Second)
+	config.Reserve = cmp.Or(config.Reserve, 1<<30)
+	config.Keepalive = cmp.Or(config.Keepalive, DefaultKeepalive)
 	if config.Now == nil {
 		config.Now = time.Now
 	}
@@ -139,7 +141,8 @@ func open(ctx context.Context, config Config, lock func(*Hub, database.Location)
 		return nil, fmt.Errorf("cannot open hub: %w; to change the engine, use roost hub backup and roost hub restore",
 			err)
 	}
-	if h.db, err = lock(h, at); err != nil {
+	h.db, err = lock(h, at)
+	if err != nil {
 		return nil, err
 	}
 	h.started = config.Now()
@@ -195,14 +198,16 @@ func (h *Hub) load(ctx context.Context, initial *api.SignedDocument) error {
 	if err != nil {
 		return err
 	}
-	if stored.Charter, err = newestCharter(initial, stored.Charter); err != nil {
+	stored.Charter, err = newestCharter(initial, stored.Charter)
+	if err != nil {
 		return err
 	}
 	f, err := charter.Open(initial.Key, stored.FleetDocuments)
 	if err != nil {
 		return err
 	}
-	if f = f.Remember(stored.Changes); f.Charter.HubKey != trust.ShowKey(&h.key.PublicKey) {
+	f = f.Remember(stored.Changes)
+	if f.Charter.HubKey != trust.ShowKey(&h.key.PublicKey) {
 		return errors.New("the fleet's charter names another hub key")
 	}
 	h.setFleet(f)
@@ -273,7 +278,8 @@ func (h *Hub) servers(ctx context.Context) (outer, inner *http.Server) {
 		}
 	}
 	handler := h.apiHandler()
-	outer, inner = server(h.forwarded(h.portHandler(handler))), server(handler)
+	outer = server(h.forwarded(h.portHandler(handler)))
+	inner = server(handler)
 	inner.HTTP2 = link.HTTP2()
 	outer.TLSConfig = h.portTLS()
 	return outer, inner
@@ -312,7 +318,8 @@ func (h *Hub) reconcile(ctx context.Context) {
 	for sleep.For(ctx, h.config.Interval) {
 		err := errors.Join(h.Ensure(ctx), h.saveReports(ctx))
 		if now := h.config.Now(); now.Sub(tidied) >= time.Hour && !h.warmingUp(now) {
-			tidied, err = now, errors.Join(err, h.tidy(ctx))
+			tidied = now
+			err = errors.Join(err, h.tidy(ctx))
 		}
 		if err != nil {
 			h.config.Log.Error("reconcile failed; retrying", "error", err)

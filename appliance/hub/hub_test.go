@@ -41,7 +41,8 @@ func TestSee(t *testing.T) {
 	t.Parallel()
 	databasetest.Each(t, func(t *testing.T, url string) {
 		f := startHub(t, url)
-		shops, mills := f.sites("shops", 3), f.sites("mills", 2)
+		shops := f.sites("shops", 3)
+		mills := f.sites("mills", 2)
 		f.site("planned", "mills")
 		if _, err := hub.Open(t.Context(), f.config); !errors.Is(err, database.ErrLocked) {
 			t.Errorf("a second hub on the same database: %v", err)
@@ -101,7 +102,8 @@ func TestRestore(t *testing.T) {
 }
 
 func testRestore(t *testing.T, url string) {
-	f, other := startHub(t, url), ""
+	f := startHub(t, url)
+	other := ""
 	if f.config.Database == "" {
 		other = databasetest.PostgreSQL(t)
 		defer func() { f.stop() }() // before that server stops
@@ -122,9 +124,11 @@ func testRestore(t *testing.T, url string) {
 	f.sites("later", 1)
 	f.stop()
 
-	f.config.Dir, f.config.Database = filepath.Join(t.TempDir(), "new"), other
+	f.config.Dir = filepath.Join(t.TempDir(), "new")
+	f.config.Database = other
 	check(t, f.NewHub(f.config.Dir, "https://"+f.address))
-	at, text := database.Location{Dir: f.config.Dir, URL: f.config.Database}, backup.Bytes()
+	at := database.Location{Dir: f.config.Dir, URL: f.config.Database}
+	text := backup.Bytes()
 	if archive.Restore(t.Context(), at, bytes.NewReader(text), f.Admin) == nil ||
 		archive.Restore(t.Context(), at, bytes.NewReader(text[:len(text)-9]), f.Key) == nil {
 		t.Error("it restored with another key, or from a truncated file")
@@ -152,9 +156,11 @@ func testRestore(t *testing.T, url string) {
 func TestBadReports(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	victim, liar := f.sites("shops", 1)[0], f.site("liar", "shops")
+	victim := f.sites("shops", 1)[0]
+	liar := f.site("liar", "shops")
 	raise(victim, "disk-failing", "real")
-	real, c := f.awaitAlarm("disk-failing"), f.asSite(liar)
+	real := f.awaitAlarm("disk-failing")
+	c := f.asSite(liar)
 	put := func(c *link.Client, path, body string) error {
 		_, err := c.Stream(t.Context(), http.MethodPut, "/v1/link/"+path, strings.NewReader(body))
 		return err
@@ -208,7 +214,8 @@ func TestStalledDocuments(t *testing.T) {
 	const path = "/v1/link/documents"
 	f := startHub(t, "")
 	unknown := must(f.NewSite(t.Context(), "unknown", "shops", f.first))
-	c, results := f.asSite(unknown), make(chan error, 9)
+	c := f.asSite(unknown)
+	results := make(chan error, 9)
 	var uploads []io.Closer
 	for range cap(results) {
 		body, upload := io.Pipe()
@@ -325,7 +332,8 @@ func connectProxy(t *testing.T, only string, tunnels *atomic.Int64) *url.URL {
 func TestCalls(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	site, tunnels := f.site("shop", "shops"), new(atomic.Int64)
+	site := f.site("shop", "shops")
+	tunnels := new(atomic.Int64)
 	site.Route.Proxy = http.ProxyURL(connectProxy(t, f.address, tunnels))
 	call := func(c *hubclient.Client, target string) (net.Conn, error) {
 		return c.Call(t.Context(), "/v1/sites/shop/calls?target="+target)
@@ -363,8 +371,10 @@ func TestCalls(t *testing.T) {
 func TestReceivers(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	shop, mill := f.sites("shops", 1)[0], f.sites("mills", 1)[0]
-	got, requests := make(chan api.Notification, 10), new(atomic.Int64)
+	shop := f.sites("shops", 1)[0]
+	mill := f.sites("mills", 1)[0]
+	got := make(chan api.Notification, 10)
+	requests := new(atomic.Int64)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var n api.Notification
 		if json.NewDecoder(r.Body).Decode(&n) != nil || requests.Add(1) == 1 {
@@ -384,7 +394,8 @@ func TestReceivers(t *testing.T) {
 	raise(shop, "disk-failing", "Disk is failing")
 	next := func() api.Notification {
 		return await(t, "notification", func() (n api.Notification, ok bool) {
-			if ok = len(got) > 0; ok {
+			ok = len(got) > 0
+			if ok {
 				n = <-got
 			}
 			return n, ok

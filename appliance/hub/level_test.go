@@ -89,7 +89,8 @@ func TestOutdatedLatecomer(t *testing.T) {
 	old := f.site("old", "shops")
 	var report api.FleetReport
 	check(t, json.Unmarshal(must(old.Manager.Report(t.Context())), &report))
-	report.SealingKey, report.SealedURLs = nil, false
+	report.SealingKey = nil
+	report.SealedURLs = false
 	report.Hosts[0].Running.Digest = images.DigestOf([]byte("unknown"))
 	check(t, f.asSite(old).Do(t.Context(), http.MethodPut, "/v1/link/report", report, nil))
 	f.awaitStep(old, api.TaskSkipped)

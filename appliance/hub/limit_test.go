@@ -18,7 +18,8 @@ func TestCallShares(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
 	f.sites("shops", 1)
-	bob, eve := f.person("bob", "reader"), f.person("eve", "reader")
+	bob := f.person("bob", "reader")
+	eve := f.person("eve", "reader")
 	fill := func(c *hubclient.Client) (calls []net.Conn) {
 		for {
 			conn, err := c.Call(t.Context(), "/v1/sites/shops-0/calls?target=api")
@@ -30,7 +31,9 @@ func TestCallShares(t *testing.T) {
 			calls = append(calls, conn)
 		}
 	}
-	bobs, eves, own := fill(bob), fill(eve), fill(f.admin)
+	bobs := fill(bob)
+	eves := fill(eve)
+	own := fill(f.admin)
 	if len(bobs) != 7 || len(eves) != 2 || len(own) != 2 {
 		t.Fatalf("the readers have %d and %d calls, and the admin has %d", len(bobs), len(eves), len(own))
 	}
@@ -62,7 +65,8 @@ func TestStalledReports(t *testing.T) {
 	t.Parallel()
 	const path = "/v1/link/report"
 	f := startHub(t, "")
-	site, results := f.site("shop", "shops"), make(chan error, 9)
+	site := f.site("shop", "shops")
+	results := make(chan error, 9)
 	links := []*link.Client{f.asSite(site), f.asSite(site), f.asSite(site)}
 	var uploads []io.Closer
 	for i := range cap(results) {

@@ -82,7 +82,9 @@ func (h *Hub) dropStaleLinks(now time.Time) {
 func (h *Hub) connect(c *call) (*connection, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s, now, instance := c.site, h.config.Now(), api.Sanitize(c.query("instance"), maxName)
+	s := c.site
+	now := h.config.Now()
+	instance := api.Sanitize(c.query("instance"), maxName)
 	if s.Report == nil || h.sites[s.id] != s {
 		return nil, api.Conflict.Errorf("cannot serve site: it must send its report first")
 	}
@@ -103,7 +105,8 @@ func (h *Hub) connect(c *call) (*connection, error) {
 		h.config.Log.Warn("a site connects again and again", "site", s.name, "source", c.request.RemoteAddr)
 	}
 	s.disconnect()
-	s.link, s.LastSeen = &connection{peer: c.peer, changed: make(chan struct{}, 1)}, now
+	s.link = &connection{peer: c.peer, changed: make(chan struct{}, 1)}
+	s.LastSeen = now
 	s.wake()
 	return s.link, nil
 }
@@ -118,7 +121,8 @@ func (h *Hub) sendDesired(c *call, w http.ResponseWriter) error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if c.site.link == own {
-			c.site.link, h.unsaved[c.site] = nil, true
+			h.unsaved[c.site] = true
+			c.site.link = nil
 		}
 	}()
 	w.Header().Set("Content-Type", rest.JSONLines)
@@ -159,11 +163,13 @@ func (h *Hub) desired(s *site) *api.Desired {
 		all.People = nil
 	}
 	d.Documents = all.NewerThan(d.Versions, s.Report.Versions)
-	d.Update, d.Configure = h.task(s, api.CampaignUpdate), h.task(s, api.CampaignConfigure)
+	d.Update = h.task(s, api.CampaignUpdate)
+	d.Configure = h.task(s, api.CampaignConfigure)
 	for _, id := range slices.Sorted(maps.Keys(s.calls)) {
 		d.Calls = append(d.Calls, api.Call{ID: id, Target: s.calls[id].target})
 	}
-	if d.Backup = s.backedUp; d.Backup.IsZero() && len(s.backups) > 0 {
+	d.Backup = s.backedUp
+	if d.Backup.IsZero() && len(s.backups) > 0 {
 		d.Backup = s.backups[0].Time
 	}
 	return d

@@ -63,13 +63,18 @@ func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err 
 		return out, api.Denied.Errorf("cannot list machine: the connection has no client certificate")
 	}
 	next := machine{seen: h.config.Now(), idle: make(chan net.Conn, 1)}
-	next.Key, next.Fingerprint, next.Since = c.peer.key, setup.Fingerprint(c.peer.key), next.seen
-	next.Model, next.Serial = api.Sanitize(c.query("model"), maxName), api.Sanitize(c.query("serial"), maxName)
+	next.Key = c.peer.key
+	next.Fingerprint = setup.Fingerprint(c.peer.key)
+	next.Since = next.seen
+	next.Model = api.Sanitize(c.query("model"), maxName)
+	next.Serial = api.Sanitize(c.query("serial"), maxName)
 	next.Sealed = api.Sanitize(c.query("sealed"), maxName)
 	next.Source, _, _ = net.SplitHostPort(c.request.RemoteAddr)
 	proof, _ := base64.RawURLEncoding.DecodeString(c.query("proof"))
-	if next.site = h.sites[c.query("root")]; next.site != nil {
-		next.Site, next.Spent = next.site.name, setup.CheckProof(next.site.plan, next.Key, proof) != nil
+	next.site = h.sites[c.query("root")]
+	if next.site != nil {
+		next.Site = next.site.name
+		next.Spent = setup.CheckProof(next.site.plan, next.Key, proof) != nil
 	}
 	known := h.machines[next.Key]
 	if known != nil {
@@ -82,7 +87,8 @@ func (h *Hub) announceMachine(c *call, _ *nothing) (out api.WaitingMachine, err 
 			return out, err
 		}
 	}
-	if h.machines[next.Key] = &next; next.calls() {
+	h.machines[next.Key] = &next
+	if next.calls() {
 		next.site.calling = cmp.Or(next.site.calling, next.Since)
 	}
 	return next.WaitingMachine, nil
@@ -96,7 +102,8 @@ func (h *Hub) checkMachines(next *machine) error {
 		if m.calls() && m.site == next.site {
 			site++
 		} else if !m.calls() {
-			if spares++; network(m.Source) == from {
+			spares++
+			if network(m.Source) == from {
 				source++
 			}
 		}
@@ -150,7 +157,8 @@ func (h *Hub) awaitCall(c *call, w http.ResponseWriter) error {
 // callMachine connects an admin to a machine, and copies bytes that the hub cannot read.
 func (h *Hub) callMachine(c *call, w http.ResponseWriter) error {
 	idle, err := h.findMachine(c)
-	if c.action = ""; err != nil { // failures are not audited, because a client polls while the machine restarts
+	c.action = ""
+	if err != nil { // failures are not audited, because a client polls while the machine restarts
 		return err
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, link.Timeout/3)

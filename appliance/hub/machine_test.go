@@ -56,13 +56,16 @@ type waitingMachine struct {
 func (f *fixture) boot(file string) *waitingMachine {
 	image := must(os.ReadFile(file))
 	settings := must(setup.ParseSettings(must(must(medium.Open(bytes.NewReader(image), int64(len(image)))).Settings())))
-	m, ctx, reported := &waitingMachine{}, f.t.Context(), make(chan struct{})
+	m := &waitingMachine{}
+	ctx := f.t.Context()
+	reported := make(chan struct{})
 	m.Server, _ = setuptest.Server(f.t, settings)
 	var once sync.Once
 	hub := &setup.HubLink{Server: m.Server, System: api.SystemInfo{Product: "<img>"}}
 	hub.Report = func(record *api.WaitingMachine, err error) {
 		once.Do(func() {
-			if m.refusal = err; err == nil {
+			m.refusal = err
+			if err == nil {
 				m.record = *record
 			}
 			close(reported)
@@ -231,14 +234,16 @@ func TestRootKeys(t *testing.T) {
 // path that is requested instead.
 func (f *fixture) steal(forged map[string]any) {
 	cert := must(certificate.SelfSign(f.HubKey, "hub", "fleet", time.Now()))
-	key, links := &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: f.HubKey}, link.NewListener("mock")
+	key := &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: f.HubKey}
+	links := link.NewListener("mock")
 	outer := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if conn, err := link.Accept(w, r, key, 0); err == nil {
 			links.Offer(f.t.Context(), conn)
 		}
 	}))
 	relay := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: link.Host})
-	relay.Transport, relay.FlushInterval = f.admin.Transport(), -1
+	relay.Transport = f.admin.Transport()
+	relay.FlushInterval = -1
 	inner := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if path, redirected := forged[r.URL.Path].(string); redirected {
 			r.URL.Path = path
@@ -259,7 +264,8 @@ func (f *fixture) steal(forged map[string]any) {
 func TestStolenHubInstalls(t *testing.T) {
 	f := planSite(t)
 	f.roost("site add mill --group mills")
-	own, other := f.boot("shop.iso"), f.boot("spare.iso")
+	own := f.boot("shop.iso")
+	other := f.boot("spare.iso")
 	unspent := get[api.FleetSite](f, "/v1/sites/shop")
 	listing := func(m *waitingMachine) any {
 		entry := api.WaitingMachine{Key: m.record.Key, Site: "shop", Fingerprint: own.Fingerprint()}

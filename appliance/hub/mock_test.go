@@ -23,7 +23,9 @@ import (
 
 // mockHub has the hub's key, permits everything, and sends a site whatever is put into its channel.
 func mockHub(t *testing.T) (*fixture, chan api.Desired) {
-	f, desired, links := newFixture(t, ""), make(chan api.Desired), link.NewListener("link")
+	f := newFixture(t, "")
+	desired := make(chan api.Desired)
+	links := link.NewListener("link")
 	outer := httptest.NewUnstartedServer(nil)
 	check(t, f.NewHub(filepath.Join(t.TempDir(), "mock"), "https://"+outer.Listener.Addr().String()))
 	own := tlsPair(must(certificate.SelfSign(f.HubKey, "hub", "x", time.Now())), f.HubKey)
@@ -74,8 +76,10 @@ func TestStolenHub(t *testing.T) {
 	const evil = `{"ntp":["evil.example"]}`
 	order := func(o api.SignedDocument) api.Desired { return api.Desired{Configure: &api.Task{Order: &o}} }
 	documents := func(d api.FleetDocuments) api.Desired { return api.Desired{Documents: d} }
-	unsigned, changed := f.order(f.Admin, site, 20, evil), f.order(f.Admin, site, 20, `{}`)
-	unsigned.Signature, changed.Document = nil, unsigned.Document
+	unsigned := f.order(f.Admin, site, 20, evil)
+	changed := f.order(f.Admin, site, 20, `{}`)
+	unsigned.Signature = nil
+	changed.Document = unsigned.Document
 	forged := f.Charter.Charter
 	forged.Version.Serial++
 	for i, test := range []struct {
@@ -105,7 +109,8 @@ func TestStolenHub(t *testing.T) {
 	} {
 		for _, task := range []*api.Task{test.Update, test.Configure} {
 			if task != nil {
-				task.ID, task.MayBegin = fmt.Sprint(i), true
+				task.ID = fmt.Sprint(i)
+				task.MayBegin = true
 			}
 		}
 		for _, step := range []struct {

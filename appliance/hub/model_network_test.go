@@ -47,7 +47,8 @@ func (n *network) route(client string, finds func(name string) bool) link.Route 
 	return link.Route{Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
 		name, _, _ := net.SplitHostPort(address)
 		n.mu.Lock()
-		hub, up := n.hub, n.up[name] && n.up[client]
+		hub := n.hub
+		up := n.up[name] && n.up[client]
 		n.mu.Unlock()
 		if !up || !finds(name) {
 			return nil, errors.New("no route to host")

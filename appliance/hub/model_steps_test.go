@@ -98,7 +98,8 @@ func (m *model) join() {
 
 // moveSite begins a move to a fleet whose hub the site cannot reach.
 func (m *model) moveSite() {
-	s, other := pick(m, m.shops...), must(hubtest.New(m.newName("other"), "https://other.example"))
+	s := pick(m, m.shops...)
+	other := must(hubtest.New(m.newName("other"), "https://other.example"))
 	admission := charter.Content[api.Admission](s.Admission)
 	admission.DocumentHeader = other.Charter.Header(api.DocumentVersion{}, time.Now())
 	want := &api.FleetMembership{Fleet: admission.Fleet, Documents: other.Charter.Documents}
@@ -124,13 +125,15 @@ func (m *model) charter() api.Charter {
 // changeURLs sets any one or two URLs. Nothing responds at the mistyped one, or at one that was turned off.
 func (m *model) changeURLs() {
 	names := append(hubNames(), "typo.example")
-	first, second := pick(m, names...), pick(m, names...)
+	first := pick(m, names...)
+	second := pick(m, names...)
 	m.changeCharter("--url " + strings.Join(slices.Compact([]string{"https://" + first, "https://" + second}), ","))
 }
 
 // moveHub follows the manual to move the hub to a name, which may be mistyped or the present one.
 func (m *model) moveHub() {
-	name, pause := pick(m, append(hubNames(), "typo.example")...), pick(m, 0, time.Minute, 6*time.Minute)
+	name := pick(m, append(hubNames(), "typo.example")...)
+	pause := pick(m, 0, time.Minute, 6*time.Minute)
 	m.network.set(name, name != "typo.example")
 	urls := slices.DeleteFunc(m.charter().URLs, func(url string) bool { return url == "https://"+name })
 	m.changeCharter("--url " + strings.Join(append(urls, "https://"+name), ","))
@@ -167,13 +170,16 @@ func (m *model) turnOffFormerURLs() {
 
 // replaceFleetKey replaces a leaked key, or uses the spare one in place of a lost one.
 func (m *model) replaceFleetKey() {
-	next, spare := m.newName("fleet")+".key", m.newName("spare")+".key"
+	next := m.newName("fleet") + ".key"
+	spare := m.newName("spare") + ".key"
 	keys := "--fleet-key " + m.keys[len(m.keys)-1] + " --new-fleet-key " + next
 	if lost := pick(m, true, false); lost && m.spare != "" {
-		next, keys = m.spare, "--fleet-key "+m.spare
+		next = m.spare
+		keys = "--fleet-key " + m.spare
 	}
 	if _, ok := m.roost("hub charter --yes --spare-key " + spare + " " + keys); ok {
-		m.keys, m.spare = append(m.keys, next), spare
+		m.keys = append(m.keys, next)
+		m.spare = spare
 	}
 }
 
@@ -205,7 +211,8 @@ func (m *model) drill() {
 // restoreSite does what roost site restore does through the hub: the control plane restarts with an earlier
 // configuration, and keeps its membership.
 func (m *model) restoreSite() {
-	s, age := pick(m, m.shops...), m.random.Float64()
+	s := pick(m, m.shops...)
+	age := m.random.Float64()
 	if _, ok := m.roost("site membership --site hub:" + s.Name); !ok {
 		return
 	}
@@ -236,7 +243,8 @@ func (m *model) restoreHub() {
 
 // interrupt restarts the hub or a site, or begins or ends an outage.
 func (m *model) interrupt() {
-	s, up := pick(m, m.shops...), pick(m, true, false)
+	s := pick(m, m.shops...)
+	up := pick(m, true, false)
 	switch pick(m, "hub", "power", "uplink", "all") {
 	case "hub":
 		m.interruptHub(pick(m, 0, time.Minute, 15*time.Minute))

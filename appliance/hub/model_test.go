@@ -32,7 +32,8 @@ import (
 // The commands, the hub and each site's package fleet are real, with the shipped deadlines in virtual time. The network
 // and the sites' stores and APIs are simulated. The seed fixes the sequence, but not the jitter of the sites.
 func TestModel(t *testing.T) {
-	seed, sequences := scenario.Seed(t), 8
+	seed := scenario.Seed(t)
+	sequences := 8
 	if scenario.Is("hub-server/model") {
 		sequences = 300
 	}
@@ -142,7 +143,8 @@ func (m *model) newName(prefix string) string {
 
 // runRoost runs the roost command in this process, and returns its output.
 func runRoost(ctx context.Context, args ...string) (string, error) {
-	root, out := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}, &strings.Builder{}
+	root := &cobra.Command{Use: "roost", SilenceUsage: true, SilenceErrors: true}
+	out := &strings.Builder{}
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site())
 	root.PersistentFlags().String("site", "", "")
 	root.SetOut(out)
@@ -181,7 +183,8 @@ func (m *model) startHub() {
 	h, err := hub.Open(m.t.Context(), hub.Config{Dir: "hub", Interval: 20 * time.Second, Reserve: 1})
 	check(m.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
-	listener, ended := m.network.listen(), make(chan error, 1)
+	listener := m.network.listen()
+	ended := make(chan error, 1)
 	go func() { ended <- h.Run(ctx, listener) }()
 	m.stopHub = sync.OnceFunc(func() {
 		m.note("the hub stops")
@@ -220,7 +223,8 @@ func (m *model) checkEnd() {
 	m.wait(20 * time.Minute)
 	for _, s := range m.shops {
 		if _, ok := m.roost("site join --site hub:"+s.Name, "--allow", strings.Join(api.HubPermissions(), ",")); !ok {
-			own, c := must(s.Manager.Membership(m.t.Context())), present(s.Site)
+			own := must(s.Manager.Membership(m.t.Context()))
+			c := present(s.Site)
 			m.t.Fatalf("%s needs a visit: %s\nIt has the proxy %+v, the name servers %v and the hosts %v.", s.Name,
 				own.Problem, c.Proxy, c.DNS, c.Hosts)
 		}

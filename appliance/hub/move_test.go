@@ -38,7 +38,8 @@ func awaitMoveProblem(t *testing.T, s *hubtest.Site, want string) {
 // TestMoveWaits keeps a site in its fleet while a setting is on trial, and while the next hub only responds.
 func TestMoveWaits(t *testing.T) {
 	t.Parallel()
-	from, to := startHub(t, ""), startHub(t, "")
+	from := startHub(t, "")
+	to := startHub(t, "")
 	site := from.sites("shops", 1)[0]
 	awaitLinked(t, site, true)
 	site.With(func(s *hubtest.State) { s.Holding = true })
@@ -60,9 +61,11 @@ func TestMoveWaits(t *testing.T) {
 // TestMoveNeedsItsAdmission keeps a site in its fleet if the next hub has only an earlier entry, and after a join.
 func TestMoveNeedsItsAdmission(t *testing.T) {
 	t.Parallel()
-	from, to := startHub(t, ""), startHub(t, "")
+	from := startHub(t, "")
+	to := startHub(t, "")
 	site := from.sites("shops", 1)[0]
-	want, present := membershipIn(to, site), site.Record().FleetMembership
+	want := membershipIn(to, site)
+	present := site.Record().FleetMembership
 	check(t, to.admin.SendAdmission(t.Context(), want.Documents.Admission))
 	earlier := charter.Content[api.Admission](want.Documents.Admission)
 	want.Documents.Admission = must(to.admin.SignAdmission(earlier, earlier.Version))
@@ -74,7 +77,8 @@ func TestMoveNeedsItsAdmission(t *testing.T) {
 	if site.Record().Fleet != present.Fleet {
 		t.Fatal("the site has moved without its admission")
 	}
-	if must(site.Manager.Join(t.Context(), fleet.Actor{}, &present)); site.Record().Move != nil {
+	must(site.Manager.Join(t.Context(), fleet.Actor{}, &present))
+	if site.Record().Move != nil {
 		t.Error("a join has not canceled the move")
 	}
 }
@@ -83,7 +87,8 @@ func TestMoveNeedsItsAdmission(t *testing.T) {
 // the operator would remove the site from the only fleet that it has.
 func TestMoveInterrupted(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	from, to := startHub(t, ""), startHub(t, "")
+	from := startHub(t, "")
+	to := startHub(t, "")
 	mover := api.Person{Name: "cat", Key: trust.ShowKey(&to.Admin.PublicKey), Role: "admin"}
 	check(t, from.admin.Publish(t.Context(), from.admin.Fleet, []api.Person{mover}))
 	write(t, must(client.KeyPath()), string(must(trust.EncodeKey(to.Admin))))
@@ -127,10 +132,14 @@ func TestMoveInterrupted(t *testing.T) {
 
 func TestMoveRefusals(t *testing.T) {
 	t.Parallel()
-	from, to := startHub(t, ""), startHub(t, "")
-	site, other := from.site("shop", "shops"), from.site("other", "shops")
-	offline, unsigned := membershipIn(to, site), membershipIn(to, site)
-	offline.Offline, unsigned.Documents.Admission = true, site.Admission
+	from := startHub(t, "")
+	to := startHub(t, "")
+	site := from.site("shop", "shops")
+	other := from.site("other", "shops")
+	offline := membershipIn(to, site)
+	unsigned := membershipIn(to, site)
+	offline.Offline = true
+	unsigned.Documents.Admission = site.Admission
 	for text, want := range map[string]*api.FleetMembership{
 		"already in this fleet": membershipIn(from, site), "for another site": membershipIn(to, other),
 		"needs a link": offline, "belongs to another fleet": unsigned, "no admission": {},

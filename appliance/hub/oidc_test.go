@@ -92,7 +92,8 @@ func TestRealIssuer(t *testing.T) {
 	g.addUser("dave", "noc")
 	b = g.signIn(f, "dave")
 	want(b, "Role: reader", "Groups: all")
-	if b.Visit("/sites/mill"); strings.Contains(text(b), "Add label") {
+	b.Visit("/sites/mill")
+	if strings.Contains(text(b), "Add label") {
 		t.Error("a reader is offered a change")
 	}
 	want(b, "mills")

@@ -39,7 +39,8 @@ func TestOrderTakenBack(t *testing.T) {
 func TestOrderOfSilentSite(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	canary, silent := f.sites("shops", 1)[0], f.site("silent", "shops")
+	canary := f.sites("shops", 1)[0]
+	silent := f.site("silent", "shops")
 	silent.Start()
 	f.awaitSites("state=connected", 2)
 	silent.Stop()
@@ -67,7 +68,8 @@ func TestOrderOfSilentSite(t *testing.T) {
 	if !charter.Same(planned(), &later) {
 		t.Error("the list does not have the order of the running campaign")
 	}
-	if f.post("/v1/campaigns/latest/abort", nil); planned() != nil {
+	f.post("/v1/campaigns/latest/abort", nil)
+	if planned() != nil {
 		t.Error("the order of an aborted campaign counts as delivered")
 	}
 }

@@ -28,7 +28,8 @@ type episode struct{ first, last time.Time }
 // extend adds an event, and reports whether it begins a new episode because the last one is longer ago than gap.
 func (e *episode) extend(now time.Time, gap time.Duration) bool {
 	begins := now.Sub(e.last) > gap
-	if e.last = now; begins {
+	e.last = now
+	if begins {
 		e.first = now
 	}
 	return begins
@@ -45,9 +46,11 @@ func hubAlarm(kind string, raised time.Time, text string) []alarm.Alarm {
 
 // ownAlarms derives the hub's alarms from its records.
 func (h *Hub) ownAlarms(now time.Time) (out []alarm.Alarm) {
-	silent, sizes := map[string][]*site{}, map[string]int{}
+	silent := map[string][]*site{}
+	sizes := map[string]int{}
 	for _, s := range h.byName {
-		if sizes[s.group]++; s.state() == api.SiteSilent {
+		sizes[s.group]++
+		if s.state() == api.SiteSilent {
 			silent[s.group] = append(silent[s.group], s)
 		}
 		out = append(out, h.siteAlarms(s, now)...)
@@ -106,21 +109,27 @@ func (h *Hub) siteAlarms(s *site, now time.Time) (out []alarm.Alarm) {
 }
 
 func (r *run) alarms(now time.Time) []alarm.Alarm {
-	kind, text, raised := "campaign-paused", " is on hold: ", r.Changed
+	kind := "campaign-paused"
+	text := " is on hold: "
+	raised := r.Changed
 	switch {
 	case r.Incomplete():
-		kind, text = "campaign-incomplete", " is done, but "
+		kind = "campaign-incomplete"
+		text = " is done, but "
 	case r.State == api.Stopped:
-		kind, text = "campaign-stopped", " has stopped: "
+		kind = "campaign-stopped"
+		text = " has stopped: "
 	case r.State != api.Paused:
 		return nil
 	case r.ReasonCode == api.CodePauseRequested: // otherwise no person knows of the pause
-		if raised = raised.Add(longPause); now.Before(raised) {
+		raised = raised.Add(longPause)
+		if now.Before(raised) {
 			return nil
 		}
 	}
 	a := alarm.New(kind, r.ID, raised, api.Sanitize(r.Title()+text+r.Reason, maxText))
-	a.Name, a.Groups = "campaign "+r.ID, r.Groups
+	a.Name = "campaign " + r.ID
+	a.Groups = r.Groups
 	return []alarm.Alarm{a}
 }
 
@@ -140,8 +149,10 @@ func silenceAlarms(group string, silent []*site, size int, now time.Time) (out [
 			// The scope is coarse, so that the alarm keeps its ID while its first sites return.
 			scope := group + s.LastSeen.UTC().Format(" 2006-01-02T15")
 			a := alarm.New("sites-silent", scope, raised, fmt.Sprintf("%d of %d sites became silent together", n, size))
-			a.Name, a.Groups = "group "+group, []string{group}
-			out, first = append(out, a), end-1
+			a.Name = "group " + group
+			a.Groups = []string{group}
+			out = append(out, a)
+			first = end - 1
 			continue
 		}
 		a := alarm.New("site-silent", s.id, raised,

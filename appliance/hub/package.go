@@ -123,7 +123,8 @@ func (h *Hub) findPackages(c *call, _ *nothing) (*api.PackageSearch, error) {
 		for _, p := range r.Packages {
 			out.UnknownName = out.UnknownName && !query.names(p)
 			if query.matches(p) {
-				m.Packages, matches[digest] = append(m.Packages, p.Name+" "+p.Version), m
+				matches[digest] = m
+				m.Packages = append(m.Packages, p.Name+" "+p.Version)
 			}
 		}
 	}

@@ -53,7 +53,8 @@ func (b *browser) open(method, path string, status int, want ...string) string {
 }
 
 func (f *fixture) signIn(as *hubclient.Client) *browser {
-	ticket, b := f.ticket(as), f.browser()
+	ticket := f.ticket(as)
+	b := f.browser()
 	b.open("GET", ticket, 200, "Sign in to this hub?")
 	b.open("POST", ticket, 200, "roost fleet status")
 	f.browser().open("POST", ticket, 403, "used or expired")
@@ -66,7 +67,9 @@ func TestRemovalEndsSessions(t *testing.T) {
 	f := newFixture(t, "")
 	f.start()
 	bob := f.person("bob", "operator")
-	phone, own, links := f.signIn(bob), f.signIn(f.admin), []string{f.ticket(bob), f.ticket(bob)}
+	phone := f.signIn(bob)
+	own := f.signIn(f.admin)
+	links := []string{f.ticket(bob), f.ticket(bob)}
 	people := slices.Clone(f.admin.Fleet.People.People)
 	others := slices.DeleteFunc(slices.Clone(people), func(p api.Person) bool { return p.Name == "bob" })
 	check(t, f.admin.Publish(t.Context(), f.admin.Fleet, others))
@@ -133,7 +136,8 @@ type issuer struct {
 }
 
 func (i *issuer) start(t *testing.T) *httptest.Server {
-	key, mux := must(rsa.GenerateKey(rand.Reader, 2048)), http.NewServeMux()
+	key := must(rsa.GenerateKey(rand.Reader, 2048))
+	mux := http.NewServeMux()
 	discovery := &oidctest.Server{PublicKeys: []oidctest.PublicKey{{PublicKey: key.Public(), KeyID: "k",
 		Algorithm: oidc.RS256}}}
 	server := httptest.NewTLSServer(mux)
@@ -173,7 +177,8 @@ func (i *issuer) start(t *testing.T) *httptest.Server {
 
 func TestOIDC(t *testing.T) {
 	t.Parallel()
-	f, provider := newFixture(t, ""), &issuer{}
+	f := newFixture(t, "")
+	provider := &issuer{}
 	server := provider.start(t)
 	f.config.OIDC = &session.OIDC{
 		Issuer: server.URL, ClientID: "hub", Client: server.Client(),
@@ -181,7 +186,8 @@ func TestOIDC(t *testing.T) {
 	}
 	check(t, f.config.OIDC.Validate())
 	unlimited := *f.config.OIDC
-	if unlimited.Roles = []session.OIDCRole{{Value: "ops", Role: "operator"}}; unlimited.Validate() == nil {
+	unlimited.Roles = []session.OIDCRole{{Value: "ops", Role: "operator"}}
+	if unlimited.Validate() == nil {
 		t.Error("a role without groups is accepted")
 	}
 	f.start()

@@ -61,7 +61,9 @@ func (p *proxy) file(name, text string) string {
 func (p *proxy) start(program string, args ...string) {
 	c := exec.Command(filepath.Join(p.root, "usr/sbin", program), args...)
 	c.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(must(filepath.Glob(p.root+"/usr/lib/*-linux-gnu")), ":")}
-	c.Dir, c.Stdout, c.Stderr = p.dir, p.t.Output(), p.t.Output()
+	c.Dir = p.dir
+	c.Stdout = p.t.Output()
+	c.Stderr = p.t.Output()
 	check(p.t, c.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- c.Wait() }()
@@ -107,7 +109,8 @@ func (p *proxy) reverse(heading, hub string, timeout time.Duration) {
 		return
 	}
 	_, defaults, _ := strings.Cut(string(must(os.ReadFile(p.root+"/etc/haproxy/haproxy.cfg"))), "\ndefaults")
-	config, second := "global\nmaxconn 100\ndefaults"+strings.ReplaceAll(defaults, "/etc/", p.root+"/etc/"), hub
+	config := "global\nmaxconn 100\ndefaults" + strings.ReplaceAll(defaults, "/etc/", p.root+"/etc/")
+	second := hub
 	if timeout > 0 { // a health check can fail on a busy computer, so the second server gets none
 		config += fmt.Sprintf("timeout client %d\ntimeout server %[1]d\ndefault-server inter 1h\n",
 			timeout.Milliseconds())
@@ -120,7 +123,8 @@ func (p *proxy) reverse(heading, hub string, timeout time.Duration) {
 
 // awaitTimeout returns when the proxy has closed a new connection that is idle.
 func (p *proxy) awaitTimeout() {
-	conn, began := must(net.Dial("tcp", p.address)), time.Now()
+	conn := must(net.Dial("tcp", p.address))
+	began := time.Now()
 	defer conn.Close()
 	io.Copy(io.Discard, conn)
 	p.t.Logf("the proxy has closed an idle connection after %s", time.Since(began).Round(time.Second))
@@ -154,10 +158,16 @@ func TestReverseProxies(t *testing.T) {
 }
 
 func testReverseProxy(t *testing.T, heading string, keepalives bool) {
-	p, f := newProxy(t), newFixture(t, "")
-	timeout, rounds := scenario.Stretch(2*time.Second), 1
-	if f.config.Keepalive = timeout / 20; scenario.Is("hub-server/proxies") {
-		timeout, rounds, f.config.Keepalive, f.Timing = 0, 4, 0, fleet.Timing{}
+	p := newProxy(t)
+	f := newFixture(t, "")
+	timeout := scenario.Stretch(2 * time.Second)
+	rounds := 1
+	f.config.Keepalive = timeout / 20
+	if scenario.Is("hub-server/proxies") {
+		timeout = 0
+		rounds = 4
+		f.config.Keepalive = 0
+		f.Timing = fleet.Timing{}
 	}
 	if !keepalives {
 		f.config.Keepalive = -1
@@ -167,13 +177,15 @@ func testReverseProxy(t *testing.T, heading string, keepalives bool) {
 	f.serve()
 	p.reverse(heading, f.address, timeout)
 	f.admin = f.connect(f.Admin)
-	site, dials := f.site("shop", "shops"), new(atomic.Int64)
+	site := f.site("shop", "shops")
+	dials := new(atomic.Int64)
 	site.Route = from("127.0.0.2", dials)
 	site.Start()
 	f.awaitSites("state=connected", 1)
 	if !keepalives {
 		for before := int64(0); dials.Load() != before; { // until a link outlasts the timeout twice
-			if before = dials.Load(); before > 6 {
+			before = dials.Load()
+			if before > 6 {
 				t.Fatalf("the site has not adapted after %d links", before)
 			}
 			p.awaitTimeout()
@@ -182,7 +194,8 @@ func testReverseProxy(t *testing.T, heading string, keepalives bool) {
 		scenario.Figure(t, "links until a site has adapted to HAProxy", fmt.Sprint(dials.Load()))
 		return
 	}
-	call, before := must(f.admin.Call(t.Context(), "/v1/sites/shop/calls?target=ssh")), dials.Load()
+	call := must(f.admin.Call(t.Context(), "/v1/sites/shop/calls?target=ssh"))
+	before := dials.Load()
 	defer call.Close()
 	for range rounds {
 		p.awaitTimeout()
@@ -262,7 +275,8 @@ func TestSquid(t *testing.T) {
 	} {
 		t.Run(omitted, func(t *testing.T) {
 			t.Parallel()
-			p, f := newProxy(t), newFixture(t, "")
+			p := newProxy(t)
+			f := newFixture(t, "")
 			pair := must(tls.LoadX509KeyPair(p.pem, p.pem))
 			f.config.Certificate = func() (*tls.Certificate, error) { return &pair, nil }
 			f.moveTo("https://" + strings.Replace(f.address, "127.0.0.1", "localhost", 1))

@@ -30,7 +30,8 @@ func (h *Hub) receiverRoutes() []*route {
 // refuseLinkLocal keeps receivers away from the metadata service of a cloud. Unlike a site, a hub often has its
 // Alertmanager or mail relay on the loopback.
 func refuseLinkLocal(address netip.Addr) error {
-	if address = address.Unmap(); address.IsLinkLocalUnicast() || address.IsMulticast() || address.IsUnspecified() {
+	address = address.Unmap()
+	if address.IsLinkLocalUnicast() || address.IsMulticast() || address.IsUnspecified() {
 		return errors.New("its address is link-local, multicast or unspecified")
 	}
 	return nil

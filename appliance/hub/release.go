@@ -60,7 +60,8 @@ func (h *Hub) openDepot(ctx context.Context) (err error) {
 	if err := os.RemoveAll(d.scratch); err != nil { // a crash leaves files
 		return err
 	}
-	if d.Depot, err = depot.Open(ctx, "oci:"+d.path, depot.Options{Create: true}); err != nil {
+	d.Depot, err = depot.Open(ctx, "oci:"+d.path, depot.Options{Create: true})
+	if err != nil {
 		return err
 	}
 	h.depot = d
@@ -87,9 +88,12 @@ func (d *releaseDepot) sweep() error {
 // serveRegistry lets sites, readers and machines that an admin has called pull, and admins push. Sites verify each
 // release with their own keys.
 func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
-	c, need := &call{ctx: r.Context(), request: r, peer: peerOf(r)}, &route{access: reader, keyOnly: true}
+	c := &call{ctx: r.Context(), request: r, peer: peerOf(r)}
+	need := &route{access: reader, keyOnly: true}
 	if r.Method != http.MethodGet && r.Method != http.MethodHead {
-		need.access, need.global, c.action = admin, true, "push release"
+		need.access = admin
+		need.global = true
+		c.action = "push release"
 	} else if c.peer.site != "" {
 		need.access = member
 	}
@@ -139,7 +143,8 @@ func (h *Hub) indexReleases(ctx context.Context) error {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if entries, err = h.depot.List(ctx); err != nil { // again, because another push may have ended meanwhile
+	entries, err = h.depot.List(ctx)
+	if err != nil { // again, because another push may have ended meanwhile
 		return err
 	}
 	for digest, r := range h.releases {
@@ -185,7 +190,8 @@ func (h *Hub) listReleases(c *call, _ *nothing) (*api.HubPage[api.HubRelease], e
 }
 
 func (h *Hub) removeRelease(c *call, _ *nothing) (nothing, error) {
-	name, stocked := c.request.PathValue("release"), h.stocked()
+	name := c.request.PathValue("release")
+	stocked := h.stocked()
 	i := slices.IndexFunc(stocked, func(r *release) bool { return name == r.Name+":"+string(r.Version) })
 	if i < 0 {
 		return nothing{}, api.NotFound.Errorf(
@@ -210,7 +216,9 @@ func (h *Hub) removeRelease(c *call, _ *nothing) (nothing, error) {
 
 // requestDelta returns an error of kind Busy until the hub has made a delta, or has found that it cannot.
 func (h *Hub) requestDelta(c *call, in *api.DeltaRequest) (nothing, error) {
-	target, base, task := h.releases[in.Release], h.releases[in.Base], h.task(c.site, api.CampaignUpdate)
+	target := h.releases[in.Release]
+	base := h.releases[in.Base]
+	task := h.task(c.site, api.CampaignUpdate)
 	if task == nil || target == nil || !slices.Contains(task.Releases, target.ReleaseRef) ||
 		base == nil || !base.inDepot || base.Name != target.Name || base.Version.Compare(target.Version) >= 0 {
 		return nothing{}, nil

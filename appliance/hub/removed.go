@@ -51,7 +51,8 @@ func (h *Hub) findRemoved(p *api.Person, name string) (_ *site, err error) {
 			continue
 		}
 		if a := charter.Content[api.Admission](r.Site.Admission); a.Name == name && p.Covers(a.Group) {
-			found, at = &site{siteRecord: r.Site, id: id, name: name, group: a.Group}, r.Time
+			found = &site{siteRecord: r.Site, id: id, name: name, group: a.Group}
+			at = r.Time
 		}
 	}
 	if found == nil {

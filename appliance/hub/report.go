@@ -34,8 +34,10 @@ func sanitize(site string, r *api.FleetReport) error {
 	}
 	for i := range r.Hosts {
 		h := &r.Hosts[i]
-		h.Name, h.State = api.Sanitize(h.Name, maxName), api.Sanitize(h.State, maxName)
-		h.Running, h.Fallback = validRelease(h.Running), validRelease(h.Fallback)
+		h.Name = api.Sanitize(h.Name, maxName)
+		h.State = api.Sanitize(h.State, maxName)
+		h.Running = validRelease(h.Running)
+		h.Fallback = validRelease(h.Fallback)
 	}
 	for i, a := range r.Alarms {
 		if a.Severity.Rank() == 0 {
@@ -56,7 +58,8 @@ func sanitize(site string, r *api.FleetReport) error {
 		}
 	}
 	if b := r.DataBackup; b != nil {
-		if b.Complete = b.Complete.UTC(); b.Complete.Year() < 1970 || b.Complete.Year() > 9000 {
+		b.Complete = b.Complete.UTC()
+		if b.Complete.Year() < 1970 || b.Complete.Year() > 9000 {
 			b.Complete = time.Time{}
 		}
 	}
@@ -66,7 +69,8 @@ func sanitize(site string, r *api.FleetReport) error {
 	r.Allow = slices.DeleteFunc(api.HubPermissions(), func(p string) bool { return !slices.Contains(r.Allow, p) })
 	for _, t := range []*api.TaskStatus{r.Update, r.Configure} {
 		if t != nil {
-			t.ID, t.Reason = api.Sanitize(t.ID, maxName), api.Sanitize(t.Reason, maxText)
+			t.ID = api.Sanitize(t.ID, maxName)
+			t.Reason = api.Sanitize(t.Reason, maxText)
 			t.State = api.TaskState(api.Sanitize(string(t.State), maxName))
 		}
 	}
@@ -98,7 +102,8 @@ func (h *Hub) takeReport(c *call, r *api.FleetReport, at time.Time) error {
 	if err := h.retire(c, r.Retired); err != nil {
 		return err
 	}
-	if s.LastSeen = at; reflect.DeepEqual(r, s.Report) {
+	s.LastSeen = at
+	if reflect.DeepEqual(r, s.Report) {
 		return nil
 	}
 	if len(r.Drift) == 0 {
@@ -122,7 +127,8 @@ func (h *Hub) putReport(c *call, in *api.FleetReport) (nothing, error) {
 
 // importReport takes a report that a person has carried from a site.
 func (h *Hub) importReport(c *call, in *api.SignedReport) (out api.FleetSite, err error) {
-	s, now := c.site, h.config.Now()
+	s := c.site
+	now := h.config.Now()
 	signature := trust.Signature{Signature: in.Signature, Chain: in.Chain}
 	if err := signature.Verify(api.ReportSignature, in.Statement(), s.root()); err != nil {
 		return out, api.Invalid.Errorf("cannot accept report of site %s: %v", s.name, err)

@@ -45,7 +45,8 @@ func FuzzQueries(f *testing.F) {
 }
 
 func TestPackageQuery(t *testing.T) {
-	ssl, ssh := item{"libssl3t64", "3.5.1-1+b1", "openssl", "3.5.1-1"}, item{"ssh", "1:9.2p1-2", "openssh", "1:9.2p1-2"}
+	ssl := item{"libssl3t64", "3.5.1-1+b1", "openssl", "3.5.1-1"}
+	ssh := item{"ssh", "1:9.2p1-2", "openssh", "1:9.2p1-2"}
 	items := []item{ssl, ssh, {Name: "golang.org/x/net", Version: "v0.9.0"}, {Name: "stdlib", Version: "go1.26.8"}}
 	for text, want := range map[string]bool{
 		"openssl": true, "openssl<3.5.4": true, "openssl<3.5.1": false, "openssl=3.5.1": true, "openssl!=3.5.1": false,

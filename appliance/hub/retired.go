@@ -42,7 +42,8 @@ func showAdmission(c *call, _ *nothing) (*api.SignedDocument, error) { return c.
 
 // retire adds the CAs that a site has reported to its list.
 func (h *Hub) retire(c *call, reported []images.Digest) error {
-	s, next := c.site, c.site.siteRecord
+	s := c.site
+	next := c.site.siteRecord
 	next.Retired = slices.Compact(slices.Sorted(slices.Values(slices.Concat(s.Retired, reported))))
 	added := slices.DeleteFunc(slices.Clone(next.Retired), func(a images.Digest) bool {
 		return slices.Contains(s.Retired, a)
@@ -60,7 +61,8 @@ func (h *Hub) retire(c *call, reported []images.Digest) error {
 
 // resetRetired returns the list of a site to that of its admission. The site's next report completes it again.
 func (h *Hub) resetRetired(c *call, _ *nothing) (nothing, error) {
-	s, next := c.site, c.site.siteRecord
+	s := c.site
+	next := c.site.siteRecord
 	if !slices.ContainsFunc(h.fleet.Charter.Admins, func(p api.Person) bool { return p.Key == c.person.Key }) {
 		return nothing{}, &api.Problem{
 			Kind: api.Denied, Detail: "cannot accept the retired controllers of site " + s.name + " as " +

@@ -54,7 +54,8 @@ func TestRetiredController(t *testing.T) {
 	}
 	file := api.SignedReport{Report: json.RawMessage("{}"), Time: time.Now()}
 	signature := must(old.Authority.Sign(api.ReportSignature, file.Statement()))
-	file.Signature, file.Chain = signature.Signature, signature.Chain
+	file.Signature = signature.Signature
+	file.Chain = signature.Chain
 	if err := f.admin.Do(t.Context(), http.MethodPost, "/v1/sites/shop/report", file, nil); !api.Denied.In(err) {
 		t.Errorf("its report in a file: %v", err)
 	}
@@ -78,7 +79,8 @@ func TestFalseRetirement(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
 	site := f.site("shop", "shops")
-	good, stolen := controller(site, "good"), controller(site, "stolen")
+	good := controller(site, "good")
+	stolen := controller(site, "stolen")
 	check(t, f.reportRetired(stolen, good.Authority.Fingerprint()))
 	a := charter.Content[api.Admission](site.Admission)
 	a.Retired = []images.Digest{stolen.Authority.Fingerprint()}

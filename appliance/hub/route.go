@@ -204,11 +204,13 @@ func (h *Hub) refuse(c *call, w http.ResponseWriter, err error) {
 
 // page returns the part of a list that the parameters after and limit select. The cursor is an index.
 func page[T, Out any](c *call, all []T, show func(T) Out) (*api.HubPage[Out], error) {
-	from, limit := 0, pageLimit
+	from := 0
+	limit := pageLimit
 	for name, value := range map[string]*int{"after": &from, "limit": &limit} {
 		if text := c.query(name); text != "" {
 			n, err := strconv.Atoi(text)
-			if *value = n; err != nil || n < 0 {
+			*value = n
+			if err != nil || n < 0 {
 				return nil, api.Invalid.Errorf("cannot use parameter %s: want a number that is not negative", name)
 			}
 		}

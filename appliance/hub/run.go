@@ -111,7 +111,8 @@ func (h *Hub) saveRun(
 			r.index[sites[i].Site] = i
 		}
 	}
-	r.Campaign, r.sites = next, sites
+	r.Campaign = next
+	r.sites = sites
 	return nil
 }
 
@@ -128,7 +129,8 @@ func (h *Hub) assignment(id, kind string) (found *run, step *api.CampaignSite) {
 		case !r.sites[i].State.Pending():
 			return r, &r.sites[i]
 		case found == nil && r.State != api.Aborted:
-			found, step = r, &r.sites[i]
+			found = r
+			step = &r.sites[i]
 		}
 	}
 	return found, step
@@ -174,9 +176,11 @@ func (h *Hub) observe(r *run, id string) campaign.Site {
 		return out
 	}
 	task := s.Report.Update
-	out.Alarms, out.Current = s.Report.Alarms, len(s.Report.Behind(r.Releases)) == 0
+	out.Alarms = s.Report.Alarms
+	out.Current = len(s.Report.Behind(r.Releases)) == 0
 	if r.Kind == api.CampaignConfigure {
-		task, out.Current = s.Report.Configure, s.Report.Versions.Order.Compare(r.orders[id].version) >= 0
+		task = s.Report.Configure
+		out.Current = s.Report.Versions.Order.Compare(r.orders[id].version) >= 0
 	} else if len(s.Report.Releases()) == 0 { // a site that has just started may not have recorded any
 		out.Current = false
 	}
@@ -217,7 +221,8 @@ func (h *Hub) advanceCampaigns(ctx context.Context, now time.Time) error {
 		if r.Closed {
 			continue
 		}
-		sites, superseded := r.sites, isSuperseded(r, h.campaigns[i+1:])
+		sites := r.sites
+		superseded := isSuperseded(r, h.campaigns[i+1:])
 		if superseded != nil {
 			sites = skipPending(sites, "campaign "+superseded.ID+" has replaced this one", now)
 		} else {

@@ -33,7 +33,10 @@ func showcase(t *testing.T, n int) (*fixture, []*hubtest.Site) {
 			labels["canary"] = "true"
 		}
 		f.post("/v1/sites/"+s.Name+"/labels", api.LabelChange{Set: labels})
-		s.With(func(state *hubtest.State) { state.Closed, state.Alarms = true, showcaseAlarms(i) })
+		s.With(func(state *hubtest.State) {
+			state.Closed = true
+			state.Alarms = showcaseAlarms(i)
+		})
 		s.Start()
 		sites = append(sites, s)
 	}
@@ -48,11 +51,18 @@ func showcaseAlarms(site int) []api.FleetAlarm {
 	a := api.FleetAlarm{ID: "a1", Name: "controller-0", Raised: time.Now()}
 	switch {
 	case site%70 == 0:
-		a.Kind, a.Severity, a.Title, a.Name = "disk-failing", api.Major, "Disk is failing", "controller-0/disk/S6XNNS0T"
-		a.Text, a.Remedy = "4 % of its spare blocks are left, its limit is 10 %", "Replace the disk"
+		a.Kind = "disk-failing"
+		a.Severity = api.Major
+		a.Title = "Disk is failing"
+		a.Name = "controller-0/disk/S6XNNS0T"
+		a.Text = "4 % of its spare blocks are left, its limit is 10 %"
+		a.Remedy = "Replace the disk"
 	case site%40 == 1:
-		a.Kind, a.Severity, a.Title = "no-time", api.Minor, "No time server answers"
-		a.Text, a.Remedy = "10.0.0.5 has not answered for 5 h", "Check the addresses of the time servers"
+		a.Kind = "no-time"
+		a.Severity = api.Minor
+		a.Title = "No time server answers"
+		a.Text = "10.0.0.5 has not answered for 5 h"
+		a.Remedy = "Check the addresses of the time servers"
 	default:
 		return nil
 	}
@@ -85,7 +95,8 @@ func (f *fixture) rollOutPartly(sites []*hubtest.Site) {
 	begin := func(sites []*hubtest.Site, fault hubtest.Fault, want api.TaskState) {
 		for _, s := range sites {
 			s.With(func(state *hubtest.State) {
-				state.Closed, state.Faults = false, map[images.Version]hubtest.Fault{"2.2.0": fault}
+				state.Closed = false
+				state.Faults = map[images.Version]hubtest.Fault{"2.2.0": fault}
 			})
 		}
 		f.awaitCampaign(string(want), func(c *api.Campaign) bool { return c.Count(want) == len(sites) })
@@ -103,7 +114,8 @@ func (f *fixture) rollOutPartly(sites []*hubtest.Site) {
 	rest := waves[c.Last]
 	take := func(percent int) (part []*hubtest.Site) {
 		n := max(1, len(waves[c.Last])*percent/100)
-		part, rest = rest[:n], rest[n:]
+		part = rest[:n]
+		rest = rest[n:]
 		return part
 	}
 	silent := take(2)
@@ -124,7 +136,8 @@ func (f *fixture) stopAtCanary() []*hubtest.Site {
 	sites := f.sites("shops", 3)
 	for i, s := range sites {
 		s.With(func(state *hubtest.State) {
-			state.Closed, state.Faults = i > 0, map[images.Version]hubtest.Fault{"2.0": hubtest.FailsGate}
+			state.Closed = i > 0
+			state.Faults = map[images.Version]hubtest.Fault{"2.0": hubtest.FailsGate}
 		})
 	}
 	f.canary(sites[0])

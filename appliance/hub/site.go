@@ -104,7 +104,11 @@ func (h *Hub) setSite(id string, r siteRecord) *site {
 		h.sites[id] = s
 	}
 	a := charter.Content[api.Admission](r.Admission)
-	s.siteRecord, s.name, s.group, s.admitted, s.ordered = r, a.Name, a.Group, a.Version, r.Order.Version()
+	s.siteRecord = r
+	s.name = a.Name
+	s.group = a.Group
+	s.admitted = a.Version
+	s.ordered = r.Order.Version()
 	s.plan = a.Plan
 	s.subject = &alarm.Site{ID: id, Name: a.Name, Group: a.Group}
 	s.setReport(s.Report) // its alarms refer to the subject
@@ -205,8 +209,12 @@ func (s *site) show() api.FleetSite {
 		ID: s.id, Name: s.name, Group: s.group, Labels: s.Labels, State: s.state(), LastSeen: s.LastSeen,
 	}
 	if r := s.Report; r != nil {
-		out.Hosts, out.Releases, out.Active, out.Drift = len(r.Hosts), r.Releases(), r.Active, r.Drift
-		out.Charter, out.DataBackup = r.Versions.Charter.Serial, r.DataBackup
+		out.Hosts = len(r.Hosts)
+		out.Releases = r.Releases()
+		out.Active = r.Active
+		out.Drift = r.Drift
+		out.Charter = r.Versions.Charter.Serial
+		out.DataBackup = r.DataBackup
 	}
 	return out
 }
@@ -264,8 +272,11 @@ func (h *Hub) listSites(c *call, _ *nothing) (*api.HubPage[api.FleetSite], error
 
 func (h *Hub) showSite(c *call, _ *nothing) (api.FleetSite, error) {
 	out := c.site.show()
-	if out.Report, out.Backups = c.site.Report, c.site.backups; !c.browser {
-		out.Documents, out.Retired = c.site.documents(), c.site.Retired
+	out.Report = c.site.Report
+	out.Backups = c.site.backups
+	if !c.browser {
+		out.Documents = c.site.documents()
+		out.Retired = c.site.Retired
 	}
 	if c.site.plan != nil {
 		out.Target = h.target(c.site)

@@ -66,7 +66,8 @@ func Standby(ctx context.Context, config Config, listener net.Listener) (*Hub, e
 	defer serving.Wait()
 	defer server.Close()
 	return open(ctx, config, func(h *Hub, at database.Location) (*database.DB, error) {
-		server.TLSConfig, server.ErrorLog = h.portTLS(), slog.NewLogLogger(h.config.Log.Handler(), slog.LevelDebug)
+		server.TLSConfig = h.portTLS()
+		server.ErrorLog = slog.NewLogLogger(h.config.Log.Handler(), slog.LevelDebug)
 		serving.Go(func() { server.ServeTLS(listener, "", "") }) // the hub can take over even if this fails
 		h.standby.expected = true
 		h.config.Log.Info("the hub is a standby until it has the database's lock", "address", listener.Addr())
@@ -118,7 +119,8 @@ func (h *Hub) claim(ctx context.Context) error {
 			continue
 		}
 		next := r.Campaign
-		next.State, next.Changed = api.Paused, h.config.Now()
+		next.State = api.Paused
+		next.Changed = h.config.Now()
 		next.SetReason("", "PostgreSQL has failed over, and may have lost the last changes")
 		if err := h.saveRun(ctx, r, next, r.sites, h.recordState(&next)); err != nil {
 			return err
@@ -131,7 +133,8 @@ func (h *Hub) writeMarkers(ctx context.Context) error {
 	r := serverRecord{Key: trust.ShowKey(&h.key.PublicKey), Marked: h.config.Now().UTC(), Timeline: h.timeline}
 	for _, name := range sharedDirs() {
 		// Not durable.Open, which would delete the temporary files of the depot.
-		path, text := filepath.Join(h.config.Dir, name, markerFile), []byte(r.Marked.Format(time.RFC3339))
+		path := filepath.Join(h.config.Dir, name, markerFile)
+		text := []byte(r.Marked.Format(time.RFC3339))
 		err := cmp.Or(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path+".new", text, 0o600))
 		if err == nil {
 			err = durable.Move(path+".new", path)
@@ -162,7 +165,8 @@ func (h *Hub) keepLock(ctx context.Context) error {
 		}
 		ready, _ := h.db.HasStandby(ctx) // the next ping reports a lost database
 		h.mu.Lock()
-		if h.standby.ready = ready; ready {
+		h.standby.ready = ready
+		if ready {
 			h.standby.seen = h.config.Now()
 		}
 		h.mu.Unlock()

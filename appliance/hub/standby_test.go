@@ -47,8 +47,11 @@ func TestProcess(t *testing.T) {
 
 // startProcess runs a hub until it serves. wait returns its output once it has exited.
 func startProcess(t *testing.T, config processConfig) (_ *os.Process, wait func() string) {
-	c, out := exec.CommandContext(t.Context(), must(os.Executable()), "-test.run=^TestProcess$"), &strings.Builder{}
-	c.Env, c.Stdout, c.Stderr = []string{processVariable + "=" + string(must(json.Marshal(config)))}, out, t.Output()
+	c := exec.CommandContext(t.Context(), must(os.Executable()), "-test.run=^TestProcess$")
+	out := &strings.Builder{}
+	c.Env = []string{processVariable + "=" + string(must(json.Marshal(config)))}
+	c.Stdout = out
+	c.Stderr = t.Output()
 	check(t, c.Start())
 	wait = sync.OnceValue(func() string { c.Wait(); return out.String() })
 	t.Cleanup(func() { wait() }) // the end of the test has killed it
@@ -83,8 +86,10 @@ func (f *fixture) twin(shared ...string) string {
 
 // standby runs a standby until the test ends. The channel receives its result.
 func (f *fixture) standby(dir, address string) chan error {
-	config, listener := f.config, must(linuxtest.Listen(address))
-	ctx, ended := f.t.Context(), make(chan error, 1)
+	config := f.config
+	listener := must(linuxtest.Listen(address))
+	ctx := f.t.Context()
+	ended := make(chan error, 1)
 	config.Dir = dir
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -114,10 +119,16 @@ func TestStandby(t *testing.T) {
 }
 
 func testStandby(t *testing.T, signal syscall.Signal) {
-	f, first := newFixture(t, databasetest.PostgreSQL(t)), linuxtest.Port(t)
-	n, lease, shipped := 2, scenario.Stretch(4*time.Second), scenario.Is("hub-server/standby")
+	f := newFixture(t, databasetest.PostgreSQL(t))
+	first := linuxtest.Port(t)
+	n := 2
+	lease := scenario.Stretch(4 * time.Second)
+	shipped := scenario.Is("hub-server/standby")
 	if shipped {
-		n, lease, f.Timing, f.config.Interval = 20, 0, fleet.Timing{}, 0
+		n = 20
+		lease = 0
+		f.Timing = fleet.Timing{}
+		f.config.Interval = 0
 	}
 	f.moveTo("https://"+first, "https://"+f.address)
 	active, wait := startProcess(t, processConfig{f.config.Dir, f.config.Database, first, lease})
@@ -132,7 +143,8 @@ func testStandby(t *testing.T, signal syscall.Signal) {
 	began := time.Now()
 	awaitHealth(t, f.address, http.StatusOK)
 	served := time.Since(began)
-	if f.admin = f.connect(f.Admin); f.admin.URL() != "https://"+f.address {
+	f.admin = f.connect(f.Admin)
+	if f.admin.URL() != "https://"+f.address {
 		t.Errorf("the admin has connected to %s", f.admin.URL())
 	}
 	if shipped { // a site needs a heartbeat and its timeout to notice a frozen hub
@@ -165,7 +177,8 @@ func testStandby(t *testing.T, signal syscall.Signal) {
 func TestUnfitStandby(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, databasetest.PostgreSQL(t))
-	foreign, copied := filepath.Join(t.TempDir(), "foreign"), f.twin("backups")
+	foreign := filepath.Join(t.TempDir(), "foreign")
+	copied := f.twin("backups")
 	must(hubtest.New(foreign, "https://"+f.address))
 	check(t, os.CopyFS(copied+"/depot", os.DirFS(f.config.Dir+"/depot")))
 	f.ahead.Add(int64(6 * time.Minute))
@@ -187,7 +200,8 @@ func TestBlockedDatabase(t *testing.T) {
 	f.config.Lease = scenario.Stretch(4 * time.Second)
 	ended := f.standby(f.config.Dir, f.address)
 	awaitHealth(t, f.address, http.StatusOK)
-	admin, other := f.connect(f.Admin), must(pgx.Connect(t.Context(), f.config.Database))
+	admin := f.connect(f.Admin)
+	other := must(pgx.Connect(t.Context(), f.config.Database))
 	defer other.Close(t.Context())
 	must(other.Exec(t.Context(), "BEGIN; LOCK TABLE audit"))
 	if admin.Do(t.Context(), http.MethodPost, "/v1/tickets", nil, nil) == nil {
@@ -210,7 +224,9 @@ func TestDatabaseFailover(t *testing.T) {
 	f.start()
 	f.awaitState(api.Running)
 	f.stop()
-	conn, process, data := must(pgx.Connect(t.Context(), f.config.Database)), 0, ""
+	conn := must(pgx.Connect(t.Context(), f.config.Database))
+	process := 0
+	data := ""
 	defer conn.Close(t.Context())
 	check(t, conn.QueryRow(t.Context(), "SELECT pg_backend_pid(), current_setting('data_directory')").
 		Scan(&process, &data))
@@ -234,7 +250,8 @@ func TestDatabaseFailover(t *testing.T) {
 // TestPgBouncer serves through a pooler of sessions, and refuses one of transactions.
 func TestPgBouncer(t *testing.T) {
 	t.Parallel()
-	p, socket := newProxy(t), must(url.Parse(databasetest.PostgreSQL(t))).Query().Get("host")
+	p := newProxy(t)
+	socket := must(url.Parse(databasetest.PostgreSQL(t))).Query().Get("host")
 	_, port, _ := net.SplitHostPort(p.address)
 	config := fmt.Sprintf(`[databases]
 session = host=%s dbname=postgres user=hub pool_mode=session

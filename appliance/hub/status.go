@@ -51,7 +51,8 @@ func (h *Hub) status(c *call, _ *nothing) (*api.FleetStatus, error) {
 }
 
 func countReleases(sites []*site) map[api.ReleaseRef]int {
-	counts, out := map[releaseHandle]int{}, map[api.ReleaseRef]int{}
+	counts := map[releaseHandle]int{}
+	out := map[api.ReleaseRef]int{}
 	for _, s := range sites {
 		for _, r := range s.running {
 			counts[r]++
@@ -70,7 +71,9 @@ func compareReleases(a, b api.ReleaseRef) int {
 
 // metrics writes gauges in the Prometheus text format. No label has a value that a site chooses.
 func (h *Hub) metrics(c *call, w http.ResponseWriter) error {
-	sites, alarms, campaigns := map[string]int{}, map[string]int{}, map[string]int{}
+	sites := map[string]int{}
+	alarms := map[string]int{}
+	campaigns := map[string]int{}
 	backups := map[string]int{}
 	h.mu.Lock()
 	for _, s := range h.matching(c.person, nil) {

@@ -20,14 +20,17 @@ type releaseHandle = unique.Handle[api.ReleaseRef]
 
 // setReport replaces the report of a site, and its summary.
 func (s *site) setReport(r *api.FleetReport) {
-	if s.Report, s.summary = r, (summary{}); r == nil {
+	s.Report = r
+	s.summary = (summary{})
+	if r == nil {
 		return
 	}
 	s.alarms = alarm.Reported(s.subject, r.Alarms)
 	s.complete = len(r.Hosts) > 0
 	for _, h := range r.Hosts {
 		s.complete = s.complete && h.Running != nil
-		s.running, s.fallback = addRelease(s.running, h.Running), addRelease(s.fallback, h.Fallback)
+		s.running = addRelease(s.running, h.Running)
+		s.fallback = addRelease(s.fallback, h.Fallback)
 	}
 }
 

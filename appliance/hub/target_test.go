@@ -24,7 +24,8 @@ func TestDeselected(t *testing.T) {
 	f.logIn()
 	sites := f.sites("shops", 3)
 	f.canary(sites[0])
-	frozen, silent := sites[1], sites[2]
+	frozen := sites[1]
+	silent := sites[2]
 	for _, s := range sites[1:] {
 		s.With(func(s *hubtest.State) { s.Closed = true })
 	}

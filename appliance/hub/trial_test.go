@@ -79,7 +79,8 @@ func TestChangeWithoutLink(t *testing.T) {
 func TestBackupAfterChange(t *testing.T) {
 	t.Parallel()
 	f := startHub(t, "")
-	site, dir := f.site("shop", "shops"), t.TempDir()
+	site := f.site("shop", "shops")
+	dir := t.TempDir()
 	var withDNS atomic.Bool
 	site.With(func(s *hubtest.State) {
 		s.Backup = func() (*os.File, error) {
@@ -97,19 +98,22 @@ func TestBackupAfterChange(t *testing.T) {
 	}
 	awaitBackups(1)
 	edit(site, setDNS)
-	if awaitBackups(2); !withDNS.Load() || f.backups(site)[0].Created.IsZero() {
+	awaitBackups(2)
+	if !withDNS.Load() || f.backups(site)[0].Created.IsZero() {
 		t.Errorf("the backups %+v predate the change, or have no date", f.backups(site))
 	}
 }
 
 // TestUnusedFormerURL raises no alarm for a former URL that the site keeps during a trial, but does not use.
 func TestUnusedFormerURL(t *testing.T) {
-	f, other := newFixture(t, ""), httptest.NewTLSServer(http.NotFoundHandler())
+	f := newFixture(t, "")
+	other := httptest.NewTLSServer(http.NotFoundHandler())
 	defer other.Close()
 	f.moveTo(other.URL, "https://"+f.address)
 	f.start()
 	f.logIn()
-	f.Timing.Deadline, f.Timing.Retry = time.Millisecond, time.Hour
+	f.Timing.Deadline = time.Millisecond
+	f.Timing.Retry = time.Hour
 	site := f.sites("shops", 1)[0]
 	write(t, "fleet.key", string(must(trust.EncodeKey(f.Key))))
 	f.roost("hub charter --fleet-key fleet.key --yes --force --url https://" + f.address)

@@ -33,7 +33,8 @@ func write(t *testing.T, path, text string) {
 func (f *fixture) roost(line string, want ...string) string {
 	f.t.Helper()
 	line, fails := strings.CutPrefix(line, "! ")
-	root, out := &cobra.Command{Use: "roost", SilenceUsage: true}, &strings.Builder{}
+	root := &cobra.Command{Use: "roost", SilenceUsage: true}
+	out := &strings.Builder{}
 	root.AddCommand(command.Hub(), command.Fleet(), command.Campaign(), command.Site())
 	root.SetOut(out)
 	root.SetErr(out)

@@ -22,7 +22,8 @@ func (m *machine) loadDrivers() error {
 	if err != nil {
 		return err
 	}
-	m.modules, m.matched = index, map[string]bool{}
+	m.modules = index
+	m.matched = map[string]bool{}
 	for _, name := range []string{"efi_pstore", "efivarfs"} {
 		if err := index.load(name); err != nil {
 			m.con.warn("%v", err)
@@ -59,7 +60,8 @@ func (m *machine) loadMatching(wanted func(module string) bool) {
 			if m.matched[alias] {
 				continue
 			}
-			m.matched[alias], fresh = true, true
+			m.matched[alias] = true
+			fresh = true
 			for _, name := range m.modules.match(alias) {
 				if !wanted(name) {
 					continue

@@ -77,7 +77,8 @@ func TestNetworkAttemptsFeedWatchdog(t *testing.T) {
 			t.Fatal(err)
 		}
 		b := &timedBowl{last: time.Now()}
-		attempts, failure := 0, errors.New("no answer")
+		attempts := 0
+		failure := errors.New("no answer")
 		err = retry(&console{out: null, watchdog: &watchdog{f: b}}, func() error {
 			attempts++
 			time.Sleep(carrierWait + dhcpTimeout)
@@ -99,7 +100,8 @@ type timedBowl struct {
 }
 
 func (b *timedBowl) Write(p []byte) (int, error) {
-	b.longest, b.last = max(b.longest, time.Since(b.last)), time.Now()
+	b.longest = max(b.longest, time.Since(b.last))
+	b.last = time.Now()
 	return len(p), nil
 }
 

@@ -69,7 +69,8 @@ func linkNames(links []netlink.Link) string {
 
 // bringUpLinks brings up every Ethernet interface. It waits until one has a carrier, and then briefly for the others.
 func (m *machine) bringUpLinks() ([]netlink.Link, error) {
-	updates, done := make(chan netlink.LinkUpdate, 64), make(chan struct{})
+	updates := make(chan netlink.LinkUpdate, 64)
+	done := make(chan struct{})
 	defer close(done)
 	if err := netlink.LinkSubscribe(updates, done); err != nil {
 		return nil, fmt.Errorf("cannot watch network interfaces: %v", err)
@@ -81,7 +82,8 @@ func (m *machine) bringUpLinks() ([]netlink.Link, error) {
 func (m *machine) awaitLinks(
 	list func() ([]netlink.Link, error), updates <-chan netlink.LinkUpdate, driver func(netlink.Link) string,
 ) ([]netlink.Link, error) {
-	limit, found := time.After(carrierWait), false
+	limit := time.After(carrierWait)
+	found := false
 	for {
 		links, err := list()
 		if err != nil {
@@ -108,7 +110,8 @@ func (m *machine) awaitLinks(
 		case len(ready) > 0 && !others:
 			return ready, nil
 		case !found && slices.ContainsFunc(ready, func(l netlink.Link) bool { return !mayLeadToBMC(driver(l)) }):
-			limit, found = time.After(othersWait), true
+			limit = time.After(othersWait)
+			found = true
 		}
 		select {
 		case <-updates:

@@ -71,10 +71,12 @@ func (m *machine) useDisk(node string, table *disk.Table, root, verity disk.GUID
 	}
 	m.root = rootSource{data: partitionNode(node, data.Number), verity: partitionNode(node, tree.Number)}
 	if state, ok := table.Find(disk.State); ok {
-		m.root.state, m.root.stateSize = partitionNode(node, state.Number), state.Size
+		m.root.state = partitionNode(node, state.Number)
+		m.root.stateSize = state.Size
 		m.stateFull = fillsDisk(node, table)
 	}
-	m.record.Origin, m.record.Disk = "disk", node
+	m.record.Origin = "disk"
+	m.record.Disk = node
 	m.con.step("root image on %s (%s)", m.root.data, data.Name)
 	return nil
 }
@@ -105,7 +107,8 @@ func ext4Fills(node string, size int64) bool {
 	if _, err := f.ReadAt(super, 1024); err != nil || binary.LittleEndian.Uint16(super[56:]) != 0xef53 {
 		return false
 	}
-	blocks, shift := binary.LittleEndian.Uint32(super[4:]), binary.LittleEndian.Uint32(super[24:])
+	blocks := binary.LittleEndian.Uint32(super[4:])
+	shift := binary.LittleEndian.Uint32(super[24:])
 	return shift <= 6 && int64(blocks) >= size>>(10+shift)
 }
 
@@ -271,7 +274,8 @@ func isFresh(node string) (bool, error) {
 		return false, fmt.Errorf("cannot read the state partition: %v", err)
 	}
 	defer f.Close()
-	head, tail := make([]byte, markBlock), make([]byte, markBlock)
+	head := make([]byte, markBlock)
+	tail := make([]byte, markBlock)
 	end, err := f.Seek(0, io.SeekEnd)
 	if err == nil {
 		_, err = f.ReadAt(head, 0)

@@ -14,7 +14,9 @@ func TestFillsDisk(t *testing.T) {
 	ext4 := func(bytes uint32) []byte {
 		head := make([]byte, 2048)
 		binary.LittleEndian.PutUint32(head[1024+4:], bytes/4096)
-		head[1024+24], head[1024+56], head[1024+57] = 2, 0x53, 0xef
+		head[1024+24] = 2
+		head[1024+56] = 0x53
+		head[1024+57] = 0xef
 		return head
 	}
 	for name, tt := range map[string]struct {

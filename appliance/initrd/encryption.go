@@ -17,7 +17,8 @@ func (m *machine) volume() luks.Volume {
 
 // openEncrypted opens an encrypted state partition, or records why it remains sealed.
 func (m *machine) openEncrypted() error {
-	ctx, v := context.Background(), m.volume()
+	ctx := context.Background()
+	v := m.volume()
 	loadCiphers()
 	sealed := errNoPolicy
 	err := m.duringPhase(func() { sealed = m.con.watchdog.during(func() error { return unseal(ctx, v.Unseal) }) })

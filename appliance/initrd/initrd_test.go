@@ -191,7 +191,8 @@ func TestAwaitLinks(t *testing.T) {
 		{map[string]time.Duration{"cdc_ncm": 0, "eth0": time.Hour}, "cdc_ncm", carrierWait},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			began, updates := time.Now(), make(chan netlink.LinkUpdate, 8)
+			began := time.Now()
+			updates := make(chan netlink.LinkUpdate, 8)
 			for _, after := range test.carrier {
 				time.AfterFunc(after, func() { updates <- netlink.LinkUpdate{} })
 			}
@@ -278,7 +279,8 @@ func TestImageSurvivesForgetfulServer(t *testing.T) {
 	}
 	packed := enc.EncodeAll(want, nil)
 	whole := breakingServer(t, packed, len(packed)/2+1, true)
-	known, asked := true, 0
+	known := true
+	asked := 0
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !known {
 			http.Error(w, "no lease", http.StatusForbidden)
@@ -300,7 +302,8 @@ func TestImageSurvivesForgetfulServer(t *testing.T) {
 	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) || asked != 1 {
 		t.Errorf("got %d bytes, %v, after asking %d times; want %d", len(got), err, asked, len(want))
 	}
-	known, asked = false, 0
+	known = false
+	asked = 0
 	f.renew = func() error { asked++; return nil }
 	if _, err := f.image(s.URL, filepath.Join(t.TempDir(), "root")); !errorHas(err, "refuses") || asked != 1 {
 		t.Errorf("a server that goes on refusing gave %v after %d times", err, asked)

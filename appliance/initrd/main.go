@@ -68,7 +68,9 @@ func (m *machine) boot() error {
 	if err != nil {
 		return err
 	}
-	m.bootPartition, m.trial, m.started = started.Partition, started.Trial, started
+	m.bootPartition = started.Partition
+	m.trial = started.Trial
+	m.started = started
 	if err := m.findRoot(); err != nil {
 		return err
 	}

@@ -111,7 +111,8 @@ func (m *machine) tryMedium(node string) (found bool, err error) {
 	if err := m.loadMedium(image); err != nil {
 		return true, fmt.Errorf("cannot boot from %s: %v", node, err)
 	}
-	m.record.Origin, m.record.Disk = "iso", node
+	m.record.Origin = "iso"
+	m.record.Disk = node
 	m.con.step("the medium is in memory: %d MB", (image.Archive.Size+image.Expanded)>>20)
 	return true, nil
 }
@@ -127,7 +128,8 @@ func (m *machine) loadMedium(image *medium.Medium) (err error) {
 	if err := errors.Join(m.modules.load("loop"), image.Unpack("/"+medium.Dir)); err != nil {
 		return err
 	}
-	if m.root.data, err = m.attachBlob(image.Root, "/run/roost/root.erofs"); err != nil {
+	m.root.data, err = m.attachBlob(image.Root, "/run/roost/root.erofs")
+	if err != nil {
 		return err
 	}
 	m.root.verity, err = m.attachBlob(image.Verity, "/run/roost/root.verity")

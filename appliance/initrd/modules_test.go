@@ -14,7 +14,8 @@ func TestOpenModule(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, packed := t.TempDir(), encoder.EncodeAll([]byte("module"), nil)
+	dir := t.TempDir()
+	packed := encoder.EncodeAll([]byte("module"), nil)
 	for name, content := range map[string][]byte{
 		"plain.ko": []byte("module"), "packed.ko.zst": packed, "cut.ko.zst": packed[:len(packed)-1],
 	} {

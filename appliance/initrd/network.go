@@ -67,7 +67,8 @@ func (m *machine) fetchRootOnce() error {
 	if err != nil {
 		return err
 	}
-	if m.root.data, err = attachLoop(data); err != nil {
+	m.root.data, err = attachLoop(data)
+	if err != nil {
 		return err
 	}
 	m.root.verity, err = attachLoop(verity)
@@ -92,7 +93,8 @@ func (m *machine) discoverSite() (*lease, *fetcher, error) {
 		client: newHTTPClient(), con: m.con, renew: func() error { return m.renew(l) },
 		backoff: sleep.Backoff{First: time.Second, Max: 5 * time.Second},
 	}
-	if m.record.Site, err = locate.Fetch(context.Background(), f.client, l.base); err != nil {
+	m.record.Site, err = locate.Fetch(context.Background(), f.client, l.base)
+	if err != nil {
 		m.con.warn("%v", err)
 	}
 	return l, f, nil

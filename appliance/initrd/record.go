@@ -31,8 +31,10 @@ type bootRecord struct {
 }
 
 func (r *bootRecord) fromLease(l *lease) {
-	r.Interface, r.MAC = l.nic, l.mac.String()
-	r.Address, r.BootServer = l.address.String(), l.base
+	r.Interface = l.nic
+	r.MAC = l.mac.String()
+	r.Address = l.address.String()
+	r.BootServer = l.base
 	if l.gateway != nil {
 		r.Gateway = l.gateway.String()
 	}

@@ -39,7 +39,8 @@ func (m *machine) mountState() error {
 // openState returns the device with the file system of the state, or "" if there is none to mount.
 func (m *machine) openState() (device string, err error) {
 	m.record.State = m.root.state
-	if _, m.record.Reset = erase.Begun(sysroot + m.root.state); m.root.state == "" || m.record.Reset {
+	_, m.record.Reset = erase.Begun(sysroot + m.root.state)
+	if m.root.state == "" || m.record.Reset {
 		return "", m.duringPhase(func() {})
 	}
 	fresh, _ := isFresh(sysroot + m.root.state)

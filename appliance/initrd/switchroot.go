@@ -70,7 +70,8 @@ func (m *machine) switchRoot() error {
 	if m.record.Origin == "" {
 		return fmt.Errorf("cannot switch to the root image: the boot has no origin")
 	}
-	m.record.Trial, m.record.Ended = m.trial, uptime()
+	m.record.Trial = m.trial
+	m.record.Ended = uptime()
 	if err := m.record.write(sysroot + "/run/roost/boot.json"); err != nil {
 		return err
 	}

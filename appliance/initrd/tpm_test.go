@@ -52,7 +52,8 @@ func TestEnterPhaseRetries(t *testing.T) {
 }
 
 func TestUnsealRetries(t *testing.T) {
-	refused, damaged := fmt.Errorf("%w: timeout", luks.ErrRefused), errors.New("damaged header")
+	refused := fmt.Errorf("%w: timeout", luks.ErrRefused)
+	damaged := errors.New("damaged header")
 	for _, results := range [][]error{{nil}, {refused, refused, nil}, {refused, refused, refused}, {damaged}} {
 		synctest.Test(t, func(t *testing.T) {
 			calls := 0

@@ -72,7 +72,8 @@ func TestNoWatchdog(t *testing.T) {
 }
 
 func TestWatchdogOfBMCIsTheFallback(t *testing.T) {
-	dev, loaded := t.TempDir(), ""
+	dev := t.TempDir()
+	loaded := ""
 	load := func(module string) error {
 		loaded += module + " "
 		return os.WriteFile(dev+"/watchdog", nil, 0o600)

@@ -52,10 +52,12 @@ func (m *Machine) BMC() BMC {
 // StartBMC starts the machine's BMC unless it is running, and gives it exactly these faults. Its address, password and
 // certificate last as long as the machine.
 func (m *Machine) StartBMC(faults ...redfish.Fault) (b BMC, err error) {
-	if b = m.BMC(); !exists(b.PasswordFile) {
+	b = m.BMC()
+	if !exists(b.PasswordFile) {
 		err = os.WriteFile(b.PasswordFile, []byte(rand.Text()), 0o600)
 	}
-	if b.Faults = faults; err == nil && b.PID == 0 {
+	b.Faults = faults
+	if err == nil && b.PID == 0 {
 		err = m.lab.network.do(func() error { return m.launchBMC(&b) })
 	}
 	if err == nil {
@@ -80,12 +82,14 @@ func (m *Machine) launchBMC(b *BMC) error {
 	}
 	defer socket.Close()
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Args, cmd.ExtraFiles = []string{bmcName, m.dir}, []*os.File{socket}
+	cmd.Args = []string{bmcName, m.dir}
+	cmd.ExtraFiles = []*os.File{socket}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	b.Address, b.PID = listener.Addr().String(), cmd.Process.Pid
+	b.Address = listener.Addr().String()
+	b.PID = cmd.Process.Pid
 	detach(cmd)
 	return nil
 }
@@ -107,7 +111,8 @@ func serveBMC(dir string, socket *os.File) error {
 	if err != nil {
 		return err
 	}
-	if m.lab, err = Open(Config{Name: m.lab.name, Dir: m.lab.dir}); err != nil {
+	m.lab, err = Open(Config{Name: m.lab.name, Dir: m.lab.dir})
+	if err != nil {
 		return err
 	}
 	password, err := os.ReadFile(m.BMC().PasswordFile)

@@ -140,9 +140,12 @@ func (m *Machine) createDisks() error {
 // hardware returns the inventory that the container reports.
 func (c container) hardware() *api.Inventory {
 	i := &api.Inventory{Schema: 1}
-	i.System.Vendor, i.System.Product = "Roost", "Lab container"
-	i.System.Serial, i.System.UUID = c.lab.name+"-"+c.Name, c.UUID()
-	i.Firmware.Kind, i.Firmware.SecureBoot = "container", "unsupported"
+	i.System.Vendor = "Roost"
+	i.System.Product = "Lab container"
+	i.System.Serial = c.lab.name + "-" + c.Name
+	i.System.UUID = c.UUID()
+	i.Firmware.Kind = "container"
+	i.Firmware.SecureBoot = "unsupported"
 	i.NICs = []api.NIC{{Name: guestNIC, MAC: c.MAC(), Driver: "veth", Carrier: true, NUMA: -1}}
 	for n := 1; n <= c.ExtraNICs; n++ {
 		i.NICs = append(i.NICs, api.NIC{Name: fmt.Sprintf("eth%d", n), MAC: c.ExtraMAC(n), Driver: "veth",
@@ -169,7 +172,8 @@ func (c container) start(ctx context.Context) error {
 	defer status.Close()
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Args = []string{supervisorName, c.dir}
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.ExtraFiles = []*os.File{statusWriter}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Unshareflags: syscall.CLONE_NEWNS}
 	err = c.lab.network.do(cmd.Start)

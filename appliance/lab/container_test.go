@@ -146,7 +146,8 @@ func follow(t *testing.T, m *Machine, word string, n int) string {
 		found := 0
 		for line := range strings.Lines(string(b)) {
 			if rest, ok := strings.CutPrefix(strings.TrimSpace(line), word); ok && strings.HasSuffix(line, "\n") {
-				if found++; found == n {
+				found++
+				if found == n {
 					return strings.TrimSpace(rest)
 				}
 			}
@@ -438,7 +439,8 @@ func command(t *testing.T, root Root) {
 		!strings.HasSuffix(got, "0123456789abcdef0123456789abcdef\n") {
 		t.Errorf("the command saw %q", got)
 	}
-	if cmd, err = m.Command(t.Context(), "missing"); err != nil {
+	cmd, err = m.Command(t.Context(), "missing")
+	if err != nil {
 		t.Fatal(err)
 	}
 	if out, err := cmd.CombinedOutput(); err == nil || !strings.Contains(string(out),
@@ -446,7 +448,8 @@ func command(t *testing.T, root Root) {
 		t.Errorf("a missing program: %v, %s", err, out)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	if cmd, err = m.Command(ctx, "tell", "wait"); err != nil {
+	cmd, err = m.Command(ctx, "tell", "wait")
+	if err != nil {
 		t.Fatal(err)
 	}
 	pipe, err := cmd.StdoutPipe()
@@ -504,7 +507,8 @@ func refuses(t *testing.T, root Root) {
 
 // TestBootID makes ids as the kernel does: random, version 4.
 func TestBootID(t *testing.T) {
-	a, b := string(bootID()), string(bootID())
+	a := string(bootID())
+	b := string(bootID())
 	if len(a) != 37 || a == b || a[14] != '4' || !strings.ContainsRune("89ab", rune(a[19])) {
 		t.Errorf("ids %q and %q", a, b)
 	}

@@ -22,7 +22,8 @@ func TestDaemonIsRecognizedAsSoonAsItIsSpawned(t *testing.T) {
 			t.Fatal(err)
 		}
 		pid := readPID(l.Path("tail.pid"), l.dir)
-		if cmd.Process.Kill(); pid != cmd.Process.Pid {
+		cmd.Process.Kill()
+		if pid != cmd.Process.Pid {
 			t.Fatalf("daemon %d has PID %d, and the lab finds %d", i, cmd.Process.Pid, pid)
 		}
 	}

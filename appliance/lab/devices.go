@@ -76,7 +76,8 @@ func (g *guest) disableBridgeNetfilter() error {
 func bootID() []byte {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	b[6] = b[6]&0x0f | 0x40
+	b[8] = b[8]&0x3f | 0x80
 	return []byte(fmt.Sprintf("%x-%x-%x-%x-%x\n", b[:4], b[4:6], b[6:8], b[8:10], b[10:]))
 }
 

@@ -45,9 +45,11 @@ func (m *Machine) SetDiskFault(ctx context.Context, n int, fault DiskFault) (err
 // setDiskFault fails a disk with a filter between its two nodes. A stall is a limit of one byte a second, which lets a
 // first request pass. The limit is on the device, where QEMU suspends it for a reset or a repair.
 func (m vm) setDiskFault(ctx context.Context, n int, fault DiskFault) error {
-	top, file := "raw", "file"
+	top := "raw"
+	file := "file"
 	if n > 0 {
-		top, file = fmt.Sprint("data", n), fmt.Sprint("file", n)
+		top = fmt.Sprint("data", n)
+		file = fmt.Sprint("file", n)
 	}
 	q, err := dialQMP(ctx, m.controlPath())
 	if err != nil {

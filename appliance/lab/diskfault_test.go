@@ -62,7 +62,8 @@ func TestFaultsOfVM(t *testing.T) {
 	l, err := Up(t.Context(), Config{Name: "tdf", Dir: t.TempDir() + "/lab"})
 	must(t, err)
 	t.Cleanup(func() { must(t, l.Down()) })
-	l.emulator, l.accel = emulator, tcg
+	l.emulator = emulator
+	l.accel = tcg
 	l.firmware, err = findFirmware()
 	must(t, err)
 	m, err := l.Add(Spec{Name: "m1", Memory: 64 << 20, Disk: 1 << 20, Disks: []int64{1 << 20}})
@@ -73,7 +74,8 @@ func TestFaultsOfVM(t *testing.T) {
 	}
 	devices := query[[]struct{ Qdev string }](t, m, "query-block", nil)[2:] // after the firmware's
 	for round := range 4 {
-		n, mark := round%2, byte(round+1)
+		n := round % 2
+		mark := byte(round + 1)
 		write := func(command string, offset int) {
 			line := fmt.Sprintf(`qemu-io -d %s "%s -P %d %d 4k"`, devices[n].Qdev, command, mark, offset)
 			query[string](t, m, "human-monitor-command", map[string]string{"command-line": line})
@@ -82,7 +84,8 @@ func TestFaultsOfVM(t *testing.T) {
 		expect := func(written bool) {
 			t.Helper()
 			b, err := os.ReadFile([]string{m.DiskPath(), m.DataPath(0)}[n])
-			if must(t, err); (b[0] == mark) != written {
+			must(t, err)
+			if (b[0] == mark) != written {
 				t.Fatalf("round %d: written is %t", round, !written)
 			}
 		}

@@ -102,13 +102,15 @@ func (g *guest) assemble() error {
 // mountRoot mounts the root image that the loader selected: directly from its file since Linux 6.12, otherwise through
 // a loop device.
 func (g *guest) mountRoot() (err error) {
-	if g.started, err = (&labdisk.Disk{Dir: g.slotsPath()}).Start(); err != nil {
+	g.started, err = (&labdisk.Disk{Dir: g.slotsPath()}).Start()
+	if err != nil {
 		return err
 	}
 	err = unix.Mount(g.started.Root, g.root, "erofs", unix.MS_RDONLY|unix.MS_NODEV, "")
 	if errors.Is(err, unix.ENOTBLK) {
 		var d loop
-		if d, err = attachLoop(g.started.Root, ""); err == nil {
+		d, err = attachLoop(g.started.Root, "")
+		if err == nil {
 			err = unix.Mount(d.file.Name(), g.root, "erofs", unix.MS_RDONLY|unix.MS_NODEV, "")
 			d.file.Close() // the mount keeps it attached
 		}

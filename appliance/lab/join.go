@@ -152,7 +152,8 @@ func discover(record *bootRecord) error {
 	if err := netlink.AddrReplace(link, &netlink.Addr{IPNet: &address}); err != nil {
 		return fmt.Errorf("cannot set address %s: %v", &address, err)
 	}
-	record.Address, record.BootServer = address.String(), lease.BootFileNameOption()
+	record.Address = address.String()
+	record.BootServer = lease.BootFileNameOption()
 	record.Site, err = locate.Fetch(ctx, http.DefaultClient, record.BootServer)
 	return err
 }
@@ -172,7 +173,8 @@ func discover6(record *bootRecord) error {
 	if err := lease.Configure(link); err != nil {
 		return err
 	}
-	record.Address, record.BootServer = lease.Address.String()+"/128", lease.URL()
+	record.Address = lease.Address.String() + "/128"
+	record.BootServer = lease.URL()
 	record.Site, err = locate.Fetch(ctx, http.DefaultClient, record.BootServer)
 	return err
 }

@@ -124,10 +124,12 @@ func (l *Lab) prepare(ctx context.Context) (err error) {
 	if err := CheckNeeds(VirtualMachine); err != nil {
 		return err
 	}
-	if l.firmware, err = findFirmware(); err != nil {
+	l.firmware, err = findFirmware()
+	if err != nil {
 		return err
 	}
-	if l.emulator, err = FindEmulator(); err != nil {
+	l.emulator, err = FindEmulator()
+	if err != nil {
 		return err
 	}
 	l.accel, err = l.probeAccelerator(ctx)

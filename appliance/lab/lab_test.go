@@ -27,7 +27,8 @@ func TestFirmwareBoots(t *testing.T) {
 	}
 	k := &Keys{}
 	for name, p := range map[string]*[]byte{"PK": &k.PK, "KEK": &k.KEK, "db": &k.DB} {
-		if *p, err = set.SignatureList(name); err != nil {
+		*p, err = set.SignatureList(name)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

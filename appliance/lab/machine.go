@@ -107,7 +107,9 @@ func (s Spec) withDefaults() Spec {
 		s.DiskKind = "virtio"
 	}
 	if s.CDROM != "" {
-		s.Medium, s.MediumKind, s.CDROM = s.CDROM, SATACD, ""
+		s.Medium = s.CDROM
+		s.MediumKind = SATACD
+		s.CDROM = ""
 	}
 	if s.Medium != "" && s.MediumKind == "" {
 		s.MediumKind = USBStick
@@ -174,7 +176,8 @@ func macOf(name string) string {
 // UUID is the machine's SMBIOS UUID.
 func (m *Machine) UUID() string {
 	sum := sha256.Sum256([]byte("uuid/" + m.lab.name + "/" + m.Name))
-	sum[6], sum[8] = sum[6]&0x0f|0x40, sum[8]&0x3f|0x80
+	sum[6] = sum[6]&0x0f | 0x40
+	sum[8] = sum[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 

@@ -100,7 +100,8 @@ func relaxLimits(path string) error {
 	if err != nil {
 		return fmt.Errorf("cannot parse the OOM score: %v", err)
 	}
-	if b, err = without(b, strings.Fields(string(controllers)), least); err != nil {
+	b, err = without(b, strings.Fields(string(controllers)), least)
+	if err != nil {
 		return err
 	}
 	return os.WriteFile(path, b, 0o644)

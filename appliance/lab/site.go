@@ -87,7 +87,8 @@ func (l *Lab) connect(outside *Lab, address string, u Uplink) error {
 	}
 	text, _ := json.Marshal(u) // strings and numbers always marshal
 	cmd := exec.Command("/proc/self/exe")
-	cmd.Args, cmd.ExtraFiles = []string{uplinkName, string(text), l.dir}, []*os.File{near, far}
+	cmd.Args = []string{uplinkName, string(text), l.dir}
+	cmd.ExtraFiles = []*os.File{near, far}
 	return l.Spawn("uplink", cmd)
 }
 

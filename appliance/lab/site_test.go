@@ -47,7 +47,8 @@ func TestSites(t *testing.T) {
 			t.Fatal(err)
 		}
 		daemons = append(daemons, readPID(site.Path("uplink.pid"), site.dir))
-		machine, public := addClient(t, site), fmt.Sprint(sitePrefix, i+1)
+		machine := addClient(t, site)
+		public := fmt.Sprint(sitePrefix, i+1)
 		source, state := getFrom(t, machine, proxy != "")
 		inspected := !state.PeerCertificates[0].Equal(server.Certificate())
 		if !strings.HasPrefix(source, public+":") || inspected != (proxy == uplink.Inspect) {
@@ -56,7 +57,8 @@ func TestSites(t *testing.T) {
 		if proxy != "" && reaches(machine, PublicAddress) {
 			t.Errorf("proxy %q can be bypassed", proxy)
 		}
-		if listenIn(t, site.network); reaches(l.network, public) {
+		listenIn(t, site.network)
+		if reaches(l.network, public) {
 			t.Errorf("proxy %q: a connection from outside was accepted", proxy)
 		}
 	}

@@ -109,7 +109,8 @@ func openSupervisor(dir string) (s *supervisor, err error) {
 	if err := os.WriteFile(m.pidPath(), []byte(strconv.Itoa(os.Getpid())+"\n"), 0o600); err != nil {
 		return s, err
 	}
-	if s.console, err = openTerminal(m.consolePath(), m.ConsoleLog()); err != nil {
+	s.console, err = openTerminal(m.consolePath(), m.ConsoleLog())
+	if err != nil {
 		return s, err
 	}
 	for n := range m.Disks {
@@ -183,7 +184,9 @@ func (s *supervisor) run(ready *os.File) (again bool, err error) {
 			if received == syscall.SIGUSR1 {
 				how = powerButton
 			} else {
-				expired, reset = nil, received == syscall.SIGHUP // the watchdog must not undo a power-off
+				// The watchdog must not undo a power-off.
+				expired = nil
+				reset = received == syscall.SIGHUP
 			}
 			if err := cmd.Process.Signal(how); err != nil && !errors.Is(err, os.ErrProcessDone) {
 				return false, err
@@ -244,7 +247,9 @@ func (s *supervisor) clone(inventory, failure *os.File) (*exec.Cmd, error) {
 	cmd := exec.Command("/proc/self/exe")
 	cmd.Args = []string{initName, s.dir}
 	cmd.Env = []string{}
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = s.console.slave, s.console.slave, s.console.slave
+	cmd.Stdin = s.console.slave
+	cmd.Stdout = s.console.slave
+	cmd.Stderr = s.console.slave
 	cmd.ExtraFiles = []*os.File{inventory, failure}
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS | syscall.CLONE_NEWIPC |

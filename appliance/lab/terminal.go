@@ -27,7 +27,8 @@ type terminal struct {
 func openTerminal(socket, log string) (*terminal, error) {
 	t := &terminal{peers: map[net.Conn]bool{}, drained: make(chan struct{})}
 	var err error
-	if t.master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
+	t.master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
 		return nil, fmt.Errorf("cannot create a console: %v", err)
 	}
 	fd := int(t.master.Fd())

@@ -73,7 +73,8 @@ func (m *Machine) ChangeFirmware(change FirmwareChange) error {
 	case SecureBootOff:
 		value = func([]byte) []byte { return []byte{0} }
 	case UpdateDBX:
-		v, value = variable{"dbx", guidImageSecurity, attrAuthenticated, nil}, appendRandomHash
+		v = variable{"dbx", guidImageSecurity, attrAuthenticated, nil}
+		value = appendRandomHash
 	default:
 		return fmt.Errorf("cannot use change %q: want %s, %s, %s or %s", change, ClearTPM, SecureBootOff, SecureBootOn,
 			UpdateDBX)

@@ -104,7 +104,8 @@ func setVariable(store []byte, v variable, change func([]byte) []byte) ([]byte, 
 		data := min(end, at+variableHeaderSize+int(le.Uint32(store[at+36:])))
 		next := min(end, data+int(le.Uint32(store[at+40:])))
 		if store[at+2] == added && bytes.Equal(store[at+vendorAt:data], empty[vendorAt:]) {
-			store[at+2], v.data = deleted, bytes.Clone(store[data:next])
+			v.data = bytes.Clone(store[data:next])
+			store[at+2] = deleted
 		}
 		at = (next + 3) &^ 3
 	}
@@ -177,7 +178,8 @@ func efiTime(attributes uint32) []byte {
 	t := make([]byte, 16)
 	if attributes&0x20 != 0 {
 		binary.LittleEndian.PutUint16(t, 2020)
-		t[2], t[3] = 1, 1
+		t[2] = 1
+		t[3] = 1
 	}
 	return t
 }

@@ -60,7 +60,8 @@ func (m vm) createVars() error {
 		vars = append(vars, readFrom(m.ReadFrom))
 	}
 	if len(vars) > 0 {
-		if template, err = addVariables(template, vars); err != nil {
+		template, err = addVariables(template, vars)
+		if err != nil {
 			return err
 		}
 	}
@@ -125,7 +126,8 @@ func (m vm) launch(ctx context.Context, more ...string) error {
 	err = m.lab.network.do(func() error {
 		cmd := exec.CommandContext(ctx, p.emulator, slices.Concat(m.arguments(p), tpm, more)...)
 		cmd.Env = append(os.Environ(), clock...)
-		cmd.Stdout, cmd.Stderr = log, log
+		cmd.Stdout = log
+		cmd.Stderr = log
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		return cmd.Run() // with -daemonize, returns when the sockets exist
 	})
@@ -226,7 +228,8 @@ func (m vm) slotArguments() (a []string) {
 func (m vm) connected(nic, port string) []string {
 	tap := "tap,id=" + port + ",ifname=" + port + ",script=no,downscript=no"
 	if m.ExtraBridge != "" && m.ExtraBridge != SecondBridge {
-		tap, nic = tap+",vnet_hdr=off", nic+",speed=1000,duplex=full"
+		tap = tap + ",vnet_hdr=off"
+		nic = nic + ",speed=1000,duplex=full"
 	}
 	return []string{"-netdev", tap, "-device", nic + ",netdev=" + port}
 }

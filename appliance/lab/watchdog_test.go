@@ -15,7 +15,8 @@ func TestWatchdogTimer(t *testing.T) {
 	for words, want := range map[string]time.Duration{"": 0, "x": 19, "x x x": 37, "x V": 0, "xV": 0, "x V V Vx": 46} {
 		synctest.Test(t, func(t *testing.T) {
 			fifo, writer := net.Pipe()
-			start, expired := time.Now(), make(chan time.Duration, 1)
+			start := time.Now()
+			expired := make(chan time.Duration, 1)
 			go func() {
 				defer close(expired)
 				if watchdogExpires(fifo) {

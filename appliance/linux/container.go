@@ -22,6 +22,10 @@ func (b *Boot) Describe(i *api.Inventory) {
 	if !b.Contained() || b.Hardware == nil {
 		return
 	}
-	i.System, i.Firmware, i.Disks, i.NICs = b.Hardware.System, b.Hardware.Firmware, b.Hardware.Disks, b.Hardware.NICs
-	i.PCI, i.BMC = nil, ""
+	i.System = b.Hardware.System
+	i.Firmware = b.Hardware.Firmware
+	i.Disks = b.Hardware.Disks
+	i.NICs = b.Hardware.NICs
+	i.PCI = nil
+	i.BMC = ""
 }

@@ -50,7 +50,9 @@ func TestGrowExt4(t *testing.T) {
 func FuzzParseExt4(f *testing.F) {
 	f.Add([]byte{})
 	super := make([]byte, 1024)
-	super[56], super[57], super[4] = 0x53, 0xef, 9
+	super[56] = 0x53
+	super[57] = 0xef
+	super[4] = 9
 	f.Add(super)
 	f.Fuzz(func(t *testing.T, super []byte) {
 		size, block, err := parseExt4(super)

@@ -55,7 +55,8 @@ func SitePins(root string) (pins []images.Digest, err error) {
 		return nil, fmt.Errorf("cannot read the image's site pins: %w", err)
 	}
 	for _, line := range strings.Split(string(b), "\n") {
-		if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		pin, err := images.ParseDigest(line)

@@ -64,7 +64,8 @@ func TestDescribe(t *testing.T) {
 			Memory: 7, BMC: "/dev/ipmi0", Disks: []api.Disk{{Path: "/dev/sda"}}, NICs: []api.NIC{{MAC: "h"}},
 			PCI: []api.Device{{}},
 		}
-		i.System.UUID, i.Firmware.Kind = "host", "uefi"
+		i.System.UUID = "host"
+		i.Firmware.Kind = "uefi"
 		boot.Describe(i)
 		if got := strings.Join(
 			[]string{i.System.UUID, i.Firmware.Kind, i.Disks[0].Path, i.NICs[0].MAC}, " ",

@@ -8,7 +8,9 @@ import (
 
 func TestBlockedFlushDoesNotDelayPowerOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		start, flushed, cut := time.Now(), make(chan time.Duration), time.Duration(0)
+		start := time.Now()
+		flushed := make(chan time.Duration)
+		cut := time.Duration(0)
 		err := cutAfter(t.Context(), time.Minute, func() { flushed <- time.Since(start) },
 			func() error { cut = time.Since(start); return nil })
 		if flush := <-flushed; err != nil || flush >= cut || cut != time.Minute {

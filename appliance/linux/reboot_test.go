@@ -11,7 +11,8 @@ import (
 
 func TestBlockedSyncIsAbandoned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, start := make(chan struct{}), time.Now()
+		server := make(chan struct{})
+		start := time.Now()
 		defer close(server)
 		callWithin(time.Minute, func() {})
 		callWithin(time.Minute, func() { <-server })

@@ -9,7 +9,8 @@ import (
 
 func TestReloadIfChanged(t *testing.T) {
 	m := Machine{Root: t.TempDir(), Bus: &Bus{}}
-	unit, dropIn := m.path("run/systemd/system/a.service"), m.path("etc/systemd/system/a.service.d/b.conf")
+	unit := m.path("run/systemd/system/a.service")
+	dropIn := m.path("etc/systemd/system/a.service.d/b.conf")
 	var failure error
 	expect := func(when string, change error, want bool) {
 		t.Helper()

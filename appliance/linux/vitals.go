@@ -97,7 +97,8 @@ func (m Machine) BootTimes(ctx context.Context) (t BootTimes, err error) {
 		if err != nil {
 			return t, fmt.Errorf("cannot read boot times from systemd: %w", err)
 		}
-		if *field, err = microseconds(value); err != nil {
+		*field, err = microseconds(value)
+		if err != nil {
 			return t, fmt.Errorf("cannot read boot times from systemd: %w", err)
 		}
 		*field /= 1000

@@ -13,7 +13,8 @@ func TestWatchdog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log bytes.Buffer
 		p := NewWatchdog(time.Now, slog.New(slog.NewTextHandler(&log, nil)))
-		hosts, updates := p.Loop("hosts"), p.Part("updates")
+		hosts := p.Loop("hosts")
+		updates := p.Part("updates")
 		check := func(what string, want bool) {
 			t.Helper()
 			if got := p.Alive(); got != want {

@@ -121,7 +121,8 @@ func hang() (Work, <-chan struct{}) {
 
 func TestLifeCycle(t *testing.T) {
 	s := newSite(t, Kind{})
-	reached, resume := make(chan struct{}), make(chan struct{})
+	reached := make(chan struct{})
+	resume := make(chan struct{})
 	id := s.start(func(ctx context.Context, op *Handle) error {
 		err := errors.Join(op.Step(ctx, "copying"), op.Progress(ctx, 40))
 		close(reached)
@@ -223,7 +224,8 @@ func TestFailoverDuringCleanup(t *testing.T) {
 
 func TestShield(t *testing.T) {
 	s := newSite(t, Kind{})
-	reached, observed := make(chan struct{}), make(chan error)
+	reached := make(chan struct{})
+	observed := make(chan error)
 	id := s.start(func(ctx context.Context, op *Handle) error {
 		shielded, stop := op.Shield(ctx)
 		defer stop()
@@ -327,8 +329,10 @@ func TestRandomCancellations(t *testing.T) {
 		for i := range cancelable {
 			cancelable[i] = random.IntN(2) == 0
 		}
-		trigger, races := random.IntN(len(cancelable)), random.IntN(2) == 0
-		reached, answered := make(chan struct{}), make(chan struct{})
+		trigger := random.IntN(len(cancelable))
+		races := random.IntN(2) == 0
+		reached := make(chan struct{})
+		answered := make(chan struct{})
 		var begun []string
 		cleanups = nil
 		id := s.start(func(ctx context.Context, op *Handle) error {

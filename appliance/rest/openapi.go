@@ -246,7 +246,8 @@ func (d *Description) restrict(id string, body *schema.Schema, fields []string) 
 			continue
 		}
 		inner := d.schemas.Definitions()[strings.TrimPrefix(property.Ref, schemaPrefix)].CloneSchemas()
-		inner.Description, inner.Required = property.Description, nil
+		inner.Description = property.Description
+		inner.Required = nil
 		d.restrict(id, inner, nested[name])
 		body.Properties[name] = inner
 	}

@@ -68,7 +68,8 @@ func withConnIdentity(ctx context.Context, _ net.Conn) context.Context {
 func (s *Server) authenticate(r *http.Request) *call {
 	c := &call{ctx: r.Context(), request: r}
 	if session := sessionOf(c.ctx); session != nil { // the cached identity is that of the browser's connection
-		c.session, c.maxRole = session, access(session.Role)
+		c.session = session
+		c.maxRole = access(session.Role)
 		c.caller = trust.Caller{Kind: "operator", ID: session.Operator, Fingerprint: session.Key}
 	} else {
 		identity, ok := c.ctx.Value(connIdentityKey{}).(*connIdentity)
@@ -221,7 +222,8 @@ func (s *Server) registry() http.Handler {
 			s.serveImages(c, w)
 			return
 		}
-		reads, need := r.Method == http.MethodGet || r.Method == http.MethodHead, operator
+		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+		need := operator
 		if reads {
 			need = reader
 		} else if err := s.requireActive(c); err != nil {

@@ -17,7 +17,8 @@ import (
 const hostAlarmsLimit = 8 << 20
 
 func (s *Server) alarmRoutes() []route {
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	faults := s.config.Faults
 	return []route{
 		on(get, "/v1/alarms", reader, "listAlarms", s.alarms).
@@ -96,7 +97,8 @@ func (s *Server) events(c *call, in *nothing) (*api.List[*api.Entry], error) {
 	}
 	if since := query.Get("since"); since != "" {
 		var err error
-		if history.Since, err = time.Parse(time.RFC3339, since); err != nil {
+		history.Since, err = time.Parse(time.RFC3339, since)
+		if err != nil {
 			return nil, api.Invalid.Errorf("cannot list: since is %q, not a time such as 2026-12-20T10:00:00Z", since)
 		}
 	}
@@ -104,7 +106,8 @@ func (s *Server) events(c *call, in *nothing) (*api.List[*api.Entry], error) {
 	if err != nil {
 		return nil, err
 	}
-	if history.Filter = filter; filter.Since.After(history.Since) {
+	history.Filter = filter
+	if filter.Since.After(history.Since) {
 		history.Since = filter.Since
 	}
 	return pageFrom[api.Entry](s, "before", history)(c, in)
@@ -121,15 +124,18 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 	if !slices.Contains([]string{api.ShowActive, api.ShowShelved, api.ShowCleared, api.ShowAll}, show) {
 		return nil, api.Invalid.Errorf("cannot list: show is %q, not shelved, ended or all", show)
 	}
-	from, limit := 0, 100
+	from := 0
+	limit := 100
 	for name, value := range map[string]*int{"from": &from, "limit": &limit} {
 		if text := query.Get(name); text != "" {
-			if *value, err = strconv.Atoi(text); err != nil || *value < 0 || name == "limit" && *value > pageLimit {
+			*value, err = strconv.Atoi(text)
+			if err != nil || *value < 0 || name == "limit" && *value > pageLimit {
 				return nil, api.Invalid.Errorf("cannot list: %s is %q, not a number in the allowed range", name, text)
 			}
 		}
 	}
-	all, everything := &api.List[*api.Alarm]{}, fault.List{All: true}
+	all := &api.List[*api.Alarm]{}
+	everything := fault.List{All: true}
 	complete := func(*api.Overview) {}
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		if filter.Empty() {
@@ -156,7 +162,8 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 func (s *Server) alarmKinds(c *call, _ *nothing) (*api.List[catalogue.Kind], error) {
 	config, err := s.config.Configs.ShowSite(c.ctx, 0)
 	if api.NotFound.In(err) { // the site has no controller yet
-		config, err = &spec.SiteConfig{}, nil
+		config = &spec.SiteConfig{}
+		err = nil
 	}
 	if err != nil {
 		return nil, err

@@ -41,12 +41,14 @@ func (a dataAPI) dataBackups(c *call, _ *nothing) (*api.DataBackups, error) {
 	page.Item = query.Get("item")
 	var err error
 	if text := query.Get("newest"); text != "" {
-		if page.Newest, err = strconv.ParseBool(text); err != nil {
+		page.Newest, err = strconv.ParseBool(text)
+		if err != nil {
 			return nil, api.Invalid.Errorf("cannot list: newest is %q, not true or false", text)
 		}
 	}
 	if text := query.Get("limit"); text != "" {
-		if page.Limit, err = strconv.Atoi(text); err != nil || page.Limit < 1 || page.Limit > backupPageLimit {
+		page.Limit, err = strconv.Atoi(text)
+		if err != nil || page.Limit < 1 || page.Limit > backupPageLimit {
 			return nil, api.Invalid.Errorf("cannot list: limit %q is not between 1 and %d", text, backupPageLimit)
 		}
 	}

@@ -10,7 +10,10 @@ import (
 )
 
 func (s *Server) bmcRoutes() []route {
-	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	get := http.MethodGet
+	post := http.MethodPost
+	put := http.MethodPut
+	del := http.MethodDelete
 	bmcs := s.config.BMCs
 	return []route{
 		on(get, "/v1/hosts/{host}/bmc", reader, "showBMC", show("host", bmcs.Show)).watched("bmc"),
@@ -68,7 +71,8 @@ func (s *Server) reinstall(c *call, in *api.ReinstallRequest) (*api.AdminResult,
 func (s *Server) precheckReinstall(c *call) (*api.AdminResult, error) {
 	out := &api.AdminResult{}
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) (err error) {
-		if out.Host, err = store.FindHost(tx, c.path("host")); err == nil {
+		out.Host, err = store.FindHost(tx, c.path("host"))
+		if err == nil {
 			out.Blockers = s.reinstallBlockers(tx, out.Host)
 		}
 		return err

@@ -46,7 +46,8 @@ func (a consoleAPI) Stream(
 	body := []byte(nil)
 	if in != nil {
 		var err error
-		if body, err = json.Marshal(in); err != nil {
+		body, err = json.Marshal(in)
+		if err != nil {
 			return err
 		}
 	}
@@ -64,7 +65,8 @@ func (a consoleAPI) Upgrade(session *api.Session, path string, w http.ResponseWr
 	if err != nil {
 		return err
 	}
-	r.Host, r.Header = browser.Host, browser.Header
+	r.Host = browser.Host
+	r.Header = browser.Header
 	return a.serve(session, w, r)
 }
 
@@ -127,7 +129,8 @@ func (a consoleAPI) Follow(ctx context.Context, after int64, notify func([]api.E
 	if err != nil {
 		return err
 	}
-	batches, done := make(chan []api.Event), make(chan error, 1)
+	batches := make(chan []api.Event)
+	done := make(chan error, 1)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { done <- a.feed(ctx, after, a.watchable(), batches) }()

@@ -21,7 +21,8 @@ import (
 // browse sends a request as a browser does that has no certificate, but may have a session.
 func (o *office) browse(method, path, session string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(method, path, nil)
-	r.RemoteAddr, r.TLS = "10.0.0.9:1234", o.callers["nobody"]
+	r.RemoteAddr = "10.0.0.9:1234"
+	r.TLS = o.callers["nobody"]
 	r.Header.Set("Accept", "text/html")
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
@@ -93,10 +94,12 @@ func TestSignIn(t *testing.T) {
 		t.Errorf("who signed in gets %d %s", w.Code, w.Body)
 	}
 	thief := httptest.NewRequest(http.MethodGet, "/", nil)
-	thief.RemoteAddr, thief.TLS = "10.0.0.10:1234", o.callers["nobody"]
+	thief.RemoteAddr = "10.0.0.10:1234"
+	thief.TLS = o.callers["nobody"]
 	thief.AddCookie(&http.Cookie{Name: "__Host-roost", Value: session})
 	got := httptest.NewRecorder()
-	if o.handler.ServeHTTP(got, thief); got.Code != http.StatusUnauthorized {
+	o.handler.ServeHTTP(got, thief)
+	if got.Code != http.StatusUnauthorized {
 		t.Errorf("who copied the cookie to another computer gets %d", got.Code)
 	}
 	if w := o.browse(http.MethodPost, "/leave", session); w.Code != http.StatusSeeOther {
@@ -122,7 +125,8 @@ func TestSessionsHaveTheRightsOfTheirOperator(t *testing.T) {
 	if err := post(who, "/v1/hosts/host/unlock"); !api.Denied.In(err) {
 		t.Errorf("an admin who signed in to read unlocks a host: %v", err)
 	}
-	if who, err = o.server.config.Trust.Session(t.Context(), o.signIn("operator", "admin")); err != nil ||
+	who, err = o.server.config.Trust.Session(t.Context(), o.signIn("operator", "admin"))
+	if err != nil ||
 		who.Role != "operator" {
 		t.Errorf("an operator signed in as admin gets %+v, %v", who, err)
 	}
@@ -183,7 +187,8 @@ func TestConsoleLeavesConnection(t *testing.T) {
 	r := httptest.NewRequestWithContext(connection, http.MethodGet, "/v1/hosts", nil)
 	r.TLS = o.callers["reader"]
 	w := httptest.NewRecorder()
-	if o.handler.ServeHTTP(w, r); w.Code != http.StatusOK {
+	o.handler.ServeHTTP(w, r)
+	if w.Code != http.StatusOK {
 		t.Errorf("the reader gets %d: %s", w.Code, w.Body)
 	}
 }
@@ -192,11 +197,13 @@ func TestConsoleLeavesConnection(t *testing.T) {
 func TestOtherSitesCannotUseCertificates(t *testing.T) {
 	o := newOffice(t)
 	r := httptest.NewRequest(http.MethodPost, "/v1/events", strings.NewReader(`{"text":"it was me"}`))
-	r.RemoteAddr, r.TLS = "10.0.0.9:1234", o.callers["operator"]
+	r.RemoteAddr = "10.0.0.9:1234"
+	r.TLS = o.callers["operator"]
 	r.Header.Set("Sec-Fetch-Site", "cross-site")
 	r.Header.Set("Origin", "https://elsewhere.example")
 	w := httptest.NewRecorder()
-	if o.handler.ServeHTTP(w, r); w.Code != http.StatusForbidden {
+	o.handler.ServeHTTP(w, r)
+	if w.Code != http.StatusForbidden {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

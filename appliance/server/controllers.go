@@ -11,7 +11,8 @@ import (
 
 // controllerRoutes serve the site status, store membership and switchover.
 func (s *Server) controllerRoutes() []route {
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	return []route{
 		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale().onController(),
 		on(get, "/v1/site/services", reader, "showServicesOfSite", s.siteServices),
@@ -29,14 +30,17 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 	if err != nil {
 		return nil, err
 	}
-	if out.Store, err = s.config.Controller.Quorum.Status(c.ctx); err != nil {
+	out.Store, err = s.config.Controller.Quorum.Status(c.ctx)
+	if err != nil {
 		return nil, err
 	}
-	if out.Receivers, err = s.config.Messages.Status(c.ctx); err != nil {
+	out.Receivers, err = s.config.Messages.Status(c.ctx)
+	if err != nil {
 		return nil, err
 	}
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if out.Stale = s.config.Store.Stale(c.ctx); out.Store.Active == "" {
+		out.Stale = s.config.Store.Stale(c.ctx)
+		if out.Store.Active == "" {
 			nameMembers(tx, out.Store.Members)
 		}
 		controllers := 0

@@ -49,7 +49,8 @@ func (d *denials) trim(now time.Time) {
 		for len(times) > 0 && now.Sub(times[0]) > denialWindow {
 			times = times[1:]
 		}
-		if d.by[address] = times; len(times) == 0 {
+		d.by[address] = times
+		if len(times) == 0 {
 			delete(d.by, address)
 		}
 	}

@@ -35,7 +35,8 @@ func TestDenialsAreBounded(t *testing.T) {
 		t.Errorf("%d addresses are remembered, %d times of one", len(d.by), len(d.by["one"]))
 	}
 	now = now.Add(2 * denialWindow)
-	if d.add("new", now); len(d.by) != 1 {
+	d.add("new", now)
+	if len(d.by) != 1 {
 		t.Errorf("%d addresses are remembered for ever", len(d.by)-1)
 	}
 }

@@ -19,7 +19,8 @@ const (
 
 // enrollmentRoutes serve enrollment, heartbeats and certificate renewal of hosts.
 func (s *Server) enrollmentRoutes() []route {
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	return []route{
 		on(post, "/v1/enrolment", enrolling, "reportAnUnknownMachine", s.enroll).
 			audited("report an unknown machine").maxBody(inventoryLimit).leniently(),
@@ -64,7 +65,8 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 	s.config.Host.RecordContact(c.caller.ID, c.caller.Cert.NotAfter, in)
 	s.config.Usage.Observe(c.caller.ID, in.Usage)
 	s.observeVMs(c, in.VMUsage)
-	orders.Epoch, orders.Renew = epoch, certs.Renewable(c.caller.Cert, s.config.Now())
+	orders.Epoch = epoch
+	orders.Renew = certs.Renewable(c.caller.Cert, s.config.Now())
 	return orders, nil
 }
 
@@ -85,7 +87,8 @@ func (s *Server) observeVMs(c *call, reported map[string]api.Usage) {
 func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 	gone := api.Gone.Errorf("cannot readmit host %s: it is no longer part of this site", c.caller.ID)
 	var err error
-	if gone.Reset, err = s.config.Enroll.ResetOf(c.ctx, c.caller.ID); err != nil {
+	gone.Reset, err = s.config.Enroll.ResetOf(c.ctx, c.caller.ID)
+	if err != nil {
 		return nil, err
 	}
 	if s.config.Controller == nil || gone.Reset != "" {
@@ -99,7 +102,8 @@ func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {
 		return nil, gone
 	}
 	host := enroll.Former{ID: c.caller.ID, Key: c.caller.Fingerprint}
-	if host.Retired, err = s.usesRetiredCA(c); err != nil {
+	host.Retired, err = s.usesRetiredCA(c)
+	if err != nil {
 		return nil, err
 	}
 	return s.config.Enroll.Adopt(c.ctx, c.by, host, in)

@@ -38,7 +38,8 @@ func TestHealthAndReasonDeriveFromAlarms(t *testing.T) {
 			t.Errorf("%s: %s", path, body)
 		}
 	}
-	if w = o.call("operator", http.MethodPost, "/v1/alarms/worker-0%2Fleak/clear", ""); w.Code != http.StatusOK {
+	w = o.call("operator", http.MethodPost, "/v1/alarms/worker-0%2Fleak/clear", "")
+	if w.Code != http.StatusOK {
 		t.Errorf("the alarm is not cleared by its host and name: %s", w.Body)
 	}
 }

@@ -11,8 +11,12 @@ import (
 )
 
 func (s *Server) hostRoutes() []route {
-	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
-	configs, hosts := s.config.Configs, s.config.Host
+	get := http.MethodGet
+	post := http.MethodPost
+	put := http.MethodPut
+	del := http.MethodDelete
+	configs := s.config.Configs
+	hosts := s.config.Host
 	return []route{
 		on(get, "/v1/hosts", reader, "listHosts", s.hosts).reads("after", "limit").watched("host"),
 		on(get, "/v1/hosts/{host}", reader, "showHost", s.host),
@@ -81,10 +85,12 @@ func (s *Server) annotate(c *call, hosts []*api.Host) error {
 		if s.config.Store.Stale(c.ctx) { // the record predates the loss of quorum
 			active = nil
 		}
-		reasons, placement := fault.Reasons(tx), store.Placement(tx)
+		reasons := fault.Reasons(tx)
+		placement := store.Placement(tx)
 		for i, h := range hosts {
 			copied := *h
-			copied.Reason, copied.Active = cmp.Or(h.Reason, reasons[h.ID]), active != nil && active.Host == h.ID
+			copied.Reason = cmp.Or(h.Reason, reasons[h.ID])
+			copied.Active = active != nil && active.Host == h.ID
 			copied.Roles = placement.RolesOf(h)
 			hosts[i] = &copied
 		}
@@ -111,7 +117,8 @@ func (s *Server) inventory(c *call, _ *nothing) (i *api.Inventory, err error) {
 		if err != nil {
 			return err
 		}
-		if i = store.Inventories().Get(tx, h.ID); i == nil {
+		i = store.Inventories().Get(tx, h.ID)
+		if i == nil {
 			return api.NotFound.Errorf("cannot show hardware of host %s: it has not reported any", h.Name)
 		}
 		return nil

@@ -14,7 +14,8 @@ import (
 const journalWriteTimeout = 10 * time.Minute
 
 func (s *Server) journalRoutes() []route {
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	read := onStream(post, "/v1/hosts/{host}/journal", operator, "readJournalOfHost", s.journal).
 		audited("read journal of host").anySession().optionalBody().producing(rest.JSONLines).allowStale()
 	read.In = reflect.TypeFor[api.JournalQuery]()

@@ -93,7 +93,8 @@ func (g gauges) add(name string, value float64, labels ...string) {
 
 // metrics serves a Prometheus scrape.
 func (s *Server) metrics(c *call, w http.ResponseWriter) error {
-	registry, g := prometheus.NewRegistry(), gauges{}
+	registry := prometheus.NewRegistry()
+	g := gauges{}
 	for _, m := range siteMetrics() {
 		g[m.name] = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: m.name, Help: m.help}, strings.Fields(m.labels))
 		registry.MustRegister(g[m.name])

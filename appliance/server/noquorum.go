@@ -32,7 +32,8 @@ func (r route) servesStale(c *call) bool {
 // controller. Without quorum, it serves stale reads.
 func (s *Server) checkController(c *call, r route) error {
 	if r.servesStale(c) {
-		lost, stale := s.lostQuorum(c.ctx), new(atomic.Bool)
+		lost := s.lostQuorum(c.ctx)
+		stale := new(atomic.Bool)
 		stale.Store(lost)
 		c.ctx = s.config.Store.AllowStale(c.ctx, stale)
 		if lost {
@@ -70,10 +71,15 @@ func nameMembers(tx *store.Tx, members []api.Member) {
 		m := &members[i]
 		var since time.Time
 		if h := store.Hosts().Get(tx, m.Host); h != nil {
-			m.Name, since = h.Name, h.LastSeen // the loss that broke the quorum could not be recorded
+			// The loss that broke the quorum could not be recorded.
+			m.Name = h.Name
+			since = h.LastSeen
 		}
 		if v := store.Votes().Get(tx, m.Host); v != nil {
-			m.Name, m.URL, m.Witness, since = v.Name, v.URL, v.Witness, cmp.Or(v.UnreachableSince, since)
+			m.Name = v.Name
+			m.URL = v.URL
+			m.Witness = v.Witness
+			since = cmp.Or(v.UnreachableSince, since)
 		}
 		if !since.IsZero() && since.Before(m.UnreachableSince) {
 			m.UnreachableSince = since

@@ -12,7 +12,8 @@ import (
 
 // TestSecondOutage checks that a loss of quorum is not shown as the stored, recovering alarm of the one before.
 func TestSecondOutage(t *testing.T) {
-	o, now := newOffice(t), time.Now()
+	o := newOffice(t)
+	now := time.Now()
 	faults := fault.New(fault.Config{Store: o.store, Monotonic: func() time.Time { return now }})
 	o.server.config.Faults = faults
 	first := fault.NewCondition(fault.QuorumLost, "site", nil, "a and b cannot be reached")
@@ -39,7 +40,8 @@ func TestSecondOutage(t *testing.T) {
 // TestUnreachableSinceWithoutQuorum checks the times of a recorded loss, of one that broke the quorum, and of no loss.
 func TestUnreachableSinceWithoutQuorum(t *testing.T) {
 	now := time.Now().UTC().Truncate(time.Second)
-	recorded, heartbeat := now.Add(-time.Hour), now.Add(-time.Minute)
+	recorded := now.Add(-time.Hour)
+	heartbeat := now.Add(-time.Minute)
 	members := []api.Member{{Host: "a", UnreachableSince: now}, {Host: "b", UnreachableSince: now}, {Host: "c"}}
 	newOffice(t).update(func(tx *store.Tx) {
 		for host, since := range map[string]time.Time{"a": recorded, "b": {}, "c": {}} {

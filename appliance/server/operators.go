@@ -16,7 +16,10 @@ import (
 )
 
 func (s *Server) operatorRoutes() []route {
-	get, post, put, del := http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete
+	get := http.MethodGet
+	post := http.MethodPost
+	put := http.MethodPut
+	del := http.MethodDelete
 	const one = "/v1/site/operators/{fingerprint}"
 	return []route{
 		on(get, "/v1/site/operators", reader, "listOperators", list(s.config.Trust.Operators)).orRoot(),
@@ -50,7 +53,8 @@ func (s *Server) refresh(ctx context.Context) {
 	// Browsers need their certificate after a start without quorum, too.
 	ctx = s.config.Store.AllowStale(ctx, new(atomic.Bool))
 	err := s.config.Store.View(ctx, func(tx *store.Tx) error {
-		site, urls = store.Sites().Get(tx, "site"), controllerURLs(tx)
+		site = store.Sites().Get(tx, "site")
+		urls = controllerURLs(tx)
 		for _, authority := range trust.Retired(tx) {
 			retired = append(retired, string(authority))
 		}

@@ -66,7 +66,8 @@ func (s *Server) requireActive(c *call) error {
 	if failure != nil || len(missing) == 0 {
 		return err
 	}
-	out, action := *p, "change the site"
+	out := *p
+	action := "change the site"
 	if c.request.URL.Path == "/v1/operator/ticket" {
 		action = "sign in to the console without quorum"
 	}

@@ -41,7 +41,9 @@ func pageFrom[T any](s *Server, cursor string, table pager[T]) func(*call, *noth
 			items, next := fitPage(func(limit int) ([]*T, string) {
 				return table.Page(tx, query.Get(cursor), limit)
 			}, limit)
-			out.Items, out.Next, out.Revision = append(out.Items, items...), next, tx.Revision()
+			out.Items = append(out.Items, items...)
+			out.Next = next
+			out.Revision = tx.Revision()
 			return nil
 		})
 		return out, err

@@ -26,7 +26,9 @@ func TestPagesFit(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	seen, pages, after := 0, 0, ""
+	seen := 0
+	pages := 0
+	after := ""
 	for more := true; more; more = after != "" {
 		answer := o.call("reader", http.MethodGet, "/v1/hosts?after="+after, "")
 		if answer.Body.Len() > 9<<20 {
@@ -36,7 +38,9 @@ func TestPagesFit(t *testing.T) {
 		if err := json.Unmarshal(answer.Body.Bytes(), &list); err != nil {
 			t.Fatal(err)
 		}
-		seen, pages, after = seen+len(list.Items), pages+1, list.Next
+		seen = seen + len(list.Items)
+		pages = pages + 1
+		after = list.Next
 	}
 	if seen != 42 || pages < 2 {
 		t.Errorf("%d of 42 hosts on %d pages", seen, pages)

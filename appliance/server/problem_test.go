@@ -17,7 +17,8 @@ func TestWrongMethod(t *testing.T) {
 		{"DELETE", "/v1/updates", http.StatusMethodNotAllowed, "GET, HEAD, POST"},
 		{"GET", "/v1/nothing", http.StatusNotFound, ""},
 	} {
-		answer, request := httptest.NewRecorder(), httptest.NewRequest(c.method, c.path, nil)
+		answer := httptest.NewRecorder()
+		request := httptest.NewRequest(c.method, c.path, nil)
 		request.TLS = o.callers["admin"]
 		o.handler.ServeHTTP(answer, request)
 		if allow := answer.Header().Get("Allow"); answer.Code != c.status || allow != c.allow {

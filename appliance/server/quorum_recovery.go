@@ -16,7 +16,8 @@ type recoveryAPI struct {
 // QuorumRecoveryRoutes let the holder of the root key continue a site with one controller.
 func QuorumRecoveryRoutes(m *recovery.Manager, s *store.Store) Routes {
 	a := recoveryAPI{m, s}
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	routes := Routes{
 		on(get, "/v1/site/quorum", rootHolder, "showQuorum", a.quorumState).allowStale(),
 		on(post, "/v1/site/quorum/recover", rootHolder, "recoverQuorum", a.recoverQuorum).

@@ -15,11 +15,14 @@ import (
 // TestRefusalsAreBounded has a reader send what is refused, a thousand times in a minute.
 func TestRefusalsAreBounded(t *testing.T) {
 	var r refusalLimiter
-	now, lines, last := time.Unix(0, 0), 0, ""
+	now := time.Unix(0, 0)
+	lines := 0
+	last := ""
 	for range 1000 {
 		now = now.Add(60 * time.Millisecond)
 		if text, ok := r.detail("operator/eve", "denied", now); ok {
-			lines, last = lines+1, text
+			lines = lines + 1
+			last = text
 		}
 	}
 	if lines != 26 && lines != 25 {

@@ -34,7 +34,8 @@ func (s *Server) servesImages(r *http.Request) bool {
 // needs that role because, like a mirror, it can replace the images of privileged pods.
 func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 	isRead := c.request.Method == http.MethodGet || c.request.Method == http.MethodHead
-	need, isReplica := admin, registry.IsReplica(c.request.URL.Path)
+	need := admin
+	isReplica := registry.IsReplica(c.request.URL.Path)
 	if isReplica || c.caller.Kind == "node" {
 		need = node
 	} else if isRead {

@@ -216,7 +216,8 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 func (s *Server) serverCertificate() (*tls.Certificate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	authority, now := s.config.Authority, s.config.Now()
+	authority := s.config.Authority
+	now := s.config.Now()
 	addresses := slices.Concat(s.config.Addresses, *s.virtualIPs.Load())
 	if authority.IsCurrent(s.certificate, addresses, now) {
 		return s.certificate, nil

@@ -10,7 +10,8 @@ import (
 func (s *Server) siteServices(c *call, _ *nothing) (out *api.SiteServices, err error) {
 	var status *api.StoreStatus
 	if s.config.Controller != nil && s.lostQuorum(c.ctx) {
-		if status, err = s.config.Controller.Quorum.Status(c.ctx); err != nil {
+		status, err = s.config.Controller.Quorum.Status(c.ctx)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -33,7 +34,8 @@ func (s *Server) servicesOf(tx *store.Tx, model *redundancy.Model) api.SiteServi
 func modelOf(tx *store.Tx, status *api.StoreStatus) *redundancy.Model {
 	site := store.Topology(tx)
 	if status != nil {
-		site.Members, site.Stale = status.Members, status.Active == ""
+		site.Members = status.Members
+		site.Stale = status.Active == ""
 	}
 	return redundancy.New(site)
 }

@@ -29,7 +29,8 @@ func TestOldSessionsDoNothingDangerous(t *testing.T) {
 		err := calls.Call(t.Context(), who, method, path, in, nil)
 		return err != nil && strings.Contains(err.Error(), "signed in more than 12 hours ago")
 	}
-	force, dry := api.AdminRequest{Force: true}, api.AdminRequest{Force: true, DryRun: true}
+	force := api.AdminRequest{Force: true}
+	dry := api.AdminRequest{Force: true, DryRun: true}
 	for _, old := range []bool{false, true} {
 		if old {
 			who.Begun = time.Now().Add(-13 * time.Hour)
@@ -93,7 +94,8 @@ func TestOldSessionsAreAskedFirst(t *testing.T) {
 	o := newOffice(t)
 	session := o.signIn("admin", "")
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
-		sessions, id := store.TableOf[api.Session]("session"), images.DigestOf([]byte(session)).Hex()
+		sessions := store.TableOf[api.Session]("session")
+		id := images.DigestOf([]byte(session)).Hex()
 		s := sessions.Get(tx, id)
 		s.Begun = s.Begun.Add(-13 * time.Hour)
 		sessions.PutAs(tx, id, s)
@@ -133,7 +135,8 @@ func TestManagersGetTheEffectiveRole(t *testing.T) {
 // TestSessionsPage: an admin ends the session of a lost phone; others see their own alone.
 func TestSessionsPage(t *testing.T) {
 	o := newOffice(t)
-	admin, phone := o.signIn("admin", ""), o.signIn("reader", "")
+	admin := o.signIn("admin", "")
+	phone := o.signIn("reader", "")
 	if w := o.browse(http.MethodGet, "/access?panel=list", phone); strings.Contains(w.Body.String(), "admin") {
 		t.Errorf("a reader sees %s", w.Body)
 	}
@@ -157,7 +160,8 @@ func TestSessionsPage(t *testing.T) {
 // TestScreenOnTheWall: a link to look with signs its owner out nowhere else.
 func TestScreenOnTheWall(t *testing.T) {
 	o := newOffice(t)
-	desk, wall := o.signIn("admin", ""), o.signIn("admin", "reader")
+	desk := o.signIn("admin", "")
+	wall := o.signIn("admin", "reader")
 	end := regexp.MustCompile(`/sessions/[0-9a-f]+/end`)
 	if shown := end.FindAllString(o.browse(http.MethodGet, "/access", wall).Body.String(), -1); len(shown) != 1 {
 		t.Errorf("the screen offers %q, want its own end alone", shown)
@@ -179,7 +183,8 @@ func TestPhoneMoves(t *testing.T) {
 	session := o.signIn("operator", "")
 	from := func(address, method, path string, form url.Values) *httptest.ResponseRecorder {
 		r := httptest.NewRequest(method, path, strings.NewReader(form.Encode()))
-		r.RemoteAddr, r.TLS = address+":1234", o.callers["nobody"]
+		r.RemoteAddr = address + ":1234"
+		r.TLS = o.callers["nobody"]
 		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		r.AddCookie(&http.Cookie{Name: "__Host-roost", Value: session})
 		w := httptest.NewRecorder()

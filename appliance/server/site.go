@@ -20,7 +20,8 @@ func (s *Server) siteRoutes() []route {
 func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
 	var site *api.Site
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if site = store.Sites().Get(tx, "site"); site == nil {
+		site = store.Sites().Get(tx, "site")
+		if site == nil {
 			return api.NotFound.Errorf("cannot show site: it has no record yet")
 		}
 		if site.Controllers == nil {

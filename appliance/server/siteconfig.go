@@ -13,7 +13,9 @@ import (
 const siteConfigLimit = 1 << 20
 
 func (s *Server) siteConfigRoutes() []route {
-	get, post, put := http.MethodGet, http.MethodPost, http.MethodPut
+	get := http.MethodGet
+	post := http.MethodPost
+	put := http.MethodPut
 	configs := s.config.Configs
 	return []route{
 		on(get, "/v1/site/config", reader, "showConfigurationOfSite", s.siteConfig),

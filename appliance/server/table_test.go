@@ -20,7 +20,8 @@ func TestRoutesOutsideTheTableAreRefused(t *testing.T) {
 // TestRoutesWithoutTheirManager calls a server that, like a seed, has only some of the managers.
 func TestRoutesWithoutTheirManager(t *testing.T) {
 	o := newOffice(t)
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	for _, test := range []struct {
 		caller, method, path string
 		status               int

@@ -8,7 +8,8 @@ import (
 
 func TestResponseTexts(t *testing.T) {
 	o := newOffice(t)
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	for _, c := range []struct{ caller, method, path, body, want string }{
 		{"nobody", get, "/v1/hosts", "", "cannot do this without a client certificate: it needs an operator's"},
 		{"stranger", get, "/v1/hosts", "", "cannot do this with a client certificate that is not valid for this site"},

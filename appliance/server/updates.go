@@ -9,7 +9,8 @@ import (
 )
 
 func (s *Server) updateRoutes() []route {
-	get, post := http.MethodGet, http.MethodPost
+	get := http.MethodGet
+	post := http.MethodPost
 	return []route{
 		on(get, "/v1/updates", reader, "listUpdates", page[api.Update](s, store.Updates())).
 			reads("after", "limit").watched("update"),

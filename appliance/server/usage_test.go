@@ -25,7 +25,9 @@ func reportUsage(o *office) {
 		"ioWait": 0.05, "load1": 3, "load5": 2, "load15": 1, "uptime": 60, "diskSize": 1000,
 	}}
 	r.VMUsage = map[string]api.Usage{exampleVM: {"cpu": 0.75}}
-	r.BootID, r.Origin, r.Healthy = "1", "disk", true
+	r.BootID = "1"
+	r.Origin = "disk"
+	r.Healthy = true
 	r.Data = &api.DataStatus{OSDs: 2, Capacity: 2000, Stored: 980, Replicas: 2, Hosts: []string{"host"}}
 	body, _ := json.Marshal(r)
 	if w := o.call("host", http.MethodPost, "/v1/node/report", string(body)); w.Code != http.StatusOK {
@@ -115,7 +117,9 @@ func TestOnlyControllersReplicateGraphs(t *testing.T) {
 
 // TestHostPageOfALargeSite serves a host's page with a year of noisy graphs, on a site of 200 hosts.
 func TestHostPageOfALargeSite(t *testing.T) {
-	o, now, random := newOffice(t), time.Now().AddDate(-1, 0, 0), rand.New(rand.NewPCG(1, 1))
+	o := newOffice(t)
+	now := time.Now().AddDate(-1, 0, 0)
+	random := rand.New(rand.NewPCG(1, 1))
 	if _, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 		for i := range 198 {
 			name := fmt.Sprint("worker-", i)

@@ -69,7 +69,8 @@ func TestRepairOfVolume(t *testing.T) {
 	h := &repairHost{podHost{o}, health.Files{Root: t.TempDir()}, make(chan struct{}, 3), make(chan struct{}), ""}
 	_, err := o.store.Update(t.Context(), func(tx *store.Tx) error {
 		c := &spec.Config{}
-		c.Ceph, c.Kubernetes = &spec.Ceph{}, &spec.Kubernetes{}
+		c.Ceph = &spec.Ceph{}
+		c.Kubernetes = &spec.Kubernetes{}
 		store.Configs().PutAs(tx, "host", c)
 		return h.files.Report(health.Fault{Volume: "kubernetes/pvc-1", Kind: health.Damaged, Time: tx.Now()})
 	})
@@ -86,7 +87,8 @@ func TestRepairOfVolume(t *testing.T) {
 
 	var result health.Repair
 	err = errors.Join(err, json.Unmarshal([]byte(first), &result))
-	result.State, result.Output = api.Done, "corrected"
+	result.State = api.Done
+	result.Output = "corrected"
 	status, _ := json.Marshal(result)
 	_, foreign := o.repairs.Serve(t.Context(), "another", &api.Poll{Status: status})
 	if err := errors.Join(err, foreign, h.files.SetRepair(result)); err != nil {

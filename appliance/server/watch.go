@@ -67,7 +67,8 @@ func (s *Server) watch(c *call, w http.ResponseWriter) error {
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
-	batches, done := make(chan []api.Event), make(chan error, 1)
+	batches := make(chan []api.Event)
+	done := make(chan error, 1)
 	go func() { done <- s.feed(ctx, after, kinds, batches) }()
 	defer func() {
 		cancel()

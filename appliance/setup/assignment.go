@@ -55,7 +55,8 @@ func (m *Machine) InOtherSubnet(address netip.Prefix) (other bool) {
 // Bind returns the file of a new site for this machine, or an error if it names another. nic is the name or the MAC
 // address of the NIC for first.address, or empty. A gateway and name servers that the file omits come from DHCP.
 func (m *Machine) Bind(site *trust.SiteFile, nic string) (*trust.SiteFile, error) {
-	file, inventory := *site, &m.Enrollment.Inventory
+	file := *site
+	inventory := &m.Enrollment.Inventory
 	if want := file.First.Serial; want != "" && !strings.EqualFold(want, inventory.System.Serial) {
 		return nil, fmt.Errorf("cannot use the machine: its serial number is %q, not %q", inventory.System.Serial, want)
 	}
@@ -64,7 +65,8 @@ func (m *Machine) Bind(site *trust.SiteFile, nic string) (*trust.SiteFile, error
 	}
 	address := SettingsOf(site).Address.Addr()
 	if u := UplinkFor(m.Uplinks, address); u != nil {
-		if nic = cmp.Or(nic, file.First.MAC, u.MAC); u.Reaches(address) && file.First.Address != "" {
+		nic = cmp.Or(nic, file.First.MAC, u.MAC)
+		if u.Reaches(address) && file.First.Address != "" {
 			if gateway, err := netip.ParseAddr(u.Gateway); err == nil && gateway.Is4() == address.Is4() {
 				file.First.Gateway = cmp.Or(file.First.Gateway, u.Gateway)
 			}
@@ -73,7 +75,8 @@ func (m *Machine) Bind(site *trust.SiteFile, nic string) (*trust.SiteFile, error
 			}
 		}
 	}
-	if nic = cmp.Or(nic, file.First.MAC); nic == "" && len(inventory.NICs) > 0 { // the address is on a bond or a VLAN
+	nic = cmp.Or(nic, file.First.MAC)
+	if nic == "" && len(inventory.NICs) > 0 { // the address is on a bond or a VLAN
 		nic = inventory.NICs[0].MAC
 	}
 	i := slices.IndexFunc(inventory.NICs,
@@ -97,7 +100,8 @@ func (m *Machine) Assign(file *trust.SiteFile) (*api.Assignment, error) {
 		Release: m.Release.Digest, Repository: m.Release.Name, Controllers: []string{file.Controller},
 		Config: file.Config,
 	}
-	a.Config.Schema, a.Config.Hostname = 1, a.Name
+	a.Config.Schema = 1
+	a.Config.Hostname = a.Name
 	for _, o := range file.Operators {
 		a.Operators = append(a.Operators, string(o.Key)+" "+o.Name+" "+o.Role)
 	}
@@ -115,7 +119,8 @@ func (m *Machine) Assign(file *trust.SiteFile) (*api.Assignment, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the machine: %w", err)
 	}
-	if a.Disk, err = systemdisk.Choose(inventory, &a.Config, file.First.Disk, m.Needs.Disk); err != nil {
+	a.Disk, err = systemdisk.Choose(inventory, &a.Config, file.First.Disk, m.Needs.Disk)
+	if err != nil {
 		return nil, err
 	}
 	if contents := m.Contents[m.Disk(a.Disk).Path]; len(contents) > 0 && !a.Wipe {
@@ -162,6 +167,9 @@ func (m *Machine) Sign(a *api.Assignment, root *trust.Authority) (*api.Grant, er
 	if err != nil {
 		return nil, fmt.Errorf("cannot use the machine's key: %w", err)
 	}
-	a.Host, a.Fingerprint, a.Nonce, a.Time = uuid.NewString(), trust.Fingerprint(node), m.Enrollment.Nonce, time.Now()
+	a.Host = uuid.NewString()
+	a.Fingerprint = trust.Fingerprint(node)
+	a.Nonce = m.Enrollment.Nonce
+	a.Time = time.Now()
 	return root.Certify(a, &m.Enrollment)
 }

@@ -77,7 +77,8 @@ func (h *HubLink) takeCharter(offered *api.SignedDocument) bool {
 func (h *HubLink) session(ctx context.Context, calls *link.Listener) error {
 	var idle sync.WaitGroup
 	defer idle.Wait()
-	s, hub := h.Server, h.Server.HubClient(h.Route)
+	s := h.Server
+	hub := h.Server.HubClient(h.Route)
 	defer hub.Close()
 	query := url.Values{
 		"model": {strings.TrimSpace(h.System.Vendor + " " + h.System.Product)}, "serial": {h.System.Serial},
@@ -94,7 +95,8 @@ func (h *HubLink) session(ctx context.Context, calls *link.Listener) error {
 		}
 		attempt, cancel := context.WithTimeout(ctx, link.Timeout)
 		conn, err := hub.Call(attempt, "/v1/link/machine/calls")
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return err
 		}
 		h.Report(&record, nil)
@@ -102,7 +104,8 @@ func (h *HubLink) session(ctx context.Context, calls *link.Listener) error {
 		idle.Go(func() {
 			call := &peekedConn{conn, bufio.NewReader(conn)}
 			_, err := call.reader.Peek(1)
-			if used <- err; err != nil {
+			used <- err
+			if err != nil {
 				conn.Close()
 				return
 			}

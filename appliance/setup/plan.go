@@ -18,14 +18,16 @@ const AnyLease = "192.0.2.10/24"
 // SiteFileOf returns the valid file of a planned site. lease is the address with prefix length that the site takes if
 // its plan has none. The file lists the fleet's admins only because it needs an operator.
 func SiteFileOf(a *api.Admission, admins []api.Person, lease string) (*trust.SiteFile, error) {
-	plan, config := a.Plan, &spec.SiteConfig{}
+	plan := a.Plan
+	config := &spec.SiteConfig{}
 	address, err := netip.ParsePrefix(cmp.Or(plan.Address, lease))
 	if err != nil {
 		return nil, fmt.Errorf("cannot use address %.60q: want one with prefix length, for example 10.77.0.2/24",
 			plan.Address)
 	}
 	if len(plan.Config) > 0 {
-		if config, err = fleet.Patched(config, plan.Config); err != nil {
+		config, err = fleet.Patched(config, plan.Config)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -52,7 +54,8 @@ func SiteFileOf(a *api.Admission, admins []api.Person, lease string) (*trust.Sit
 			file.Operators = append(file.Operators, operator)
 		}
 	}
-	if file, err = file.Bind(""); err != nil {
+	file, err = file.Bind("")
+	if err != nil {
 		return nil, err
 	}
 	if problems := file.Problems(); len(problems) > 0 {

@@ -61,7 +61,8 @@ func (c *Client) Sealed(ctx context.Context) (*api.SealedHost, error) {
 	for _, text := range []*string{&out.Name, &out.Reason, &out.Model, &out.Serial, &out.SecureBoot} {
 		*text = api.Sanitize(*text, 200)
 	}
-	out.Address, out.Fingerprint = "", Fingerprint(c.Key)
+	out.Address = ""
+	out.Fingerprint = Fingerprint(c.Key)
 	return out, nil
 }
 

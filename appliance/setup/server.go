@@ -73,10 +73,12 @@ func NewServer(config ServerConfig) (s *Server, err error) {
 		config: config, public: trust.ShowKey(&config.Key.PublicKey), jobs: make(chan *Job, 1),
 		status: Status{State: Waiting}, deadline: time.Now().Add(occupiedWait),
 	}
-	if s.fleet, err = config.Settings.Fleet(); err != nil {
+	s.fleet, err = config.Settings.Fleet()
+	if err != nil {
 		return nil, err
 	}
-	if s.keys, err = trust.NewKey(time.Now()); err != nil {
+	s.keys, err = trust.NewKey(time.Now())
+	if err != nil {
 		return nil, err
 	}
 	s.own, err = selfSigned(config.Key, commonName)
@@ -119,7 +121,8 @@ func (s *Server) SetStatus(state State, detail string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if state != Occupied || s.status.State == Waiting {
-		s.status.State, s.status.Detail = state, detail
+		s.status.State = state
+		s.status.Detail = detail
 	}
 }
 
@@ -136,13 +139,17 @@ func (s *Server) Withdraw() bool {
 // Serve serves the connections of a listener until ctx ends.
 func (s *Server) Serve(ctx context.Context, listener net.Listener) {
 	mux := http.NewServeMux()
-	routes, authorize, verb := map[string]func(*http.Request) (any, error){
+	routes := map[string]func(*http.Request) (any, error){
 		"GET " + machinePath:      s.describe,
 		"PUT " + installationPath: s.accept,
 		"GET " + installationPath: func(*http.Request) (any, error) { status, _ := s.Status(); return status, nil },
-	}, s.authorize, "roost site install"
+	}
+	authorize := s.authorize
+	verb := "roost site install"
 	if s.config.Sealed != nil { // only the recovery key counts, because the settings are not authenticated
-		routes, authorize, verb = s.sealedRoutes(), func(*http.Request) error { return nil }, "roost host recover"
+		routes = s.sealedRoutes()
+		authorize = func(*http.Request) error { return nil }
+		verb = "roost host recover"
 	}
 	for pattern, handle := range routes {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
@@ -151,7 +158,8 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) {
 			if err == nil {
 				out, err = handle(r)
 			}
-			if w.Header().Set("Content-Type", "application/json"); err != nil {
+			w.Header().Set("Content-Type", "application/json")
+			if err != nil {
 				out, _ = errors.AsType[*api.Problem](api.Invalid.Wrap(err))
 				w.WriteHeader(http.StatusBadRequest)
 			}
@@ -181,7 +189,8 @@ var ErrCode = &api.Problem{
 
 // authorize accepts the site's root key, an admin of the fleet's charter or, on a medium that names neither, the code.
 func (s *Server) authorize(r *http.Request) error {
-	settings, key := s.config.Settings, keyOf(r.TLS.PeerCertificates)
+	settings := s.config.Settings
+	key := keyOf(r.TLS.PeerCertificates)
 	if settings.NeedsCode() {
 		if !hmac.Equal([]byte(r.Header.Get(codeHeader)), []byte(proveCode(Code(s.config.Key), s.public))) {
 			return ErrCode
@@ -223,7 +232,8 @@ func (s *Server) checkIdle() error {
 
 func (s *Server) describe(r *http.Request) (any, error) {
 	s.mu.Lock()
-	keys, err := s.keys, s.checkIdle()
+	keys := s.keys
+	err := s.checkIdle()
 	s.deadline = time.Now().Add(decisionWait)
 	s.mu.Unlock()
 	if err != nil {
@@ -233,14 +243,17 @@ func (s *Server) describe(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.Time, m.Proof = time.Now(), s.config.Settings.Proof(s.public)
-	m.Root, m.Controllers = s.config.Settings.Pin(), s.config.Settings.Controllers
+	m.Time = time.Now()
+	m.Proof = s.config.Settings.Proof(s.public)
+	m.Root = s.config.Settings.Pin()
+	m.Controllers = s.config.Settings.Controllers
 	return m, keys.Requests(&m.Enrollment)
 }
 
 // accept verifies a request. Its keys serve only once, so that the next attempt can retire them.
 func (s *Server) accept(r *http.Request) (any, error) {
-	job, claimed := &Job{}, api.Assignment{}
+	job := &Job{}
+	claimed := api.Assignment{}
 	err := json.NewDecoder(io.LimitReader(r.Body, MaxBackup/3*4+8<<20)).Decode(&job.Request)
 	if err != nil || job.Grant == nil || json.Unmarshal(job.Grant.Document, &claimed) != nil {
 		return nil, errors.New("cannot read the request: it is incomplete or too large")
@@ -266,10 +279,13 @@ func (s *Server) accept(r *http.Request) (any, error) {
 		return nil, err
 	}
 	expect := trust.Expect{Root: root, Key: s.keys.Fingerprint(), Nonce: s.keys.Nonce}
-	if job.Assignment, err = trust.Open(job.Grant, expect); err != nil {
+	job.Assignment, err = trust.Open(job.Grant, expect)
+	if err != nil {
 		return nil, err
 	}
-	job.Keys, s.keys, s.status = s.keys, next, Status{State: Installing, Host: job.Assignment.Host}
+	job.Keys = s.keys
+	s.keys = next
+	s.status = Status{State: Installing, Host: job.Assignment.Host}
 	s.jobs <- job
 	return s.status, nil
 }

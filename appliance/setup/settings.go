@@ -66,8 +66,12 @@ func AddressOf(c *spec.Config, controller string) (address netip.Prefix, gateway
 // NetworkOf returns the part of a configuration with which a machine reaches its site and its hub.
 func NetworkOf(c *spec.Config) *spec.Config {
 	out := &spec.Config{Schema: 1, Hostname: "roost", Interfaces: c.Interfaces, SubnetAddresses: c.SubnetAddresses}
-	out.Network, out.NetworkDefaults = c.Network, c.NetworkDefaults
-	out.DNS, out.SearchDomains, out.Hosts, out.Proxy = c.DNS, c.SearchDomains, c.Hosts, c.Proxy
+	out.Network = c.Network
+	out.NetworkDefaults = c.NetworkDefaults
+	out.DNS = c.DNS
+	out.SearchDomains = c.SearchDomains
+	out.Hosts = c.Hosts
+	out.Proxy = c.Proxy
 	return out
 }
 

@@ -66,7 +66,9 @@ func dial(t *testing.T, server *setup.Server, key *ecdsa.PrivateKey) *setup.Clie
 }
 
 func TestMediumOfSite(t *testing.T) {
-	ctx, own, other := t.Context(), newSite("own"), newSite("other")
+	ctx := t.Context()
+	own := newSite("own")
+	other := newSite("other")
 	server, _ := setuptest.Server(t, setup.SettingsOf(own.file))
 	_, err := dial(t, server, other.key).Machine(ctx)
 	wantError(t, err, "another site, named own")
@@ -105,22 +107,27 @@ func TestPublishedMedium(t *testing.T) {
 
 // TestAssign checks for random machines that data is erased only with approval, and a named disk is the one used.
 func TestAssign(t *testing.T) {
-	random, own, accepted := rand.New(rand.NewPCG(1, 2)), newSite("own"), 0
+	random := rand.New(rand.NewPCG(1, 2))
+	own := newSite("own")
+	accepted := 0
 	for range 500 {
 		m := setuptest.Machine()
-		m.Contents, m.Enrollment.Inventory.Disks = map[string][]string{}, nil
+		m.Contents = map[string][]string{}
+		m.Enrollment.Inventory.Disks = nil
 		for n := range random.IntN(4) {
 			d := api.Disk{Path: fmt.Sprint("/dev/nvme", n), Size: random.Int64N(60) << 30}
 			m.Enrollment.Inventory.Disks = append(m.Enrollment.Inventory.Disks, d)
 			m.Contents[d.Path] = []string{"ZFS"}[:random.IntN(2)]
 		}
 		file := must(m.Bind(own.file, ""))
-		file.First.Wipe, file.First.Disk = random.IntN(2) == 0, []string{"", "/dev/nvme1"}[random.IntN(2)]
+		file.First.Wipe = random.IntN(2) == 0
+		file.First.Disk = []string{"", "/dev/nvme1"}[random.IntN(2)]
 		a, err := m.Assign(file)
 		if err != nil {
 			continue
 		}
-		if accepted++; a.Wipe != file.First.Wipe || len(m.Contents[a.Disk]) > 0 && !a.Wipe ||
+		accepted++
+		if a.Wipe != file.First.Wipe || len(m.Contents[a.Disk]) > 0 && !a.Wipe ||
 			!strings.HasPrefix(a.Disk, file.First.Disk) || m.Disk(a.Disk).Size < m.Needs.Disk {
 			t.Fatalf("%+v selects %s of %+v", file.First, a.Disk, m)
 		}
@@ -131,8 +138,10 @@ func TestAssign(t *testing.T) {
 }
 
 func TestBind(t *testing.T) {
-	m, file := setuptest.Machine(), newSite("own").file
-	file.First.Personality, file.Config.OpenStack = "all-in-one", spec.NewOpenStack()
+	m := setuptest.Machine()
+	file := newSite("own").file
+	file.First.Personality = "all-in-one"
+	file.Config.OpenStack = spec.NewOpenStack()
 	if i := must(m.Bind(file, "eno1")).Config.Interfaces[0]; i.MAC != "52:54:00:00:00:11" ||
 		i.Bridge != spec.LANBridge {
 		t.Errorf("got %+v", i)

@@ -42,10 +42,13 @@ func (m *Machine) MapDisks(c *spec.Config, former *api.Inventory, choice DiskCho
 	ceph.Disks = nil
 	free := slices.Clone(m.Enrollment.Inventory.Disks)
 	take := func(d spec.CephDisk, i int) {
-		if d.Wipe = len(m.Contents[free[i].Path]) > 0; d.Wipe || !free[i].HasName(d.Path) {
-			d.Path, d.Host = cmp.Or(free[i].ID, free[i].Path), c.Hostname
+		d.Wipe = len(m.Contents[free[i].Path]) > 0
+		if d.Wipe || !free[i].HasName(d.Path) {
+			d.Path = cmp.Or(free[i].ID, free[i].Path)
+			d.Host = c.Hostname
 		}
-		ceph.Disks, free = append(ceph.Disks, d), slices.Delete(free, i, i+1)
+		ceph.Disks = append(ceph.Disks, d)
+		free = slices.Delete(free, i, i+1)
 	}
 	for n, name := range choice.Ceph {
 		i := slices.IndexFunc(free, func(d api.Disk) bool { return name != "" && d.HasName(name) && !d.ReadOnly })

@@ -57,7 +57,8 @@ type nicMapper struct {
 func (n *nicMapper) take(open, free int) {
 	n.open[open].To = n.free[free]
 	n.done = append(n.done, n.open[open])
-	n.open, n.free = slices.Delete(n.open, open, open+1), slices.Delete(n.free, free, free+1)
+	n.open = slices.Delete(n.open, open, open+1)
+	n.free = slices.Delete(n.free, free, free+1)
 }
 
 func (n *nicMapper) choose(choice string) error {
@@ -65,7 +66,8 @@ func (n *nicMapper) choose(choice string) error {
 	for pair := range strings.FieldsFuncSeq(choice, func(r rune) bool { return r == ',' }) {
 		from, to, found := strings.Cut(pair, "=")
 		if !found && len(n.open) == 1 {
-			from, to = n.open[0].From.Name, pair
+			from = n.open[0].From.Name
+			to = pair
 		}
 		open := slices.IndexFunc(n.open, func(p NICMapping) bool { return named(p.From, from) })
 		free := slices.IndexFunc(n.free, func(nic api.NIC) bool { return named(nic, to) })
@@ -82,20 +84,28 @@ func (n *nicMapper) choose(choice string) error {
 // NICs without a cable.
 func (n *nicMapper) match(fits func(NICMapping) bool) {
 	for i := 0; i < len(n.open); i++ {
-		p, first, candidates, links := n.open[i], -1, 0, 0
+		p := n.open[i]
+		first := -1
+		candidates := 0
+		links := 0
 		for at, nic := range slices.Backward(n.free) {
-			if p.To = nic; fits(p) {
-				first, candidates = at, candidates+1
+			p.To = nic
+			if fits(p) {
+				first = at
+				candidates = candidates + 1
 			}
 		}
 		if first < 0 {
 			continue
 		}
-		master, equivalent := n.links.Named(p.link.Master), true
+		master := n.links.Named(p.link.Master)
+		equivalent := true
 		for _, other := range n.open {
-			if other.To = n.free[first]; fits(other) {
+			other.To = n.free[first]
+			if fits(other) {
 				bonded := master != nil && master.Kind == spec.KindBond && other.link.Master == master.Name
-				links, equivalent = links+1, equivalent && (other.link == p.link || bonded)
+				links = links + 1
+				equivalent = equivalent && (other.link == p.link || bonded)
 			}
 		}
 		if equivalent && candidates <= links || !p.From.Carrier && n.uplink(n.free[first]) == nil {

@@ -76,7 +76,8 @@ func TestNICsFollowTheirCables(t *testing.T) {
 		subnets := "0123"[:1+random.IntN(4)]
 		cables := []byte(subnets + "-+9"[:random.IntN(4)])
 		random.Shuffle(len(cables), func(i, j int) { cables[i], cables[j] = cables[j], cables[i] })
-		old, spare := &cabled(1, subnets).Enrollment.Inventory, cabled(2, string(cables))
+		old := &cabled(1, subnets).Enrollment.Inventory
+		spare := cabled(2, string(cables))
 		c := &spec.Config{Hostname: "a"}
 		c.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{}}
 		for i, nic := range old.NICs {
@@ -109,7 +110,8 @@ func TestMapDisks(t *testing.T) {
 		return list
 	}
 	for range 2000 {
-		old, c := &api.Inventory{Disks: disks(1 + random.IntN(3))}, &spec.Config{Hostname: "a"}
+		old := &api.Inventory{Disks: disks(1 + random.IntN(3))}
+		c := &spec.Config{Hostname: "a"}
 		c.Ceph = &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/gone", Gone: true}}}
 		for _, d := range old.Disks {
 			c.Ceph.Disks = append(c.Ceph.Disks, spec.CephDisk{Path: d.Path, Wipe: true, Encrypt: true})
@@ -135,7 +137,8 @@ func TestMapDisks(t *testing.T) {
 			}
 			used[d.Path] = true
 		}
-		choice.System, choice.Ceph = "", []string{"/dev/sdb"}
+		choice.System = ""
+		choice.Ceph = []string{"/dev/sdb"}
 		system, ceph, err := m.MapDisks(c, old, choice)
 		if choice.Wipe != (err == nil) || system == "/dev/sdb" || err == nil && !ceph.Disks[0].Wipe {
 			t.Fatalf("%+v: %s, %+v, %v", choice, system, ceph, err)
@@ -145,7 +148,8 @@ func TestMapDisks(t *testing.T) {
 
 func TestSystemDiskLargerThanCephDisk(t *testing.T) {
 	old := &api.Inventory{Disks: []api.Disk{{Path: "/dev/sda", Size: 1000}, {Path: "/dev/sdb", Size: 480}}}
-	m, c := &setup.Machine{}, &spec.Config{}
+	m := &setup.Machine{}
+	c := &spec.Config{}
 	m.Enrollment.Inventory.Disks = []api.Disk{{Path: "/dev/vda", Size: 512}, {Path: "/dev/vdb", Size: 960}}
 	c.Ceph = &spec.Ceph{Disks: []spec.CephDisk{{Path: "/dev/sdb"}}}
 	system, ceph, err := m.MapDisks(c, old, setup.DiskChoice{Former: "/dev/sda"})

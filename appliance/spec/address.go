@@ -16,7 +16,8 @@ func validateSiteAddresses(list []string) error {
 			return fmt.Errorf(
 				"cannot use %q as site address (addresses): want an address with prefix length, for example 10.77.0.100/24", text)
 		}
-		address, family := prefix.Addr(), 0
+		address := prefix.Addr()
+		family := 0
 		if !address.Is4() {
 			family = 1
 		}
@@ -64,7 +65,8 @@ func (c *Config) CheckVirtualIPsUnused(site *SiteConfig) error {
 		if err != nil {
 			continue // reported by the site's validation
 		}
-		address, taken := prefix.Addr(), ""
+		address := prefix.Addr()
+		taken := ""
 		if c.Has(address.String()) {
 			taken = "host " + c.Hostname + " uses it"
 		}

@@ -188,11 +188,14 @@ func (t *BackupTarget) public() *BackupTarget {
 	out.Data = t.Data.withSecretsOf(t.Data.Target().public()).withExclusions(shownExclusion)
 	if t.S3 != nil {
 		bucket := *t.S3
-		bucket.Password, out.S3 = "", &bucket
+		out.S3 = &bucket
+		bucket.Password = ""
 	}
 	if t.SMB != nil {
 		share := *t.SMB
-		share.Password, out.SMB, out.Directory = "", &share, ""
+		out.SMB = &share
+		share.Password = ""
+		out.Directory = ""
 	}
 	return &out
 }
@@ -228,7 +231,8 @@ func (t *BackupTarget) keepOwnPassword(have *BackupTarget) (*BackupTarget, error
 			return nil, fmt.Errorf("cannot send backups: want password, the secret of access key %s", t.S3.AccessKey)
 		}
 		bucket := *t.S3
-		bucket.Password, out.S3 = have.S3.Password, &bucket
+		out.S3 = &bucket
+		bucket.Password = have.S3.Password
 	}
 	if t.SMB == nil {
 		return &out, nil
@@ -237,7 +241,8 @@ func (t *BackupTarget) keepOwnPassword(have *BackupTarget) (*BackupTarget, error
 		if was == nil || was.Server != share.Server || was.Username != share.Username || was.Domain != share.Domain {
 			return nil, fmt.Errorf("cannot send backups: want the password of smb user %q", share.Username)
 		}
-		share.Password, out.SMB = was.Password, &share
+		out.SMB = &share
+		share.Password = was.Password
 	}
 	out.Directory = cmp.Or(t.Directory, smbPlaceholder)
 	if out.Directory == smbPlaceholder && have.SMB != nil && *have.SMB == *out.SMB {

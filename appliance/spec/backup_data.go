@@ -108,7 +108,8 @@ func (d *DataBackup) withSecretsOf(t *BackupTarget) *DataBackup {
 		return nil
 	}
 	out := *d
-	out.S3, out.SMB = t.S3, t.SMB
+	out.S3 = t.S3
+	out.SMB = t.SMB
 	return &out
 }
 

@@ -41,7 +41,8 @@ func TestDataBackupValidation(t *testing.T) {
 		}
 	}
 	site := siteWithData(t, s3+`"data"}`)
-	if site.Backup.S3 = nil; site.Validate() == nil {
+	site.Backup.S3 = nil
+	if site.Validate() == nil {
 		t.Error("the section backup is valid without a target")
 	}
 }

@@ -50,9 +50,12 @@ func (t *BackupTarget) SectionAt(location *BackupTarget) (*BackupTarget, error) 
 }
 
 func (t *BackupTarget) sectionAt(location *BackupTarget) *BackupTarget {
-	out, below := location.below(siteDir), location.below(dataDir)
+	out := location.below(siteDir)
+	below := location.below(dataDir)
 	data := *cmp.Or(cmp.Or(t, &BackupTarget{}).Data, &DataBackup{})
-	data.Directory, data.S3, data.SMB = below.Directory, below.S3, below.SMB
+	data.Directory = below.Directory
+	data.S3 = below.S3
+	data.SMB = below.SMB
 	out.Data = &data
 	return out
 }

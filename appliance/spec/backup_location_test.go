@@ -10,9 +10,12 @@ import (
 // withAccount completes a parsed location.
 func withAccount(t *BackupTarget) *BackupTarget {
 	if t.S3 != nil {
-		t.S3.Endpoint, t.S3.AccessKey, t.S3.Password = "https://s3.example", "key", "secret"
+		t.S3.Endpoint = "https://s3.example"
+		t.S3.AccessKey = "key"
+		t.S3.Password = "secret"
 	} else if t.SMB != nil {
-		t.SMB.Username, t.SMB.Password = "roost", "secret"
+		t.SMB.Username = "roost"
+		t.SMB.Password = "secret"
 	}
 	return t
 }
@@ -60,7 +63,8 @@ func FuzzBackupLocation(f *testing.F) {
 		if site := (&SiteConfig{Schema: 1, Backup: section}); err != nil || site.Validate() != nil {
 			return
 		}
-		own, data := section.String()+"/", section.Data.Target().String()+"/"
+		own := section.String() + "/"
+		data := section.Data.Target().String() + "/"
 		if strings.HasPrefix(own, data) || strings.HasPrefix(data, own) {
 			t.Errorf("%s and %s overlap", own, data)
 		}

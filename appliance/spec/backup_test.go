@@ -12,7 +12,11 @@ func TestShareValidation(t *testing.T) {
 		want   string // the address, or a part of the error
 	}{
 		{func(*SMBShare) {}, "nas.example:445"},
-		{func(s *SMBShare) { s.Server, s.Share, s.Path = "10.0.0.9:4450", "data$", "edge sites/a" }, "10.0.0.9:4450"},
+		{func(s *SMBShare) {
+			s.Server = "10.0.0.9:4450"
+			s.Share = "data$"
+			s.Path = "edge sites/a"
+		}, "10.0.0.9:4450"},
 		{func(s *SMBShare) { s.Server = "fd00::9" }, "[fd00::9]:445"},
 		{func(s *SMBShare) { s.Server = "[fd00::9]:4450" }, "[fd00::9]:4450"},
 		{func(s *SMBShare) { s.Server = "" }, "not HOST[:PORT]"},

@@ -51,10 +51,12 @@ func (p *BridgeParameters) UnmarshalJSON(text []byte) error {
 	}
 	*p = BridgeParameters{empty: f == bridgeFields{}}
 	if f.STP != nil {
-		p.STP, p.NoSTP = *f.STP, !*f.STP
+		p.STP = *f.STP
+		p.NoSTP = !*f.STP
 	}
 	if f.ForwardDelay != nil {
-		p.ForwardDelay, p.noDelay = *f.ForwardDelay, *f.ForwardDelay == 0
+		p.ForwardDelay = *f.ForwardDelay
+		p.noDelay = *f.ForwardDelay == 0
 	}
 	for name := range sorted(all) {
 		if !strings.EqualFold(name, "stp") && !strings.EqualFold(name, "forward-delay") {

@@ -159,12 +159,16 @@ func (c Ceph) validateDisks() error {
 // validateLeaving refuses to retire disks that the replicas need. Replicas that are on different hosts stay so.
 func (c Ceph) validateLeaving() error {
 	var leaving *CephDisk
-	disks, before, after := 0, map[string]bool{}, map[string]bool{}
+	disks := 0
+	before := map[string]bool{}
+	after := map[string]bool{}
 	for _, d := range c.Disks {
-		if before[d.Host] = true; d.Leave {
+		before[d.Host] = true
+		if d.Leave {
 			leaving = &d
 		} else {
-			after[d.Host], disks = true, disks+1
+			after[d.Host] = true
+			disks = disks + 1
 		}
 	}
 	switch {

@@ -131,7 +131,8 @@ func (c *Config) validateNetwork() error {
 
 // validateInterfaces also rejects duplicate interfaces and addresses.
 func (c *Config) validateInterfaces() error {
-	listed, taken := map[string]bool{}, map[netip.Addr]string{}
+	listed := map[string]bool{}
+	taken := map[netip.Addr]string{}
 	for _, i := range c.Interfaces {
 		if err := i.validate(); err != nil {
 			return err
@@ -143,7 +144,8 @@ func (c *Config) validateInterfaces() error {
 		if listed["bridge "+i.Bridge] && i.Bridge != "" {
 			return fmt.Errorf("cannot use bridge %s for two interfaces: they could form a loop; use a bond in network", i.Bridge)
 		}
-		listed[mac], listed["bridge "+i.Bridge] = true, true
+		listed[mac] = true
+		listed["bridge "+i.Bridge] = true
 		for _, a := range i.Addresses {
 			address := netip.MustParsePrefix(a).Addr() // validated above
 			if other, ok := taken[address]; ok {

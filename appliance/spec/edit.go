@@ -49,7 +49,8 @@ func patched[T Config | SiteConfig](have *T, text []byte) (*T, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = json.Marshal(have); err != nil {
+	text, err = json.Marshal(have)
+	if err != nil {
 		return nil, err
 	}
 	base, err := patch.Parse(text)
@@ -58,7 +59,8 @@ func patched[T Config | SiteConfig](have *T, text []byte) (*T, error) {
 	}
 	dropChosen(section(base, "backup"), section(changes, "backup"))
 	dropChosen(section(base, "backup.data"), section(changes, "backup.data"))
-	if text, err = json.Marshal(patch.Merge(base, changes)); err != nil {
+	text, err = json.Marshal(patch.Merge(base, changes))
+	if err != nil {
 		return nil, err
 	}
 	want := new(T)
@@ -130,7 +132,9 @@ func (t *BackupTarget) withoutFormerLocation(have *BackupTarget) *BackupTarget {
 	if t.Data != nil {
 		location := t.Data.Target().withoutFormerLocation(have.Data.Target())
 		out.Data = new(*t.Data)
-		out.Data.Directory, out.Data.S3, out.Data.SMB = location.Directory, location.S3, location.SMB
+		out.Data.Directory = location.Directory
+		out.Data.S3 = location.S3
+		out.Data.SMB = location.SMB
 	}
 	return &out
 }

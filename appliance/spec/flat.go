@@ -17,11 +17,16 @@ func (c *Config) Flat() *Config {
 		return c
 	}
 	out := *c
-	out.Network, out.SubnetAddresses, out.Interfaces, out.Provisioning = nil, nil, c.flatInterfaces(), ""
+	out.Network = nil
+	out.SubnetAddresses = nil
+	out.Interfaces = c.flatInterfaces()
+	out.Provisioning = ""
 	if name := c.Network.SubnetOf(RoleProvisioning); name != "" {
-		out.PXE, out.Range = "off", c.Network.Subnets[name].Range
+		out.PXE = "off"
+		out.Range = c.Network.Subnets[name].Range
 		if _, assigned := c.addressIn(name); assigned {
-			out.Provisioning, out.PXE = subnetEntry(name), "dhcp"
+			out.Provisioning = subnetEntry(name)
+			out.PXE = "dhcp"
 		}
 		if out.PXE == "dhcp" && out.Range == "" {
 			out.PXE = "proxy"
@@ -31,7 +36,8 @@ func (c *Config) Flat() *Config {
 	served := c.servedAddress()
 	for n, i := range out.Interfaces {
 		if at := slices.IndexFunc(i.Prefixes(), func(p netip.Prefix) bool { return p.Contains(served) }); at >= 0 {
-			out.Provisioning, out.Interfaces[n].Addresses = i.Name, slices.Concat(i.Addresses[at:], i.Addresses[:at])
+			out.Provisioning = i.Name
+			out.Interfaces[n].Addresses = slices.Concat(i.Addresses[at:], i.Addresses[:at])
 		}
 	}
 	if out.Provisioning == "" {
@@ -103,7 +109,8 @@ func (c *Config) SameLinks(other *Config) bool {
 	}
 	text := func(links Links) string {
 		for _, link := range links {
-			link.Field, link.Lower = "", append([]string{}, link.Lower...)
+			link.Field = ""
+			link.Lower = append([]string{}, link.Lower...)
 		}
 		b, _ := json.Marshal(links) // plain structs; empty and missing lists are the same
 		return string(b)

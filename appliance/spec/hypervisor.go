@@ -151,7 +151,8 @@ func (c *Config) validateDPDK() error {
 // validateCloudCPUs checks how the CPUs of VMs are divided.
 func (c *Config) validateCloudCPUs() error {
 	const field = "processors.machines" // frozen: JSON name
-	polling, free := cmp.Or(c.OpenStack.DPDK, &DPDK{}).CPUs, c.CPU.Machines
+	polling := cmp.Or(c.OpenStack.DPDK, &DPDK{}).CPUs
+	free := c.CPU.Machines
 	for _, set := range []struct {
 		field string
 		cpus  CPUs

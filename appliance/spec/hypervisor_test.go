@@ -7,7 +7,8 @@ import (
 
 func TestValidateHypervisor(t *testing.T) {
 	flavor := func(f cloudFlavor) func(*Config) {
-		f.CPUs, f.Memory = 1, 512
+		f.CPUs = 1
+		f.Memory = 512
 		return func(c *Config) { c.OpenStack.Flavors["x"] = f }
 	}
 	for _, test := range []struct {
@@ -17,7 +18,10 @@ func TestValidateHypervisor(t *testing.T) {
 		{"", func(*Config) {}},
 		{"", func(c *Config) { c.OpenStack = nil }},
 		{"", func(c *Config) { c.OpenStack.DedicatedCPUs = "3-7" }},
-		{"", func(c *Config) { c.OpenStack.Physical["fast"], c.Devices = "eth1", nil }},
+		{"", func(c *Config) {
+			c.OpenStack.Physical["fast"] = "eth1"
+			c.Devices = nil
+		}},
 		{"name of a device", flavor(cloudFlavor{Devices: map[string]int{"a:1,b": 1}})},
 		{"at least one function", flavor(cloudFlavor{Devices: map[string]int{"gpu": 0}})},
 		{"want 2Mi or 1Gi", flavor(cloudFlavor{HugePages: "large"})},
@@ -26,10 +30,16 @@ func TestValidateHypervisor(t *testing.T) {
 		{"four digits", func(c *Config) { c.Devices[0].PCI = "10000:01:00.0" }},
 		{"set functions", func(c *Config) { c.Devices[1].Functions = 0 }},
 		{"set openstack.sriov", func(c *Config) { c.OpenStack.SRIOV = false }},
-		{"set openstack.dpdk", func(c *Config) { c.OpenStack.DPDK, c.OpenStack.Tunnel = nil, nil }},
+		{"set openstack.dpdk", func(c *Config) {
+			c.OpenStack.DPDK = nil
+			c.OpenStack.Tunnel = nil
+		}},
 		{"needs driver: vfio", func(c *Config) { c.Devices[2].Driver = DriverKernel }},
 		{"takes one function", func(c *Config) { c.Devices[2].Functions = 2 }},
-		{"takes one function", func(c *Config) { c.Devices[0].For, c.Devices[0].Physical = ForSwitch, "fast" }},
+		{"takes one function", func(c *Config) {
+			c.Devices[0].For = ForSwitch
+			c.Devices[0].Physical = "fast"
+		}},
 		{"reserve them in hugePages", func(c *Config) { c.HugePages[0].Count = 511 }},
 		{"declare a flavor", func(c *Config) { c.OpenStack.Flavors = nil }},
 		{"set openstack.tunnel", func(c *Config) { c.OpenStack.Tunnel = nil }},
@@ -38,14 +48,18 @@ func TestValidateHypervisor(t *testing.T) {
 		{"no other use", func(c *Config) { c.OpenStack.DedicatedCPUs = "2-4" }},
 		{"no other use", func(c *Config) { c.OpenStack.DPDK.CPUs = "0" }},
 		{"no other use", func(c *Config) { c.CPU = CPUAllocation{} }},
-		{"none remains", func(c *Config) { c.OpenStack.DPDK.CPUs, c.OpenStack.DedicatedCPUs = "2-7", "" }},
+		{"none remains", func(c *Config) {
+			c.OpenStack.DPDK.CPUs = "2-7"
+			c.OpenStack.DedicatedCPUs = ""
+		}},
 	} {
 		c := &Config{Devices: Devices{
 			{Name: "gpu", PCI: "0000:01:00.0", For: ForVMs},
 			{Name: "ports", PCI: "0000:02:00.0", For: ForVMs, Functions: 4, Physical: "fast"},
 			{Name: "uplink", PCI: "0000:03:00.0", For: ForSwitch, Physical: "fast"},
 		}}
-		c.CPU, c.HugePages = CPUAllocation{Platform: "0-1", Machines: "2-7"}, []HugePages{{Size: "2Mi", Count: 512}}
+		c.CPU = CPUAllocation{Platform: "0-1", Machines: "2-7"}
+		c.HugePages = []HugePages{{Size: "2Mi", Count: 512}}
 		c.OpenStack = &OpenStack{
 			Physical: map[string]string{"fast": ""}, Tunnel: &Tunnel{Physical: "fast", Address: "10.99.0.1/24"},
 			SRIOV: true, DPDK: &DPDK{CPUs: "2"}, DedicatedCPUs: "4-7",

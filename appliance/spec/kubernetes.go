@@ -36,7 +36,9 @@ func (k *Kubernetes) AdminOnly(next *Kubernetes) string {
 	// A mirror, or trust in another server, can replace the images of privileged pods.
 	sources := func(k *Kubernetes) (list []Registry) {
 		for _, r := range k.Registries {
-			if r.Username, r.Password = "", ""; len(r.Mirrors) > 0 || r.Authority != "" || r.PlainHTTP {
+			r.Username = ""
+			r.Password = ""
+			if len(r.Mirrors) > 0 || r.Authority != "" || r.PlainHTTP {
 				r.Mirrors = append([]string{}, r.Mirrors...) // nil and empty are the same
 				list = append(list, r)
 			}

@@ -27,7 +27,8 @@ func (k *Kubernetes) Pool() (list []netip.Addr) {
 	address, _ := netip.ParseAddr(strings.Trim(from, " "))
 	last, _ := netip.ParseAddr(strings.Trim(to, " "))
 	for ; address.Is4() && address.IsGlobalUnicast() && len(list) < maxPool; address = address.Next() {
-		if list = append(list, address); address == last {
+		list = append(list, address)
+		if address == last {
 			return list
 		}
 	}

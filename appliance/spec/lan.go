@@ -52,7 +52,8 @@ func (c *Config) BridgeLAN(nics []Interface, macOf func(Match) string) {
 		if len(c.Interfaces) > 0 {
 			nics = c.Interfaces
 		}
-		if c.Interfaces = slices.Clone(nics); len(nics) > 0 {
+		c.Interfaces = slices.Clone(nics)
+		if len(nics) > 0 {
 			c.Interfaces[0].Bridge = LANBridge
 		}
 		return
@@ -62,7 +63,8 @@ func (c *Config) BridgeLAN(nics []Interface, macOf func(Match) string) {
 	case link.Kind == KindBridge:
 		o := *c.OpenStack
 		o.Physical = maps.Clone(o.Physical)
-		o.Physical[LAN], c.OpenStack = link.Name, &o
+		c.OpenStack = &o
+		o.Physical[LAN] = link.Name
 	case link.Kind == KindEthernet:
 		c.Network = c.Network.withBridge(link.Name, macOf(link.Match))
 	case link.Kind == KindBond:
@@ -72,7 +74,8 @@ func (c *Config) BridgeLAN(nics []Interface, macOf func(Match) string) {
 
 // mainLink returns the untagged link that carries the host's main address, or nil.
 func (c *Config) mainLink() *Link {
-	links, name := c.Network.defined(), c.Network.Subnets[c.Network.SubnetOf(RoleManagement)].Link
+	links := c.Network.defined()
+	name := c.Network.Subnets[c.Network.SubnetOf(RoleManagement)].Link
 	for _, i := range c.flatInterfaces() {
 		if link := links.Named(i.Name); link != nil && links.HasNIC(link) {
 			name = cmp.Or(name, i.Name)
@@ -92,11 +95,14 @@ func (c *Config) mainLink() *Link {
 // A VLAN that stayed on the port would take the frames of VMs in that VLAN.
 func (n *Network) withBridge(port, mac string) *Network {
 	out := *n
-	out.Ethernets, out.Bonds = maps.Clone(n.Ethernets), maps.Clone(n.Bonds)
-	out.VLANs, out.Subnets = maps.Clone(n.VLANs), maps.Clone(n.Subnets)
+	out.Ethernets = maps.Clone(n.Ethernets)
+	out.Bonds = maps.Clone(n.Bonds)
+	out.VLANs = maps.Clone(n.VLANs)
+	out.Subnets = maps.Clone(n.Subnets)
 	bridge := Bridge{Interfaces: []string{port}}
 	move := func(s *LinkSettings) {
-		bridge.LinkSettings, *s = *s, LinkSettings{MTU: s.MTU, MAC: s.MAC, Optional: s.Optional}
+		bridge.LinkSettings = *s
+		*s = LinkSettings{MTU: s.MTU, MAC: s.MAC, Optional: s.Optional}
 		bridge.MAC = mac
 	}
 	if nic, found := n.Ethernets[port]; found {

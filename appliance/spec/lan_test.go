@@ -67,7 +67,8 @@ func TestBridgeLAN(t *testing.T) {
 
 func TestNoBridgeForOwnNIC(t *testing.T) {
 	c := configFromJSON(t, `'openstack': {'physical': {'lan': 'eno2'}}`)
-	if c.BridgeLAN([]Interface{{MAC: "52:54:00:00:00:0a"}}, nil); c.Interfaces != nil {
+	c.BridgeLAN([]Interface{{MAC: "52:54:00:00:00:0a"}}, nil)
+	if c.Interfaces != nil {
 		t.Errorf("got %+v", c)
 	}
 }

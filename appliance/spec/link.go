@@ -88,7 +88,8 @@ func (c *Config) subnetLinks() Links {
 // normalize removes differences of spelling, which must not start a trial.
 func (l *Link) normalize() {
 	l.Bridge = BridgeParameters{STP: l.Bridge.STP, ForwardDelay: l.Bridge.ForwardDelay}
-	l.Bond.GratuitousARP, l.Bond.MisspelledARP = cmp.Or(l.Bond.GratuitousARP, l.Bond.MisspelledARP), 0
+	l.Bond.GratuitousARP = cmp.Or(l.Bond.GratuitousARP, l.Bond.MisspelledARP)
+	l.Bond.MisspelledARP = 0
 	if mac, err := net.ParseMAC(l.MAC); err == nil {
 		l.MAC = mac.String()
 	}
@@ -133,8 +134,10 @@ func (c *Config) AllLinks() (links Links) {
 			s.Routes = []Route{{To: "default", Via: i.Gateway}}
 		}
 		nic := &Link{Name: i.MAC, Kind: KindEthernet, Match: Match{MAC: i.MAC}, Master: i.Bridge, LinkSettings: s}
-		if links = append(links, nic); i.Bridge != "" {
-			nic.LinkSettings, s.MAC = LinkSettings{MTU: i.MTU}, i.MAC
+		links = append(links, nic)
+		if i.Bridge != "" {
+			nic.LinkSettings = LinkSettings{MTU: i.MTU}
+			s.MAC = i.MAC
 			bridge := &Link{Name: i.Bridge, Kind: KindBridge, Lower: []string{i.MAC}, LinkSettings: s}
 			bridge.normalize()
 			links = append(links, bridge)
@@ -159,13 +162,16 @@ func (n *Network) defined() (links Links) {
 		return nil
 	}
 	add := func(section, name string, s LinkSettings, l Link) {
-		s.Addresses, s.Routes = slices.Clone(s.Addresses), slices.Clone(s.Routes)
+		s.Addresses = slices.Clone(s.Addresses)
+		s.Routes = slices.Clone(s.Routes)
 		for _, gateway := range []string{s.Gateway4, s.Gateway6} {
 			if gateway != "" {
 				s.Routes = append(s.Routes, Route{To: "default", Via: gateway})
 			}
 		}
-		l.Name, l.Field, l.LinkSettings = cmp.Or(l.Name, name), "network."+section+"."+name, s
+		l.Name = cmp.Or(l.Name, name)
+		l.Field = "network." + section + "." + name
+		l.LinkSettings = s
 		links = append(links, &l)
 	}
 	for name, e := range sorted(n.Ethernets) {
@@ -257,7 +263,8 @@ func (l *Links) attach(name string, s Subnet, address netip.Prefix) *Link {
 		*l = append(*l, link)
 	}
 	link.MTU = cmp.Or(link.MTU, s.MTU)
-	link.Addresses, link.Routes = append(link.Addresses, address.String()), append(link.Routes, s.routes()...)
+	link.Addresses = append(link.Addresses, address.String())
+	link.Routes = append(link.Routes, s.routes()...)
 	return link
 }
 

@@ -45,7 +45,8 @@ var ntHash = regexp.MustCompile(`^hash:[[:xdigit:]]{32}$`)
 
 // checkAuth accepts omitted secrets, which the site may have. Its errors repeat no value.
 func (l *Link) checkAuth() error {
-	a, field := l.Auth, l.Field+".auth."
+	a := l.Auth
+	field := l.Field + ".auth."
 	if a == nil {
 		return nil
 	}
@@ -158,7 +159,9 @@ func (n *Network) withAuths(change func(name string, a Auth) *Auth) *Network {
 
 func (n *Network) public() *Network {
 	return n.withAuths(func(_ string, a Auth) *Auth {
-		a.Password, a.Key, a.KeyPassword = "", "", ""
+		a.Password = ""
+		a.Key = ""
+		a.KeyPassword = ""
 		return &a
 	})
 }

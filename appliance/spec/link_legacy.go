@@ -109,7 +109,8 @@ func (p *BridgeParameters) writeLegacyValues() {
 
 // writeLegacyLeases keeps systemd-networkd's defaults for leases and router advertisements.
 func (s *LinkSettings) writeLegacyLeases() {
-	v4, v6 := &s.DHCP4Overrides, &s.DHCP6Overrides
+	v4 := &s.DHCP4Overrides
+	v6 := &s.DHCP6Overrides
 	if s.DHCP4 {
 		v4.RouteMetric = cmp.Or(v4.RouteMetric, NetworkdMetric)
 	}

@@ -48,7 +48,8 @@ func (l Links) HasNIC(link *Link) bool {
 // selectsSameNIC reports whether two links are one NIC on any machine.
 func (l *Link) selectsSameNIC(other *Link) bool {
 	exact := func(a, b string) bool { return a != "" && a == b && !strings.ContainsAny(a, "*?") }
-	a, b := l.Match, other.Match
+	a := l.Match
+	b := other.Match
 	ours, _ := net.ParseMAC(a.MAC)
 	theirs, _ := net.ParseMAC(b.MAC)
 	return l.Kind == KindEthernet && other.Kind == KindEthernet &&

@@ -310,7 +310,8 @@ func (l Links) routeChecker() func(*Link) error {
 }
 
 func (s *LinkSettings) checkRoute(r Route) error {
-	to, own := r.Destination(), s.Prefixes()
+	to := r.Destination()
+	own := s.Prefixes()
 	via, _ := netip.ParseAddr(r.Via)
 	advertised := via.Is6() && (via.IsLinkLocalUnicast() || s.DHCP6 || s.AcceptRA != nil && *s.AcceptRA)
 	switch {

@@ -322,7 +322,8 @@ func (n CloudNetwork) validateSubnet() error {
 // Pool returns the first and the last address of the range.
 func (n CloudNetwork) Pool() (first, last netip.Addr, err error) {
 	from, to, _ := strings.Cut(n.Range, "-")
-	if first, err = netip.ParseAddr(from); err == nil {
+	first, err = netip.ParseAddr(from)
+	if err == nil {
 		last, err = netip.ParseAddr(to)
 	}
 	return first, last, err

@@ -15,7 +15,8 @@ func (c *Config) cloudProblems() (problems []string) {
 		if n.Physical == "" {
 			continue
 		}
-		field, segment := "openstack.networks."+name, fmt.Sprint(n.Physical, " ", n.VLAN)
+		field := "openstack.networks." + name
+		segment := fmt.Sprint(n.Physical, " ", n.VLAN)
 		if other := segments[segment]; other != "" {
 			problems = append(problems, fieldError(field,
 				"network %s has the same physical network and VLAN; remove one, or choose another vlan", other).Error())

@@ -14,12 +14,22 @@ func TestValidateProvisioning(t *testing.T) {
 	}{
 		{"", func(*Config) {}},
 		{"", func(c *Config) { *c = Config{} }},
-		{"", func(c *Config) { c.PXE, c.Range = "proxy", "" }},
-		{"", func(c *Config) { c.PXE, c.Range, c.Provisioning = "off", "", "" }},
+		{"", func(c *Config) {
+			c.PXE = "proxy"
+			c.Range = ""
+		}},
+		{"", func(c *Config) {
+			c.PXE = "off"
+			c.Range = ""
+			c.Provisioning = ""
+		}},
 		{"", func(c *Config) { c.Interfaces = nil }}, // it gets its own address by DHCP
 		{`mode "both" (pxe): want dhcp, proxy or off`, func(c *Config) { c.PXE = "both" }},
 		{"want the MAC address", func(c *Config) { c.Provisioning = "eth0" }},
-		{"not among interfaces", func(c *Config) { c.PXE, c.Provisioning = "proxy", "52:54:00:00:00:02" }},
+		{"not among interfaces", func(c *Config) {
+			c.PXE = "proxy"
+			c.Provisioning = "52:54:00:00:00:02"
+		}},
 		{"names no interface", func(c *Config) { c.Provisioning = "" }},
 		{"want FIRST-LAST", func(c *Config) { c.Range = "" }},
 		{"want FIRST-LAST", func(c *Config) { c.Range = "10.77.0.100" }},

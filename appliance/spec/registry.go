@@ -94,7 +94,8 @@ func areCertificates(text string) bool {
 	rest := []byte(text)
 	for len(bytes.TrimSpace(rest)) > 0 {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil || block.Type != "CERTIFICATE" {
+		block, rest = pem.Decode(rest)
+		if block == nil || block.Type != "CERTIFICATE" {
 			return false
 		}
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
@@ -112,7 +113,9 @@ func isPlain(text string) bool {
 func (c *Config) Public() *Config {
 	out := *c.Known()
 	out.OpenStack = out.OpenStack.public()
-	if out.Proxy, out.Network = c.Proxy.public(), c.Network.public(); c.Kubernetes == nil {
+	out.Proxy = c.Proxy.public()
+	out.Network = c.Network.public()
+	if c.Kubernetes == nil {
 		return &out
 	}
 	kubernetes := *c.Kubernetes
@@ -132,10 +135,13 @@ func (c *Config) KeepPasswords(have *Config) (*Config, error) {
 		return nil, err
 	}
 	out := *c
-	if out.OpenStack, err = c.OpenStack.keepURLs(have.OpenStack); err != nil {
+	out.OpenStack, err = c.OpenStack.keepURLs(have.OpenStack)
+	if err != nil {
 		return nil, err
 	}
-	if out.Proxy, out.Network = proxy, network; c.Kubernetes == nil {
+	out.Proxy = proxy
+	out.Network = network
+	if c.Kubernetes == nil {
 		return &out, nil
 	}
 	kubernetes := *c.Kubernetes

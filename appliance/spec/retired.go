@@ -14,7 +14,8 @@ const retiredKubernetesField = "encryptForWitness" // frozen: stored
 func withoutRetired(text []byte) (current []byte, found bool) {
 	config, _ := patch.Parse(text) // it has been decoded
 	kubernetes := section(config, "kubernetes")
-	if _, found = kubernetes[retiredKubernetesField]; !found {
+	_, found = kubernetes[retiredKubernetesField]
+	if !found {
 		return nil, false
 	}
 	delete(kubernetes, retiredKubernetesField)

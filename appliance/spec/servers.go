@@ -46,7 +46,8 @@ func (s *Shared) serverNames() []string {
 	}
 	var routes []Route
 	for _, link := range s.Network.defined() {
-		names, routes = append(names, link.Nameservers.Addresses...), append(routes, link.Routes...)
+		names = append(names, link.Nameservers.Addresses...)
+		routes = append(routes, link.Routes...)
 	}
 	for _, subnet := range s.Network.AllSubnets() {
 		routes = append(routes, subnet.routes()...)

@@ -37,7 +37,8 @@ func TestServices(t *testing.T) {
 func TestServicePool(t *testing.T) {
 	c := &SiteConfig{Services: map[string]Service{"a": {Volume: "1GiB"}, "b": {Volume: "1TiB"}}}
 	c.Ceph = &Ceph{}
-	if c.AddServicePool(); !slices.Equal(c.Ceph.Pools, []string{"volumes", ServicePool}) {
+	c.AddServicePool()
+	if !slices.Equal(c.Ceph.Pools, []string{"volumes", ServicePool}) {
 		t.Errorf("the pools are %v", c.Ceph.Pools)
 	}
 }

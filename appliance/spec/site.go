@@ -86,7 +86,8 @@ func (s *SiteConfig) Validate() error {
 // Public returns the configuration without its passwords, and without unknown settings, which may be secret.
 func (s *SiteConfig) Public() *SiteConfig {
 	out := *s.Known()
-	out.Shared, out.Backup = s.Host().Public().Shared, s.Backup.public()
+	out.Shared = s.Host().Public().Shared
+	out.Backup = s.Backup.public()
 	return &out
 }
 

@@ -154,7 +154,8 @@ func (s Subnet) checkLink(field string, links Links) error {
 
 // checkAmongSubnets checks the roles, addresses and gateway of a subnet against those that precede it.
 func (n *Network) checkAmongSubnets(field, name string) error {
-	s, ofAllHosts := n.Subnets[name], []string{RoleManagement, RoleCluster, RoleStorage}
+	s := n.Subnets[name]
+	ofAllHosts := []string{RoleManagement, RoleCluster, RoleStorage}
 	for _, role := range s.Roles {
 		switch everywhere := slices.Contains(ofAllHosts, role); {
 		case !everywhere && role != RoleProvisioning && role != RoleExternal:
@@ -218,7 +219,8 @@ func (c *Config) AssignAddresses(controller bool, own []netip.Addr, taken func(n
 		}
 		assigned[name] = address.String()
 	}
-	if c.SubnetAddresses = nil; len(assigned) > 0 {
+	c.SubnetAddresses = nil
+	if len(assigned) > 0 {
 		c.SubnetAddresses = assigned
 	}
 	return nil
@@ -264,7 +266,11 @@ func (n *Network) ForSite() *Network {
 }
 
 func (s *LinkSettings) removeAddresses() {
-	if s.MAC = ""; len(s.Addresses) > 0 {
-		s.Addresses, s.Routes, s.Gateway4, s.Gateway6 = nil, nil, "", ""
+	s.MAC = ""
+	if len(s.Addresses) > 0 {
+		s.Addresses = nil
+		s.Routes = nil
+		s.Gateway4 = ""
+		s.Gateway6 = ""
 	}
 }

@@ -61,7 +61,8 @@ type PTP struct {
 
 // Defaults returns the settings with defaults for all unset fields.
 func (p PTP) Defaults() PTP {
-	p.Transport, p.DelayMechanism = cmp.Or(p.Transport, "UDPv4"), cmp.Or(p.DelayMechanism, "E2E")
+	p.Transport = cmp.Or(p.Transport, "UDPv4")
+	p.DelayMechanism = cmp.Or(p.DelayMechanism, "E2E")
 	p.Timestamping = cmp.Or(p.Timestamping, "hardware")
 	return p
 }

@@ -45,7 +45,8 @@ func (u *Updates) Normalized() *Updates {
 	}
 	out := *u
 	out.Window = new(*u.Window)
-	out.Window.Days, out.Window.Additional = shortDays(u.Window.Days), slices.Clone(u.Window.Additional)
+	out.Window.Days = shortDays(u.Window.Days)
+	out.Window.Additional = slices.Clone(u.Window.Additional)
 	for i, p := range out.Window.Additional {
 		out.Window.Additional[i].Days = shortDays(p.Days)
 	}
@@ -127,7 +128,8 @@ func (p Period) parse() (out period, err error) {
 			"23:59; midnight is 00:00", p.From, p.To)
 	}
 	out.from = time.Duration(from.Hour()*60+from.Minute()) * time.Minute
-	if out.to = out.from + to.Sub(from); out.to <= out.from {
+	out.to = out.from + to.Sub(from)
+	if out.to <= out.from {
 		out.to += 24 * time.Hour
 	}
 	for day := range out.days {
@@ -148,7 +150,8 @@ func (s *SiteConfig) UpdateSchedule() (*Schedule, error) {
 	if s.Updates == nil || s.Updates.Window == nil {
 		return nil, nil
 	}
-	w, out := s.Updates.Window, &Schedule{}
+	w := s.Updates.Window
+	out := &Schedule{}
 	for _, p := range append([]Period{{w.Days, w.From, w.To}}, w.Additional...) {
 		parsed, err := p.parse()
 		if err != nil {
@@ -158,7 +161,8 @@ func (s *SiteConfig) UpdateSchedule() (*Schedule, error) {
 	}
 	slices.SortFunc(out.periods, func(a, b period) int { return cmp.Compare(a.from, b.from) })
 	var err error
-	if out.zone, err = loadZone(s.WindowZone(), "updates.window"); err != nil {
+	out.zone, err = loadZone(s.WindowZone(), "updates.window")
+	if err != nil {
 		return nil, err
 	}
 	return out, nil
@@ -223,7 +227,8 @@ func (s *Schedule) instant(reading time.Time) time.Time {
 		_, seconds := t.In(s.zone).Zone()
 		return time.Duration(seconds) * time.Second
 	}
-	before, after := offset(reading.Add(-24*time.Hour)), offset(reading.Add(24*time.Hour))
+	before := offset(reading.Add(-24 * time.Hour))
+	after := offset(reading.Add(24 * time.Hour))
 	for _, o := range []time.Duration{before, after} {
 		if t := reading.Add(-o); offset(t) == o {
 			return t

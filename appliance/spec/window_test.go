@@ -12,8 +12,10 @@ import (
 func siteWith(w Window) *SiteConfig { return &SiteConfig{Updates: &Updates{Window: &w}} }
 
 func TestWindow(t *testing.T) {
-	night, weekend := Window{From: "22:00", To: "04:00"}, Window{Days: []string{"sat", "sun"}, From: "0:00", To: "0:00"}
-	early, tokyo := Window{From: "02:30", To: "03:30"}, Window{From: "22:00", To: "04:00", TimeZone: "Asia/Tokyo"}
+	night := Window{From: "22:00", To: "04:00"}
+	weekend := Window{Days: []string{"sat", "sun"}, From: "0:00", To: "0:00"}
+	early := Window{From: "02:30", To: "03:30"}
+	tokyo := Window{From: "22:00", To: "04:00", TimeZone: "Asia/Tokyo"}
 	for name, c := range map[string]struct {
 		window          Window
 		now, need, want string // in Berlin
@@ -72,7 +74,8 @@ func TestWindowAgainstClock(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 36))
 		clock := func() time.Duration { return time.Duration(random.IntN([]int{16, 96}[random.IntN(2)])) * tick }
 		text := func(d time.Duration) string { return fmt.Sprintf("%02d:%02d", d/time.Hour, d/time.Minute%60) }
-		from, to := clock(), clock()
+		from := clock()
+		to := clock()
 		w := Window{From: text(from), To: text(to), TimeZone: zones[random.IntN(len(zones))]}
 		for range random.IntN(5) {
 			w.Days = append(w.Days, strings.ToLower(time.Weekday(random.IntN(7)).String()[:3]))
@@ -85,7 +88,8 @@ func TestWindowAgainstClock(t *testing.T) {
 			t.Fatal(err)
 		}
 		change, _ := time.Date(2027+random.IntN(3), time.Month(5+random.IntN(8)), 1, 0, 0, 0, 0, s.zone).ZoneBounds()
-		now, need := change.Add(time.Duration(random.IntN(200)-150)*tick), random.IntN(24)
+		now := change.Add(time.Duration(random.IntN(200)-150) * tick)
+		need := random.IntN(24)
 
 		var latest time.Time // highest reading of the clock so far
 		var want time.Time
@@ -96,7 +100,8 @@ func TestWindowAgainstClock(t *testing.T) {
 				latest = reading
 			}
 			today := latest.Truncate(24 * time.Hour)
-			if open++; at.Before(now) || !slices.ContainsFunc([]time.Time{today, today.AddDate(0, 0, -1)},
+			open++
+			if at.Before(now) || !slices.ContainsFunc([]time.Time{today, today.AddDate(0, 0, -1)},
 				func(day time.Time) bool {
 					listed := w.Days == nil || slices.Contains(w.Days, strings.ToLower(day.Format("Mon")))
 					return listed && latest.Sub(day) >= from && latest.Sub(day) < to

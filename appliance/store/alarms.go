@@ -58,7 +58,8 @@ func (tx *Tx) Reconcile(source, root string, conditions []api.Condition) (change
 		}
 	}
 	slices.Sort(ids)
-	offline, used := tx.offlineSources(source), tx.weight()
+	offline := tx.offlineSources(source)
+	used := tx.weight()
 	for _, id := range ids {
 		before := known[id]
 		condition, present := reported[id]
@@ -83,7 +84,8 @@ func (tx *Tx) Reconcile(source, root string, conditions []api.Condition) (change
 			Alarms().Put(tx, after)
 		}
 		changed = true
-		if used += operationWeight + len(tx.writes[Alarms().key(id)]); used > maxWeight {
+		used += operationWeight + len(tx.writes[Alarms().key(id)])
+		if used > maxWeight {
 			break
 		}
 	}

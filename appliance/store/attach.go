@@ -14,7 +14,8 @@ import (
 func whileOpen(ctx context.Context, server *etcdserver.EtcdServer, f func(context.Context) error) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	attached, done := make(chan struct{}), make(chan struct{})
+	attached := make(chan struct{})
+	done := make(chan struct{})
 	defer close(done)
 	server.GoAttach(func() {
 		close(attached)

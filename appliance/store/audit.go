@@ -109,11 +109,13 @@ func (auditLog) Page(tx *Tx, after string, limit int) (entries []*api.Record, ne
 	more := false
 	for _, s := range sections() {
 		part, rest := s.Page(tx, after, limit)
-		entries, more = append(entries, part...), more || rest != ""
+		entries = append(entries, part...)
+		more = more || rest != ""
 	}
 	slices.SortFunc(entries, func(a, b *api.Record) int { return strings.Compare(a.ID, b.ID) })
 	if limit > 0 && len(entries) > limit {
-		entries, more = entries[:limit], true
+		entries = entries[:limit]
+		more = true
 	}
 	if more {
 		next = entries[len(entries)-1].ID

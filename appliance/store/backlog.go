@@ -89,12 +89,14 @@ func (b *backlog) fill(changes clientv3.WatchChan, after int64) error {
 
 // push buffers changes and reports whether there is space for more.
 func (b *backlog) push(changes []*clientv3.Event) (bool, error) {
-	batch, size := make([]api.Event, 0, len(changes)), 0
+	batch := make([]api.Event, 0, len(changes))
+	size := 0
 	for _, change := range changes {
 		e := event(change)
 		if e.Object != nil && b.decrypt != nil {
 			var err error
-			if e.Object, err = b.decrypt(change.Kv.Key, e.Object); err != nil {
+			e.Object, err = b.decrypt(change.Kv.Key, e.Object)
+			if err != nil {
 				return false, err
 			}
 		}
@@ -104,7 +106,8 @@ func (b *backlog) push(changes []*clientv3.Event) (bool, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.batches = append(b.batches, batch)
-	b.events, b.bytes = b.events+len(batch), b.bytes+size
+	b.events = b.events + len(batch)
+	b.bytes = b.bytes + size
 	b.notify()
 	return b.events < backlogEvents && b.bytes < backlogBytes, nil
 }
@@ -112,7 +115,8 @@ func (b *backlog) push(changes []*clientv3.Event) (bool, error) {
 func (b *backlog) end(err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.err = err; err == nil {
+	b.err = err
+	if err == nil {
 		b.err = context.Canceled // etcd closes a watch only when the context ends or the server stops
 	}
 	b.notify()
@@ -133,7 +137,8 @@ func (b *backlog) pop() ([]api.Event, error) {
 		return nil, b.err
 	}
 	batch := b.batches[0]
-	b.batches[0], b.batches = nil, b.batches[1:]
+	b.batches[0] = nil
+	b.batches = b.batches[1:]
 	b.events -= len(batch)
 	for _, e := range batch {
 		b.bytes -= len(prefix) + len(e.Kind) + 1 + len(e.ID) + len(e.Object)

@@ -24,12 +24,14 @@ func (s *Store) Each(ctx context.Context, ids []string, f func(tx *Tx, id string
 		done, itemFailed, err := s.batch(ctx, ids[:min(limit, len(ids))], f)
 		switch {
 		case err == nil:
-			ids, limit = ids[done:], len(ids)
+			limit = len(ids)
+			ids = ids[done:]
 		case itemFailed && done > 0: // commit the items before it, then retry it alone
 			limit = done
 		case itemFailed:
 			failures = append(failures, err)
-			ids, limit = ids[1:], len(ids)
+			limit = len(ids)
+			ids = ids[1:]
 		default:
 			return errors.Join(append(failures, err)...)
 		}
@@ -43,7 +45,8 @@ func (s *Store) batch(ctx context.Context, ids []string, f func(*Tx, string) err
 	done int, itemFailed bool, err error,
 ) {
 	_, err = s.Update(ctx, func(tx *Tx) error {
-		done, itemFailed = 0, false
+		done = 0
+		itemFailed = false
 		for _, id := range ids {
 			err := f(tx, id)
 			if tx.err != nil {

@@ -70,7 +70,8 @@ type diskState struct {
 }
 
 func readDiskState(dir string) (d diskState, err error) {
-	if d.dir, err = durable.Open(dir, 0o600); err != nil {
+	d.dir, err = durable.Open(dir, 0o600)
+	if err != nil {
 		return d, err
 	}
 	// Without a write-ahead log, etcd bootstraps a new store.
@@ -211,7 +212,10 @@ func MemberIn(dir string) (id string, others map[string]string, err error) {
 
 // recordPeers records the other members.
 func (d diskState) recordPeers(voters, learners map[string]string) error {
-	return d.update(func(r *diskMetadata) { r.Others, r.Learners = voters, learners })
+	return d.update(func(r *diskMetadata) {
+		r.Others = voters
+		r.Learners = learners
+	})
 }
 
 // update changes the metadata on disk. It writes the file only if the content differs.
@@ -279,7 +283,9 @@ func moveAside(dir string, now time.Time) error {
 	if d.meta != nil {
 		left = *d.meta
 	}
-	left.Left, left.Damaged, left.Superseded = true, "", ""
+	left.Left = true
+	left.Damaged = ""
+	left.Superseded = ""
 	return d.write(left)
 }
 

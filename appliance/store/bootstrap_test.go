@@ -190,7 +190,8 @@ func (r *round) GetMembersVersions() map[string]*version.Versions {
 // TestTrialKeepsTheFormerEngine runs two versions of the engine: on trial the later one leaves the data as they are,
 // so that the former opens them again; after the commit it does not, and the former says so.
 func TestTrialKeepsTheFormerEngine(t *testing.T) {
-	later, dir := builtinVersion, t.TempDir()
+	later := builtinVersion
+	dir := t.TempDir()
 	const former = "3.6.7"
 	t.Cleanup(func() { builtinVersion = later; setVersion(later) })
 	writes := 0
@@ -217,7 +218,8 @@ func TestTrialKeepsTheFormerEngine(t *testing.T) {
 		if s.Held() != (trial && engine != former) {
 			t.Errorf("engine %s, trial %v: held %v", engine, trial, s.Held())
 		}
-		if put(t, s, engine+form); hosts(t, s) < writes {
+		put(t, s, engine+form)
+		if hosts(t, s) < writes {
 			t.Error("records are missing")
 		}
 		writes = hosts(t, s)

@@ -57,7 +57,8 @@ func (tx *Tx) RaisedShare() int64 {
 
 // SetRaisedShare sets the guest's share on all members; 0 restores the default. Only later transactions read it.
 func (tx *Tx) SetRaisedShare(share int64) {
-	if tx.writes[shareKey] = nil; share != 0 {
+	tx.writes[shareKey] = nil
+	if share != 0 {
 		tx.writes[shareKey] = strconv.AppendInt(nil, share, 10)
 	}
 }
@@ -88,11 +89,13 @@ func puts(request any) (creates, changes bool) {
 		for _, op := range append(append([]*pb.RequestOp{}, r.Success...), r.Failure...) {
 			if put := op.GetRequestPut(); put != nil {
 				known := expects(r.Compare, put.Key)
-				creates, changes = creates || !known, changes || known
+				creates = creates || !known
+				changes = changes || known
 			}
 			if inner := op.GetRequestTxn(); inner != nil {
 				c, d := puts(inner)
-				creates, changes = creates || c, changes || d
+				creates = creates || c
+				changes = changes || d
 			}
 		}
 	}

@@ -46,13 +46,15 @@ type sample struct {
 
 // next records the state of the store, and returns the revision to compact to, or 0.
 func (c *compactor) next(now time.Time, revision int64, u Usage) int64 {
-	c.grown, c.used = c.grown+max(0, u.Bytes-c.used), u.Bytes
+	c.grown = c.grown + max(0, u.Bytes-c.used)
+	c.used = u.Bytes
 	c.samples = append(c.samples, sample{now, revision, c.grown})
 	if !c.settled && now.Sub(c.samples[0].at) >= inheritedAge {
 		c.settled = true
 		return c.samples[0].revision
 	}
-	age, size := historyAge, min(historyBytes, u.Share/5)
+	age := historyAge
+	size := min(historyBytes, u.Share/5)
 	if u.Bytes > u.Share/10*9 {
 		age = tightHistoryAge
 	}
@@ -127,7 +129,8 @@ func (s *Store) repeat(ctx context.Context, message string, step func(context.Co
 // release makes the cluster reject writes while its file is over the limit, and it may have copied this one.
 func (s *Store) defragIfNeeded(ctx context.Context) error {
 	data := s.etcd.Server.Backend()
-	size, used := data.Size(), data.SizeInUse()
+	size := data.Size()
+	used := data.SizeInUse()
 	if size < (Usage{Share: s.defaultShare}).Limit()*3/4 { // spares the read below
 		return nil
 	}

@@ -24,7 +24,8 @@ func stamp(timestamp int64) string { return fmt.Sprintf("%016x", max(0, timestam
 // etcd serves a descending range by reading and sorting all of it, so Before reads time windows of growing length
 // instead.
 func (t Table[T]) Before(tx *Tx, before, since string, limit int) (items []*T) {
-	end, to := tx.timestamp, clientv3.GetPrefixRangeEnd(t.key(""))
+	end := tx.timestamp
+	to := clientv3.GetPrefixRangeEnd(t.key(""))
 	if before != "" {
 		to = t.key(before)
 		if timestamp, err := strconv.ParseInt(before[:min(len(before), 16)], 16, 64); err == nil {

@@ -85,7 +85,9 @@ func TestBeforeInStorm(t *testing.T) {
 				t.Fatalf("%d objects before %q, of %d", len(page), before, len(left))
 			}
 			for _, id := range page {
-				if before, left = left[len(left)-1], left[:len(left)-1]; *id != before {
+				before = left[len(left)-1]
+				left = left[:len(left)-1]
+				if *id != before {
 					t.Fatalf("got %s, want %s", *id, before)
 				}
 			}

@@ -88,10 +88,12 @@ func (s *Store) share(ctx context.Context, readers recipients, create bool) erro
 		}
 		keys := map[string][]byte{}
 		for name, wrap := range readers {
-			if keys[name] = l.Keys[name]; keys[name] != nil {
+			keys[name] = l.Keys[name]
+			if keys[name] != nil {
 				continue
 			}
-			if keys[name], err = wrap(key); err != nil {
+			keys[name], err = wrap(key)
+			if err != nil {
 				return err
 			}
 		}
@@ -145,7 +147,8 @@ func (s *Store) plainRecords(ctx context.Context, revision int64) (out []plainRe
 				out = append(out, plainRecord{string(record.Key), record.ModRevision})
 			}
 		}
-		if from = ""; response.More {
+		from = ""
+		if response.More {
 			from = string(response.Kvs[len(response.Kvs)-1].Key) + "\x00"
 		}
 	}
@@ -173,17 +176,20 @@ func (s *Store) encryptAll(ctx context.Context) (encryptedAt int64, err error) {
 			}
 		}
 		_, err = s.Update(ctx, func(tx *Tx) error { // commits only if nothing was written since
-			if encryptedAt = 0; guest == nil && tx.GuestEncrypted() {
+			encryptedAt = 0
+			if guest == nil && tx.GuestEncrypted() {
 				return nil
 			}
 			l, err := s.vault.read(ctx, clientv3.WithRev(tx.revision), clientv3.WithSerializable())
 			if err != nil {
 				return err
 			}
-			if remaining, err = s.plainRecords(ctx, tx.revision); err != nil || len(remaining) > 0 {
+			remaining, err = s.plainRecords(ctx, tx.revision)
+			if err != nil || len(remaining) > 0 {
 				return err
 			}
-			encryptedAt, l.EncryptedAt = tx.revision, tx.revision
+			encryptedAt = tx.revision
+			l.EncryptedAt = tx.revision
 			return tx.putKeys(l)
 		})
 		if err != nil {
@@ -216,7 +222,8 @@ func inOrder(records []plainRecord) (groups [][]string) {
 	for _, r := range records {
 		_, id, _ := strings.Cut(strings.TrimPrefix(r.key, prefix), "/")
 		if len(groups) == 0 || seen[id] {
-			groups, seen = append(groups, nil), map[string]bool{}
+			groups = append(groups, nil)
+			seen = map[string]bool{}
 		}
 		seen[id] = true
 		groups[len(groups)-1] = append(groups[len(groups)-1], r.key)

@@ -86,8 +86,11 @@ func TestWitness(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)
 	configs := []Config{v.config(t, "a"), v.config(t, "b"), v.config(t, "w")}
-	configs[0].Unlock, configs[1].Unlock = unlocks("a"), unlocks("b")
-	configs[2].Host, configs[2].URL, configs[2].Witness = "", "", true
+	configs[0].Unlock = unlocks("a")
+	configs[1].Unlock = unlocks("b")
+	configs[2].Host = ""
+	configs[2].URL = ""
+	configs[2].Witness = true
 	a := mustOpen(t, configs[0])
 	keep(t, a, "kept", "hunter-1")
 	keep(t, a, "changed", "hunter-2")
@@ -154,7 +157,8 @@ func testWitnessYields(t *testing.T, active, w *Store) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	yielded := make(chan struct{})
-	from, to := active.etcd.Server, w.etcd.Server.MemberID()
+	from := active.etcd.Server
+	to := w.etcd.Server.MemberID()
 	until(t, func() error { // raft gives a transfer up after an election's time, and MoveLeader would wait for ever
 		limited, stop := context.WithTimeout(ctx, 2*time.Second)
 		defer stop()

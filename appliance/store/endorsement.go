@@ -77,7 +77,8 @@ func (p *Peer) endorse(cluster types.ID, member string, key crypto.PublicKey) ([
 		return nil, err
 	}
 	e := endorsement{By: own.Leaf.RawSubjectPublicKeyInfo}
-	if e.Member, err = types.IDFromString(member); err != nil {
+	e.Member, err = types.IDFromString(member)
+	if err != nil {
 		return nil, err
 	}
 	der, err := x509.MarshalPKIXPublicKey(key)
@@ -85,7 +86,8 @@ func (p *Peer) endorse(cluster types.ID, member string, key crypto.PublicKey) ([
 		return nil, err
 	}
 	signer := own.PrivateKey.(crypto.Signer) // as are all keys that package tls loads
-	if e.Signature, err = signer.Sign(rand.Reader, e.digest(cluster, der), crypto.SHA256); err != nil {
+	e.Signature, err = signer.Sign(rand.Reader, e.digest(cluster, der), crypto.SHA256)
+	if err != nil {
 		return nil, err
 	}
 	text, err := json.Marshal(e)
@@ -145,7 +147,8 @@ func (a allowlist) allows(cert *x509.Certificate) bool {
 		if a.removed(e.Member) || !e.covers(a.cluster, key) {
 			break
 		}
-		if key = e.By; a.published(key) {
+		key = e.By
+		if a.published(key) {
 			return true
 		}
 	}

@@ -41,7 +41,8 @@ func TestAllowlist(t *testing.T) {
 		return &membership.Member{ID: id, Attributes: membership.Attributes{Name: name, ClientURLs: []string{client}}}
 	}
 	first := plain()
-	removed, invited := endorsed(first, 7, "2"), endorsed(first, 7, "3")
+	removed := endorsed(first, 7, "2")
+	invited := endorsed(first, 7, "3")
 	copied := &Peer{Dir: v.files(t, v.issuer, func(crypto.PublicKey) ([]*url.URL, error) {
 		return leaf(invited).URIs, nil
 	})}
@@ -77,7 +78,8 @@ func TestAllowlist(t *testing.T) {
 func TestRemovedMemberIsDisconnected(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)
-	first, second := v.config(t, "a"), v.config(t, "b")
+	first := v.config(t, "a")
+	second := v.config(t, "b")
 	a := mustOpen(t, first)
 	defer a.Close()
 	var invited Member

@@ -20,7 +20,8 @@ func (tx *Tx) RaiseEpoch(reached int64) {
 		err = json.Unmarshal(response.Kvs[0].Value, &active)
 	}
 	if err == nil && active.Epoch < reached+epochLeap {
-		active.Epoch, active.Raised = reached+epochLeap, true
+		active.Epoch = reached + epochLeap
+		active.Raised = true
 		tx.writes[activeKey], err = json.Marshal(active)
 	}
 	tx.fail(err)

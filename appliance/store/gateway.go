@@ -53,7 +53,8 @@ func (s *Store) Serve(ctx context.Context, listener net.Listener, g Gateway) err
 	}
 	// v3rpc.Server refuses nearly every request on a learner, although a learner forwards writes and linearizable reads
 	// to the leader like any follower. The only server of Kubernetes may be a learner.
-	engine, cipher := s.etcd.Server, &guestCipher{vault: s.vault}
+	engine := s.etcd.Server
+	cipher := &guestCipher{vault: s.vault}
 	server := grpc.NewServer(
 		grpc.Creds(credentials.NewTLS(g.TLS)),
 		grpc.ReadBufferSize(0), // TLS has a buffer already, and the API server opens a connection for each resource

@@ -31,7 +31,8 @@ func gatewayKeys(t *testing.T) (*x509.CertPool, tls.Certificate) {
 			t.Fatal(err)
 		}
 		if parent == nil {
-			parent, signer = template, key
+			parent = template
+			signer = key
 		}
 		der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
 		if err != nil {
@@ -43,7 +44,8 @@ func gatewayKeys(t *testing.T) (*x509.CertPool, tls.Certificate) {
 		}
 		return cert, key
 	}
-	from, to := time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
+	from := time.Now().Add(-time.Hour)
+	to := time.Now().Add(time.Hour)
 	ca, caKey := make(&x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: from, NotAfter: to,
 		Subject: pkix.Name{CommonName: "ca"},
 		IsCA:    true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign}, nil, nil)
@@ -125,7 +127,8 @@ func TestGateway(t *testing.T) {
 	txn := func(compare clientv3.Cmp, then, otherwise clientv3.Op) func() error {
 		return op(func() error { _, err := c.Txn(ctx).If(compare).Then(then).Else(otherwise).Commit(); return err })
 	}
-	own, foreign := "/kubernetes/pods/a", "/roost/v1/host/h1"
+	own := "/kubernetes/pods/a"
+	foreign := "/roost/v1/host/h1"
 	mine := clientv3.Compare(clientv3.ModRevision(own), ">", 0)
 	for name, test := range map[string]struct {
 		do func() error
@@ -277,7 +280,8 @@ func TestGatewayOfLearner(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, key := t.Context(), "/kubernetes/events/a"
+	ctx := t.Context()
+	key := "/kubernetes/events/a"
 	lease, err := c.Grant(ctx, 600)
 	if err != nil {
 		t.Fatal(err)

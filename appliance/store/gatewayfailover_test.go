@@ -16,11 +16,13 @@ import (
 // the leader dies. A watch sees every write once, a lease of before expires, and a compaction reaches both.
 func TestGatewaysAcrossFailover(t *testing.T) {
 	t.Parallel()
-	v, ctx := newVotes(t), t.Context()
+	v := newVotes(t)
+	ctx := t.Context()
 	var all []*Store
 	for _, name := range []string{"a", "b", "c"} {
 		config := v.config(t, name)
-		if config.Unlock = unlocks(name); name == "a" {
+		config.Unlock = unlocks(name)
+		if name == "a" {
 			all = append(all, mustOpen(t, config))
 		} else {
 			all = append(all, join(t, all[0], config))
@@ -34,7 +36,8 @@ func TestGatewaysAcrossFailover(t *testing.T) {
 		readers := recipients{"a": turned, "b": turned, "c": turned}
 		return all[0].EnableGuestEncryption(ctx, readers, "/kubernetes/")
 	})
-	writer, watcher := guestOf(t, all[1]), guestOf(t, all[2])
+	writer := guestOf(t, all[1])
+	watcher := guestOf(t, all[2])
 	create := func(key string, how ...clientv3.OpOption) {
 		for {
 			within, cancel := context.WithTimeout(ctx, time.Second)

@@ -91,11 +91,14 @@ func (s *Store) EnableGuestEncryption(ctx context.Context, readers recipients, p
 			g.Members = append(g.Members, m.ID.String())
 			tx.writes[cleanKey(m.ID.String())] = nil
 		}
-		if tx.writes[guestKey], err = json.Marshal(g); err != nil {
+		tx.writes[guestKey], err = json.Marshal(g)
+		if err != nil {
 			return err
 		}
 		tx.Audit(Actor{Name: encryptionActor}, "encrypt objects of Kubernetes", "site", "for a witness")
-		l.EncryptedAt, l.PurgedIndex = 0, 0 // the history, logs and free pages must be purged again
+		// The history, logs and free pages must be purged again.
+		l.EncryptedAt = 0
+		l.PurgedIndex = 0
 		return tx.putKeys(l)
 	})
 	if err != nil {
@@ -270,7 +273,8 @@ func (c *guestCipher) decrypt(ctx context.Context, values []*mvccpb.KeyValue) er
 		if err != nil {
 			return err
 		}
-		if kv.Value, err = key.aead.Open(nil, nil, sealed, nil); err != nil {
+		kv.Value, err = key.aead.Open(nil, nil, sealed, nil)
+		if err != nil {
 			return fmt.Errorf("cannot decrypt %s: it was changed, or encrypted with another key", kv.Key)
 		}
 	}

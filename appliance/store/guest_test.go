@@ -37,10 +37,15 @@ func guestOf(t *testing.T, s *Store) *clientv3.Client {
 // through a learner. A witness that joins gets no value that was ever written, and the guest notices no difference.
 func TestWitnessCannotReadGuest(t *testing.T) {
 	t.Parallel()
-	v, ctx, readers := newVotes(t), t.Context(), recipients{"a": turned, "b": turned}
+	v := newVotes(t)
+	ctx := t.Context()
+	readers := recipients{"a": turned, "b": turned}
 	configs := []Config{v.config(t, "a"), v.config(t, "b"), v.config(t, "w")}
-	configs[0].Unlock, configs[1].Unlock = unlocks("a"), unlocks("b")
-	configs[2].Host, configs[2].URL, configs[2].Witness = "", "", true
+	configs[0].Unlock = unlocks("a")
+	configs[1].Unlock = unlocks("b")
+	configs[2].Host = ""
+	configs[2].URL = ""
+	configs[2].Witness = true
 	a := mustOpen(t, configs[0])
 	b := join(t, a, configs[1])
 	t.Cleanup(func() { b.Close(); a.Close() })

@@ -49,11 +49,13 @@ func (s *Store) importRecords(ctx context.Context, records []*mvccpb.KeyValue, e
 	var keys []string
 	for _, r := range records {
 		if key := string(r.Key); !bytes.Equal(have[key], r.Value) {
-			keys, have[key] = append(keys, key), r.Value
+			keys = append(keys, key)
+			have[key] = r.Value
 		}
 	}
 	return s.Each(ctx, keys, func(tx *Tx, key string) error {
-		tx.writes[key], tx.timestamp = have[key], max(tx.timestamp, timestamp)
+		tx.writes[key] = have[key]
+		tx.timestamp = max(tx.timestamp, timestamp)
 		return nil
 	})
 }

@@ -207,7 +207,8 @@ func (s *Store) claimNext(ctx context.Context) (*claim, error) {
 	}
 	next := Active{Epoch: 1, Host: s.host, URL: s.url, Since: s.now().UTC()}
 	if before != nil {
-		next.Epoch, next.Previous = before.Epoch+1, before.Host
+		next.Epoch = before.Epoch + 1
+		next.Previous = before.Host
 		if before.Raised {
 			next.Previous = ""
 		}

@@ -43,7 +43,8 @@ func TestOvertakenEpoch(t *testing.T) {
 	defer s.Close()
 	runs := 0
 	_, err := s.Update(t.Context(), func(tx *Tx) error {
-		if runs++; runs == 1 {
+		runs++
+		if runs == 1 {
 			if _, err := s.client.Put(t.Context(), activeKey, `{"epoch":7,"host":"host-b"}`); err != nil {
 				t.Error(err)
 			}

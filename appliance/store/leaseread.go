@@ -37,7 +37,8 @@ func (s *Store) LeaseView(ctx context.Context, f func(tx *Tx) error) error {
 	now.done = make(chan struct{})
 	s.confirmed.Store(&now) // hosts report at the same time, and share one confirmation
 	tx, err := s.begin(ctx)
-	if now.ok = err == nil; now.ok {
+	now.ok = err == nil
+	if now.ok {
 		now.head = tx.head
 	}
 	close(now.done)

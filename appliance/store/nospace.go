@@ -21,7 +21,8 @@ func (s *Store) commitNoSpace(ctx context.Context, tx *Tx, full error) (revision
 	}
 	if len(response.Kvs) > 0 && response.Kvs[0].ModRevision > tx.guard &&
 		string(response.Kvs[0].Value) == strconv.FormatInt(tx.timestamp, 10) {
-		revision, done = response.Kvs[0].ModRevision, true
+		revision = response.Kvs[0].ModRevision
+		done = true
 		s.committed = revision
 	}
 	switch since := time.Since(s.full); {

@@ -17,7 +17,8 @@ func TestFullStoreGetsAnEpoch(t *testing.T) {
 		_, err = s.client.Put(t.Context(), "/filler", strings.Repeat("x", 1<<20))
 		s.etcd.Server.Backend().ForceCommit()
 	}
-	if s.Close(); !errors.Is(err, rpctypes.ErrNoSpace) {
+	s.Close()
+	if !errors.Is(err, rpctypes.ErrNoSpace) {
 		t.Fatalf("the store does not run full: %v", err)
 	}
 	s = mustOpen(t, config)

@@ -18,7 +18,8 @@ func Operator(tx *Tx, site *api.Site, key images.Digest) *api.Operator {
 	if out == nil {
 		out = &api.Operator{Schema: 1, Fingerprint: key}
 	}
-	out.Name, out.Role = name, role
+	out.Name = name
+	out.Role = role
 	return out
 }
 

@@ -35,7 +35,8 @@ func raw() store.Table[api.Host] { return store.TableOf[api.Host]("host") }
 func TestHostInParts(t *testing.T) {
 	s := open(t, t.TempDir())
 	defer s.Close()
-	failed, seen := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
+	failed := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	seen := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	h := api.Host{
 		ID: "a",
 		Software: api.Software{
@@ -203,8 +204,10 @@ func TestSlowWatcher(t *testing.T) {
 	s := open(t, t.TempDir())
 	defer s.Close()
 	const changes = 300
-	entered, release := make(chan struct{}), make(chan struct{})
-	got, done := 0, errors.New("done")
+	entered := make(chan struct{})
+	release := make(chan struct{})
+	got := 0
+	done := errors.New("done")
 	ended := make(chan error, 1)
 	first := put(t, s, api.Host{ID: "a"})
 	go func() {

@@ -75,7 +75,8 @@ func (p *Peer) configure(c *embed.Config) error {
 	c.AdvertisePeerUrls = []url.URL{*own}
 	c.InitialCluster = c.Name + "=" + p.URL
 	c.PeerTLSInfo = p.tls()
-	c.TickMs, c.ElectionMs = 100, 1000
+	c.TickMs = 100
+	c.ElectionMs = 1000
 	return nil
 }
 
@@ -123,7 +124,8 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, er
 	if err != nil {
 		return nil, fmt.Errorf("%w: cannot join it at %s: %w", ErrNotMember, strings.Join(urls, ", "), err)
 	}
-	members, invited := []string{c.Name + "=" + p.URL}, false
+	members := []string{c.Name + "=" + p.URL}
+	invited := false
 	for _, m := range existing.Members() {
 		if !slices.Contains(m.PeerURLs, p.URL) {
 			for _, other := range m.PeerURLs {
@@ -142,7 +144,8 @@ func (p *Peer) join(c *embed.Config, log *slog.Logger) ([]*membership.Member, er
 		return nil, fmt.Errorf("%w: the members at %s have not invited %s", ErrNotMember, strings.Join(urls, ", "),
 			p.URL)
 	}
-	c.InitialCluster, c.ClusterState = strings.Join(members, ","), embed.ClusterStateFlagExisting
+	c.InitialCluster = strings.Join(members, ",")
+	c.ClusterState = embed.ClusterStateFlagExisting
 	return existing.Members(), nil
 }
 
@@ -232,14 +235,16 @@ func (c *peerMonitor) close() {
 func (s *Store) monitorPeers(ctx context.Context, disk diskState) {
 	tick := time.NewTicker(monitorInterval)
 	defer tick.Stop()
-	members, wakeups := "", 0
+	members := ""
+	wakeups := 0
 	for {
 		now := ""
 		for _, m := range s.etcd.Server.Cluster().Members() { // sorted by ID
 			now += m.ID.String() + " " + m.Name + "\n"
 		}
 		if now != members {
-			members, wakeups = now, joinChecks
+			members = now
+			wakeups = joinChecks
 		}
 		if wakeups > 0 && s.isLeader() {
 			wakeups--

@@ -63,7 +63,8 @@ func (v *votes) files(t *testing.T, by certificate.Issuer, endorse func(crypto.P
 	}
 	template := &x509.Certificate{DNSNames: []string{PeerName}}
 	if endorse != nil {
-		if template.URIs, err = endorse(public); err != nil {
+		template.URIs, err = endorse(public)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -169,7 +170,8 @@ func TestLoneStoreGrowsAndShrinks(t *testing.T) {
 	s.Close()
 
 	s = mustOpen(t, first)
-	second, third := join(t, s, v.config(t, "b")), join(t, s, v.config(t, "c"))
+	second := join(t, s, v.config(t, "b"))
+	third := join(t, s, v.config(t, "c"))
 	if n := hosts(t, second); n != 1 {
 		t.Errorf("a learner shows %d hosts, want 1", n)
 	}
@@ -205,7 +207,8 @@ func TestLoneStoreGrowsAndShrinks(t *testing.T) {
 	seen := 0
 	enough := errors.New("enough")
 	if err := s.Watch(t.Context(), before, func(e []api.Event) error {
-		if seen += len(e); seen == 2 {
+		seen += len(e)
+		if seen == 2 {
 			return enough
 		}
 		return nil

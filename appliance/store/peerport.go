@@ -68,7 +68,9 @@ type connKey struct{}
 func (p *peerPort) serve(engine *etcdserver.EtcdServer, fail func(error)) {
 	p.engine = engine
 	p.server.Handler = p.guard(etcdhttp.NewPeerHandler(engine.Logger(), engine))
-	p.server.ReadTimeout, p.server.ErrorLog = 5*time.Minute, log.New(io.Discard, "", 0) // as in etcd
+	// As in etcd.
+	p.server.ReadTimeout = 5 * time.Minute
+	p.server.ErrorLog = log.New(io.Discard, "", 0)
 	p.server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return context.WithValue(ctx, connKey{}, c)
 	}

@@ -14,7 +14,8 @@ func Placement(tx *Tx) *api.Placement {
 	if stored := Placements().Scan(tx); len(stored) > 0 { // Scan caches it, and every heartbeat reads it
 		return stored[0]
 	}
-	site, first := Sites().Get(tx, "site"), api.FirstController(Hosts().Scan(tx))
+	site := Sites().Get(tx, "site")
+	first := api.FirstController(Hosts().Scan(tx))
 	if site == nil || first == nil {
 		return &api.Placement{Schema: 1}
 	}

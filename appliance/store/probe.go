@@ -101,11 +101,13 @@ func (p peerStatus) supersedes(m *membership.Member, cluster string, epoch int64
 // formed a new cluster without this one. etcd ignores other clusters, so a voter with quorum would otherwise keep
 // accepting writes: a split brain.
 func (s *Store) checkPeers(ctx context.Context, disk diskState, timeout time.Duration) error {
-	server, c := s.etcd.Server, s.peers
+	server := s.etcd.Server
+	c := s.peers
 	if !s.refreshEpoch(ctx) {
 		return nil // the next check may read it
 	}
-	cluster, members := server.Cluster().ID().String(), server.Cluster().Members()
+	cluster := server.Cluster().ID().String()
+	members := server.Cluster().Members()
 	learner := slices.ContainsFunc(members, func(m *membership.Member) bool {
 		return m.ID == server.MemberID() && m.IsLearner
 	})

@@ -59,17 +59,25 @@ func raise(known *api.Alarm, c api.Condition, source string, now time.Time) *api
 	if known.State != api.Cleared && known.AgedSeverity.Rank() > c.Severity.Rank() {
 		c.Severity = known.AgedSeverity
 	}
-	next, changed := *known, false
+	next := *known
+	changed := false
 	if known.Source != source {
-		next.Source, next.OtherSources, changed = source, others(known.OtherSources, source), true
+		next.Source = source
+		next.OtherSources = others(known.OtherSources, source)
+		changed = true
 	}
 	switch {
 	case known.State == api.Cleared: // a new occurrence; the count and the shelving are preserved
-		next.State, next.Raised, next.QuietSince, next.Acknowledged = api.Pending, began, time.Time{}, nil
+		next.State = api.Pending
+		next.Raised = began
+		next.QuietSince = time.Time{}
+		next.Acknowledged = nil
 		changed = true
 		next.AgedSeverity = ""
 	case !known.QuietSince.IsZero():
-		next.QuietSince, changed = time.Time{}, true // the condition returned before the alarm was cleared
+		// The condition returned before the alarm was cleared.
+		next.QuietSince = time.Time{}
+		changed = true
 	}
 	if c.Severity.Rank() > known.Severity.Rank() {
 		next.Acknowledged = nil
@@ -78,7 +86,9 @@ func raise(known *api.Alarm, c api.Condition, source string, now time.Time) *api
 		}
 	}
 	if c != known.Condition && (!isPresent(known) || differs(known, c, now)) { // a recurrence gets fresh numbers
-		next.Condition, next.Changed, changed = c, now, true
+		next.Condition = c
+		next.Changed = now
+		changed = true
 	}
 	if !changed {
 		return known
@@ -122,7 +132,8 @@ func withdraw(known *api.Alarm, source string, offline func(string) bool, now ti
 	for i, next := range left {
 		if !offline(next) {
 			passed := *known
-			passed.Source, passed.OtherSources = next, left[i+1:]
+			passed.Source = next
+			passed.OtherSources = left[i+1:]
 			return &passed
 		}
 	}
@@ -141,7 +152,8 @@ func lapse(known *api.Alarm, now time.Time) *api.Alarm {
 	case known.State == api.Pending && known.Cleared.IsZero():
 		return nil
 	case known.State == api.Pending: // it was active in an earlier occurrence
-		next.State, next.Raised = api.Cleared, known.Cleared
+		next.State = api.Cleared
+		next.Raised = known.Cleared
 	case known.State == api.Active && known.QuietSince.IsZero():
 		next.QuietSince = now
 	default:
@@ -157,9 +169,11 @@ func differs(known *api.Alarm, c api.Condition, now time.Time) bool {
 		return false
 	}
 	old := now.Sub(known.Changed) >= staleNumbers || now.Before(known.Changed)
-	reported, had := c, known.Condition
+	reported := c
+	had := known.Condition
 	if c.Kind != "custom" {
-		reported.Text, had.Text = withoutNumbers(c.Text), withoutNumbers(known.Text)
+		reported.Text = withoutNumbers(c.Text)
+		had.Text = withoutNumbers(known.Text)
 	}
 	return old || reported != had
 }
@@ -181,8 +195,10 @@ func sanitize(c api.Condition, root string) api.Condition {
 	if c.Severity.Rank() == 0 {
 		c.Severity = api.Major
 	}
-	c.Kind, c.Entity = api.Sanitize(c.Kind, maxKindBytes), api.Sanitize(c.Entity, maxEntityBytes)
-	c.Text, c.Next = api.Sanitize(c.Text, maxTextBytes), api.Sanitize(c.Next, maxNextBytes)
+	c.Kind = api.Sanitize(c.Kind, maxKindBytes)
+	c.Entity = api.Sanitize(c.Entity, maxEntityBytes)
+	c.Text = api.Sanitize(c.Text, maxTextBytes)
+	c.Next = api.Sanitize(c.Next, maxNextBytes)
 	c.CustomTitle = api.Sanitize(c.CustomTitle, maxTitleBytes)
 	c.CustomRemedy = api.Sanitize(c.CustomRemedy, maxTextBytes)
 	if c.Root() != root {

@@ -20,11 +20,13 @@ func TestSpells(t *testing.T) {
 	major := api.Condition{
 		Kind: "filesystem-full", Entity: "host/a/filesystem/var", Severity: api.Major, Text: "/var is 86 % full",
 	}
-	fuller, critical := major, major
+	fuller := major
+	critical := major
 	fuller.Text = "/var is 87 % full"
 	old := major
 	old.Since = at(-9)
-	critical.Severity, critical.Text = api.Critical, "/var is 96 % full"
+	critical.Severity = api.Critical
+	critical.Text = "/var is 96 % full"
 	mark := &api.Annotation{By: "operator/ann"}
 	standing := api.Alarm{
 		Schema: 1, Condition: major, Source: "host/a", State: api.Active, Raised: at(0), Changed: at(0),
@@ -32,10 +34,16 @@ func TestSpells(t *testing.T) {
 	}
 	with := func(a api.Alarm, change func(*api.Alarm)) *api.Alarm { change(&a); return &a }
 	ended := with(standing, func(a *api.Alarm) {
-		a.State, a.Cleared, a.QuietSince, a.Occurrences = api.Cleared, at(5), at(5), 2
+		a.State = api.Cleared
+		a.Cleared = at(5)
+		a.QuietSince = at(5)
+		a.Occurrences = 2
 	})
 	again := with(*ended, func(a *api.Alarm) {
-		a.State, a.Raised, a.QuietSince, a.Acknowledged = api.Pending, at(7), time.Time{}, nil
+		a.State = api.Pending
+		a.Raised = at(7)
+		a.QuietSince = time.Time{}
+		a.Acknowledged = nil
 	})
 	for _, test := range []struct {
 		name   string
@@ -53,10 +61,14 @@ func TestSpells(t *testing.T) {
 		{"it is said again", &standing, &major, 1, &standing},
 		{"only a number changes", &standing, &fuller, 1, &standing},
 		{"a number is old", &standing, &fuller, 10, with(standing, func(a *api.Alarm) {
-			a.Condition, a.Changed = fuller, at(10)
+			a.Condition = fuller
+			a.Changed = at(10)
 		})},
 		{"it gets worse", &standing, &critical, 1, with(standing, func(a *api.Alarm) {
-			a.Condition, a.Changed, a.Acknowledged, a.Shelved = critical, at(1), nil, nil
+			a.Condition = critical
+			a.Changed = at(1)
+			a.Acknowledged = nil
+			a.Shelved = nil
 		})},
 		{"it is gone", &standing, nil, 2, with(standing, func(a *api.Alarm) { a.QuietSince = at(2) })},
 		{"it is still gone", with(standing, func(a *api.Alarm) { a.QuietSince = at(2) }), nil, 3,
@@ -65,7 +77,8 @@ func TestSpells(t *testing.T) {
 		{"it went before it counted", with(standing, func(a *api.Alarm) { a.State = api.Pending }), nil, 2, nil},
 		{"it returns after its end", ended, &major, 7, again},
 		{"it goes once more before it counts", again, nil, 8, with(*again, func(a *api.Alarm) {
-			a.State, a.Raised = api.Cleared, at(5)
+			a.State = api.Cleared
+			a.Raised = at(5)
 		})},
 	} {
 		var got *api.Alarm
@@ -145,7 +158,8 @@ func TestMerge(t *testing.T) {
 }
 
 func TestMergeKeepsWhatStands(t *testing.T) {
-	said, known := map[string]api.Condition{}, map[string]*api.Alarm{}
+	said := map[string]api.Condition{}
+	known := map[string]*api.Alarm{}
 	for i := range 1000 {
 		c := api.Condition{Kind: "custom", Entity: fmt.Sprintf("host/a/%d", i), Severity: api.Minor}
 		said[alarmID(c)] = c
@@ -168,7 +182,8 @@ func TestMergeKeepsWhatStands(t *testing.T) {
 func TestSeveralSources(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0).UTC()
 	c := api.Condition{Kind: "ceph-full", Entity: "ceph", Severity: api.Major, Text: "86 % is used"}
-	nobody, away := func(string) bool { return false }, func(string) bool { return true }
+	nobody := func(string) bool { return false }
+	away := func(string) bool { return true }
 	first := raise(nil, c, "host/a", now)
 	both := addSource(first, "host/b")
 	if addSource(both, "host/b") != both || both.Source != "host/a" {

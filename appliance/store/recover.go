@@ -96,11 +96,13 @@ func (c Config) newRecovery(ctx context.Context, members memberList) (*recovery,
 }
 
 func (rec *recovery) inspect(ctx context.Context, members memberList) (err error) {
-	if rec.disk, err = readDiskState(rec.config.Dir); err != nil {
+	rec.disk, err = readDiskState(rec.config.Dir)
+	if err != nil {
 		return err
 	}
 	r := rec.disk.meta
-	if rec.onlyVoter = r.replicated() && len(r.Others) == 0 && !r.Left && r.Superseded == ""; rec.onlyVoter {
+	rec.onlyVoter = r.replicated() && len(r.Others) == 0 && !r.Left && r.Superseded == ""
+	if rec.onlyVoter {
 		for name, url := range rec.disk.meta.Learners {
 			rec.members = append(rec.members, Member{Name: name, URL: url, Learner: true})
 		}
@@ -121,7 +123,8 @@ func (rec *recovery) inspect(ctx context.Context, members memberList) (err error
 	}
 	for _, m := range stored {
 		next := Member{ID: m.ID.String(), Name: m.Name, URL: strings.Join(m.PeerURLs, ","), Learner: m.IsLearner}
-		if next.Self = next.ID == rec.disk.meta.Member; next.Self {
+		next.Self = next.ID == rec.disk.meta.Member
+		if next.Self {
 			rec.self = next
 		}
 		rec.members = append(rec.members, next)
@@ -149,7 +152,8 @@ func (rec *recovery) probe(ctx context.Context) error {
 		}
 		wait.Go(func() {
 			status, runs, err := others.mayBeRunning(ctx, m.URL)
-			switch m.Reachable = runs; {
+			m.Reachable = runs
+			switch {
 			case err != nil:
 				blockers[i] = api.Conflict.Errorf("the controller at %s accepts connections and does not respond; "+
 					"try again, or switch it off", m.URL)
@@ -198,7 +202,8 @@ func storedMembers(path string) (members []*membership.Member, err error) {
 // precheck returns an error if the member must not form a new cluster: the others still have quorum, or one of them
 // has newer data.
 func (rec *recovery) precheck() error {
-	voters, reachable := 0, 0
+	voters := 0
+	reachable := 0
 	var reachableURLs []string
 	for _, m := range rec.members {
 		if m.Learner {
@@ -257,7 +262,8 @@ func (rec *recovery) force(ctx context.Context, finish func(tx *Tx) error) error
 	engine := etcdConfig(rec.config)
 	engine.ForceNewCluster = true
 	s := &Store{now: rec.config.Now, log: rec.config.Log, format: claim}
-	if s.etcd, err = startEtcd(engine); err != nil {
+	s.etcd, err = startEtcd(engine)
+	if err != nil {
 		return err
 	}
 	s.connect(rec.config.Unlock)
@@ -271,7 +277,11 @@ func (rec *recovery) force(ctx context.Context, finish func(tx *Tx) error) error
 	if err := s.beginNewCluster(ctx, finish); err != nil {
 		return err
 	}
-	return rec.disk.update(func(r *diskMetadata) { r.Others, r.Learners, r.Superseded = nil, nil, "" })
+	return rec.disk.update(func(r *diskMetadata) {
+		r.Others = nil
+		r.Learners = nil
+		r.Superseded = ""
+	})
 }
 
 // beginNewCluster raises the epoch and runs the caller's update.
@@ -286,7 +296,10 @@ func (s *Store) beginNewCluster(ctx context.Context, finish func(tx *Tx) error) 
 // restoreFromLearner replaces the learner with a new cluster that is restored from its copy.
 func (rec *recovery) restoreFromLearner(ctx context.Context, finish func(tx *Tx) error) error {
 	next := rec.config
-	next.Dir, next.Host, next.Peer, next.Existing = filepath.Join(rec.config.Dir, "alone"), "", nil, true
+	next.Dir = filepath.Join(rec.config.Dir, "alone")
+	next.Host = ""
+	next.Peer = nil
+	next.Existing = true
 	if err := os.RemoveAll(next.Dir); err != nil {
 		return err
 	}

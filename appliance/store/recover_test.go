@@ -115,7 +115,8 @@ func TestFollowerGoesOnAlone(t *testing.T) {
 // voterAndLearner returns two closed members. Both have one host record, and the voter has recorded its learner.
 func voterAndLearner(t *testing.T, v *votes) (voter, learner Config) {
 	t.Helper()
-	voter, learner = v.config(t, "a"), v.config(t, "b")
+	voter = v.config(t, "a")
+	learner = v.config(t, "b")
 	a := mustOpen(t, voter)
 	defer a.Close()
 	b := join(t, a, learner)

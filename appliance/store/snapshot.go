@@ -31,7 +31,8 @@ func (s *Store) Snapshot(ctx context.Context, w io.Writer) (revision int64, engi
 		return 0, "", err
 	}
 	// etcd's snapshot call writes the same database and digest, but allocates as much garbage as it sends.
-	data, digest := s.etcd.Server.Backend().Snapshot(), sha256.New()
+	data := s.etcd.Server.Backend().Snapshot()
+	digest := sha256.New()
 	defer data.Close() // read-only
 	if _, err = data.WriteTo(io.MultiWriter(cancellable{ctx}, w, digest)); err == nil {
 		_, err = w.Write(digest.Sum(nil))
@@ -125,7 +126,8 @@ func readable(engine string) error {
 		return fmt.Errorf("cannot restore store: invalid etcd version %q", engine)
 	}
 	own := semver.New(builtinVersion)
-	format.Patch, own.Patch = 0, 0
+	format.Patch = 0
+	own.Patch = 0
 	if own.LessThan(*format) {
 		return fmt.Errorf(
 			"%w: the format is that of etcd %s, and this release has %s; use that release or a later one",
@@ -175,7 +177,8 @@ func PruneReplaced(dir string, before time.Time) error {
 }
 
 func swapRestored(dir, next string) error {
-	current, incoming := filepath.Join(dir, dataDir), filepath.Join(next, dataDir)
+	current := filepath.Join(dir, dataDir)
+	incoming := filepath.Join(next, dataDir)
 	if _, err := os.Stat(incoming); err == nil {
 		if _, err := os.Stat(current); err == nil {
 			aside := filepath.Join(dir, replaced)

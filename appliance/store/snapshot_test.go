@@ -24,7 +24,8 @@ func copyOf(t *testing.T, s *Store) Copy {
 	}
 	defer f.Close()
 	out := Copy{File: path}
-	if out.Revision, out.Engine, err = s.Snapshot(t.Context(), f); err != nil {
+	out.Revision, out.Engine, err = s.Snapshot(t.Context(), f)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return out
@@ -51,7 +52,8 @@ func TestRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		config.Existing = true
-		if s, err = Open(t.Context(), config); err != nil {
+		s, err = Open(t.Context(), config)
+		if err != nil {
 			t.Fatal(err)
 		}
 		if n := hosts(t, s); n != 1 {
@@ -90,7 +92,8 @@ func TestRestoreRefuses(t *testing.T) {
 	put(t, s, "a")
 	from := copyOf(t, s)
 	s.Close()
-	newer, short := from, from
+	newer := from
+	short := from
 	newer.Engine = "99.0.0"
 	if err := newer.Restore(Config{Dir: t.TempDir(), Name: "c"}); !errors.Is(err, errNewer) {
 		t.Errorf("a copy of a later release: %v", err)

@@ -38,7 +38,8 @@ func (s *Store) watchStall(ctx context.Context) {
 			s.claim.Store(nil) // its managers stop, and may start again only in a new epoch
 			stop := background(ctx, func(ctx context.Context) {
 				for wait := time.Duration(0); sleep.For(ctx, wait); { // Raft may elect this member again
-					if wait = leaderPoll; leads() && s.yield(ctx) != nil {
+					wait = leaderPoll
+					if leads() && s.yield(ctx) != nil {
 						wait = stallTimeout
 					}
 				}

@@ -17,7 +17,8 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 	for _, s := range all {
 		defer s.Close()
 	}
-	s, epochs := all[0], make(chan int64, 16)
+	s := all[0]
+	epochs := make(chan int64, 16)
 	ctx, cancel := context.WithCancel(t.Context())
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -25,7 +26,8 @@ func TestStalledLeaderIsNotActive(t *testing.T) {
 	tasks.Go(func() {
 		s.Lead(ctx, func(ctx context.Context, a Active) { epochs <- a.Epoch; <-ctx.Done(); epochs <- 0 })
 	})
-	first, database := <-epochs, s.etcd.Server.Backend().BatchTx()
+	first := <-epochs
+	database := s.etcd.Server.Backend().BatchTx()
 	database.LockOutsideApply()
 	_, err := all[1].client.Put(ctx, "/other", "")
 	reads := s.etcd.Server.Backend().ReadTx().(sync.Locker)

@@ -15,7 +15,8 @@ func (s *Store) awaitQuorum(ctx context.Context, disk diskState, config Config) 
 	var left error
 	var group sync.WaitGroup
 	group.Go(func() {
-		if left = s.standBy(ctx, disk, config); left != nil {
+		left = s.standBy(ctx, disk, config)
+		if left != nil {
 			cancel()
 		}
 	})
@@ -39,7 +40,8 @@ func (s *Store) standBy(ctx context.Context, disk diskState, config Config) erro
 	if ctx.Err() != nil {
 		return nil
 	}
-	cluster, member := server.Cluster().ID().String(), server.MemberID().String()
+	cluster := server.Cluster().ID().String()
+	member := server.MemberID().String()
 	if err := disk.recordIdentity(s.now(), cluster, member, s.format); err != nil {
 		return err
 	}

@@ -39,8 +39,10 @@ func openAlone(t *testing.T, config Config) *opening {
 // twoVoters returns the configs of a closed store of two voters, with an encrypted secret.
 func twoVoters(t *testing.T) (a, b Config) {
 	v := newVotes(t)
-	a, b = v.config(t, "a"), v.config(t, "b")
-	a.Unlock, b.Unlock = unlocks("a"), unlocks("b")
+	a = v.config(t, "a")
+	b = v.config(t, "b")
+	a.Unlock = unlocks("a")
+	b.Unlock = unlocks("b")
 	first := mustOpen(t, a)
 	defer first.Close()
 	until(t, func() error { return first.EnableEncryption(t.Context(), recipients{"a": turned, "b": turned}) })
@@ -113,10 +115,12 @@ func TestStandbyIsRemoved(t *testing.T) {
 func TestStandbyIsSuperseded(t *testing.T) {
 	t.Parallel()
 	v := newVotes(t)
-	a, learner := v.config(t, "a"), v.config(t, "c")
+	a := v.config(t, "a")
+	learner := v.config(t, "c")
 	first := mustOpen(t, a)
 	put(t, first, "x")
-	second, third := join(t, first, v.config(t, "b")), join(t, first, learner)
+	second := join(t, first, v.config(t, "b"))
+	third := join(t, first, learner)
 	until(t, func() error { return first.Promote(t.Context(), "b") })
 	awaitOthers(t, learner.Dir, 2)
 	third.Close()

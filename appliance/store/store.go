@@ -168,7 +168,8 @@ func (s *Store) start(ctx context.Context, config Config) error {
 	if err != nil {
 		return err
 	}
-	if s.held = format != builtinVersion; !s.held {
+	s.held = format != builtinVersion
+	if !s.held {
 		err = disk.recordUpgrade() // before etcd upgrades the format, which older versions cannot open
 	}
 	if err != nil {
@@ -181,8 +182,11 @@ func (s *Store) start(ctx context.Context, config Config) error {
 	engine := etcdConfig(config)
 	if config.Peer != nil {
 		err = s.startMember(disk, config, engine)
-	} else if s.etcd, err = startEtcd(engine); err != nil {
-		err = disk.classify(err)
+	} else {
+		s.etcd, err = startEtcd(engine)
+		if err != nil {
+			err = disk.classify(err)
+		}
 	}
 	if err != nil {
 		return err
@@ -236,14 +240,17 @@ func (s *Store) startMember(disk diskState, config Config, engine *embed.Config)
 		if err := disk.clear(config.Dir, config.Now()); err != nil {
 			return err
 		}
-		if listed, err = config.Peer.join(engine, config.Log); err != nil {
+		listed, err = config.Peer.join(engine, config.Log)
+		if err != nil {
 			return err
 		}
 	}
-	if s.peers, err = newPeerMonitor(config.Peer); err != nil {
+	s.peers, err = newPeerMonitor(config.Peer)
+	if err != nil {
 		return err
 	}
-	if s.etcd, err = startEtcd(engine); err != nil {
+	s.etcd, err = startEtcd(engine)
+	if err != nil {
 		s.peers.port.close()
 		return disk.classify(err)
 	}
@@ -258,10 +265,12 @@ func (s *Store) startMember(disk diskState, config Config, engine *embed.Config)
 func startEtcd(config *embed.Config) (engine *embed.Etcd, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
-			engine, err = nil, fmt.Errorf("%w: %v", ErrDamaged, cause)
+			engine = nil
+			err = fmt.Errorf("%w: %v", ErrDamaged, cause)
 		}
 	}()
-	if engine, err = embed.StartEtcd(config); errors.Is(err, wal.ErrCRCMismatch) {
+	engine, err = embed.StartEtcd(config)
+	if errors.Is(err, wal.ErrCRCMismatch) {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return engine, err
@@ -277,16 +286,21 @@ func etcdConfig(config Config) *embed.Config {
 	c.Dir = filepath.Join(config.Dir, dataDir)
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zapLogger(config.Log, config.OnFatal))
 	// No listeners. The advertised URL only identifies the member to itself until it has peers.
-	c.ListenClientUrls, c.ListenPeerUrls = []url.URL{}, []url.URL{}
+	c.ListenClientUrls = []url.URL{}
+	c.ListenPeerUrls = []url.URL{}
 	self := url.URL{Scheme: "http", Host: "127.0.0.1:2380"}
 	c.AdvertisePeerUrls = []url.URL{self}
 	c.AdvertiseClientUrls = []url.URL{{Scheme: "http", Host: "127.0.0.1:2379"}}
 	c.InitialCluster = c.Name + "=" + self.String()
 	c.InitialClusterToken = rand.Text() // used only at bootstrap, so that each store has a unique ID
-	c.TickMs, c.ElectionMs = 60, 300    // a single voter waits for one election at every restart
+	// A single voter waits for one election at every restart.
+	c.TickMs = 60
+	c.ElectionMs = 300
 	c.QuotaBackendBytes = cmp.Or(config.Quota, quota)
-	c.SnapshotCount, c.SnapshotCatchUpEntries = 5000, 500
-	c.MaxSnapFiles, c.MaxWalFiles = 2, 2
+	c.SnapshotCount = 5000
+	c.SnapshotCatchUpEntries = 500
+	c.MaxSnapFiles = 2
+	c.MaxWalFiles = 2
 	c.MaxLearners = 2  // two learners are promoted together: a cluster of two voters tolerates no failure
 	c.MaxTxnOps = 4096 // one update may touch every host; larger changes use Each
 	c.WarningApplyDuration = time.Second
@@ -330,7 +344,8 @@ func (s *Store) Update(ctx context.Context, f func(tx *Tx) error) (int64, error)
 		var held *claim
 		if s.host != "" {
 			var err error
-			if held, err = s.ensureClaim(ctx); err == nil {
+			held, err = s.ensureClaim(ctx)
+			if err == nil {
 				err = s.checkEpoch(ctx, held)
 			}
 			if err != nil {
@@ -370,7 +385,8 @@ func (s *Store) commit(
 		}
 	}()
 	if s.committed > tx.guard { // another update committed while this one waited for the lock
-		if tx, err = s.begin(ctx); err != nil {
+		tx, err = s.begin(ctx)
+		if err != nil {
 			return 0, false, err
 		}
 	}
@@ -431,7 +447,8 @@ func (s *Store) begin(ctx context.Context) (tx *Tx, err error) {
 		if err := s.awaitLeader(ctx); err != nil {
 			return nil, err
 		}
-		if tx, err = s.read(ctx); !errors.Is(err, rpctypes.ErrLeaderChanged) {
+		tx, err = s.read(ctx)
+		if !errors.Is(err, rpctypes.ErrLeaderChanged) {
 			return tx, err
 		}
 	}

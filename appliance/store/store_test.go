@@ -268,7 +268,8 @@ func TestFullStoreMakesRoom(t *testing.T) {
 
 // TestIDsGrow has the clock of a controller fall back, as at a start without a battery.
 func TestIDsGrow(t *testing.T) {
-	dir, last := t.TempDir(), ""
+	dir := t.TempDir()
+	last := ""
 	for _, year := range []int{2026, 2025, 2025, 2027} {
 		now := func() time.Time { return time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC) }
 		s, err := store.Open(t.Context(), store.Config{Dir: dir, Name: "c", Now: now})

@@ -49,7 +49,8 @@ func (t Table[T]) cachedTable(tx *Tx) *cachedTable {
 		i, exists := slices.BinarySearch(table.ids, id)
 		if write.value == nil {
 			if exists {
-				table.ids, items = slices.Delete(table.ids, i, i+1), slices.Delete(items, i, i+1)
+				table.ids = slices.Delete(table.ids, i, i+1)
+				items = slices.Delete(items, i, i+1)
 			}
 			delete(c.kinds[t.kind], id)
 			continue
@@ -62,11 +63,13 @@ func (t Table[T]) cachedTable(tx *Tx) *cachedTable {
 		if exists {
 			items[i] = object
 		} else {
-			table.ids, items = slices.Insert(table.ids, i, id), slices.Insert(items, i, object)
+			table.ids = slices.Insert(table.ids, i, id)
+			items = slices.Insert(items, i, object)
 		}
 		c.kinds[t.kind][id] = decoded{write.revision, object}
 	}
-	table.items, table.pending = items, map[string]pendingWrite{}
+	table.items = items
+	table.pending = map[string]pendingWrite{}
 	return table
 }
 

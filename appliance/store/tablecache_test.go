@@ -46,7 +46,9 @@ func TestScanIsExact(t *testing.T) {
 			continue
 		}
 		err = s.View(t.Context(), func(tx *Tx) error {
-			got, again, want := Alarms().Scan(tx), Alarms().Scan(tx), Alarms().List(tx)
+			got := Alarms().Scan(tx)
+			again := Alarms().Scan(tx)
+			want := Alarms().List(tx)
 			if !reflect.DeepEqual(got, want) && len(got)+len(want) > 0 {
 				t.Errorf("step %d: %d alarms in memory, %d in the engine, or others", step, len(got), len(want))
 			}
@@ -66,9 +68,11 @@ func TestScanIsExact(t *testing.T) {
 func TestPeekIsExact(t *testing.T) {
 	s := led(t, t.TempDir())
 	defer s.Close()
-	random, errAborted := rand.New(rand.NewPCG(3, 4)), errors.New("aborted")
+	random := rand.New(rand.NewPCG(3, 4))
+	errAborted := errors.New("aborted")
 	for step := range 300 {
-		id, text := fmt.Sprint(random.IntN(8)), fmt.Sprint(step)
+		id := fmt.Sprint(random.IntN(8))
+		text := fmt.Sprint(step)
 		changes := []func(tx *Tx){
 			func(tx *Tx) { Hosts().Put(tx, &api.Host{ID: id, Name: text}) },
 			func(tx *Tx) { Hosts().Delete(tx, id) },
@@ -117,7 +121,8 @@ func TestPeekIsExact(t *testing.T) {
 // scanAll compares Scan with List, and then reorders the results in place, as callers may for these tables.
 func scanAll(t *testing.T, tx *Tx) {
 	t.Helper()
-	hosts, configs := Hosts().Scan(tx), Configs().Scan(tx)
+	hosts := Hosts().Scan(tx)
+	configs := Configs().Scan(tx)
 	if want := Hosts().List(tx); len(hosts)+len(want) > 0 && !reflect.DeepEqual(hosts, want) {
 		t.Errorf("the %d cached hosts differ from the %d in etcd", len(hosts), len(want))
 	}

@@ -29,7 +29,8 @@ type throttle struct {
 
 // newThrottle returns a throttle for one job. It ignores a witness, which has no clients and may have a slow link.
 func (s *Store) newThrottle(ctx context.Context) *throttle {
-	t, witnesses := &throttle{store: s, budget: catchUpBudget}, s.witnesses(ctx)
+	t := &throttle{store: s, budget: catchUpBudget}
+	witnesses := s.witnesses(ctx)
 	for _, learners := range []bool{false, true} {
 		for name, peerURL := range s.others(learners) {
 			if !witnesses[name] {

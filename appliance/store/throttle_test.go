@@ -16,8 +16,10 @@ import (
 func withLearner(t *testing.T) (leader, learner *Store, stop func()) {
 	t.Helper()
 	v := newVotes(t)
-	a, b := v.config(t, "a"), v.config(t, "b")
-	a.Unlock, b.Unlock = unlocks("a"), unlocks("b")
+	a := v.config(t, "a")
+	b := v.config(t, "b")
+	a.Unlock = unlocks("a")
+	b.Unlock = unlocks("b")
 	leader = mustOpen(t, a)
 	t.Cleanup(leader.Close)
 	learner = join(t, leader, b)
@@ -58,7 +60,8 @@ func mustPurge(ctx context.Context, t *testing.T, leader *Store) {
 func TestEncryptionWaitsForSlowMember(t *testing.T) {
 	t.Parallel()
 	leader, learner, _ := withLearner(t)
-	ctx, guest := t.Context(), guestOf(t, learner)
+	ctx := t.Context()
+	guest := guestOf(t, learner)
 	for i := range 64 { // with their padding, more entries than the leader keeps
 		_, err := guest.Put(ctx, fmt.Sprint("/kubernetes/", i), strings.Repeat("x", 8*entryBytes))
 		if err != nil {
@@ -112,7 +115,8 @@ func TestThrottleBudget(t *testing.T) {
 	slowDisk(t, learner, 0)
 	ctx := t.Context()
 	throttle := leader.newThrottle(ctx)
-	if throttle.budget = time.Second; len(throttle.peers) != 1 {
+	throttle.budget = time.Second
+	if len(throttle.peers) != 1 {
 		t.Fatalf("it waits for %q", throttle.peers)
 	}
 	for burst := 0; len(throttle.peers) > 0; burst++ {

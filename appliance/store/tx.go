@@ -212,7 +212,8 @@ func (t Table[T]) Page(tx *Tx, after string, limit int) (items []*T, next string
 	slices.Sort(ids)
 	more := false
 	for _, id := range ids {
-		if more = limit > 0 && len(items) == limit; more {
+		more = limit > 0 && len(items) == limit
+		if more {
 			break
 		}
 		if found[id] != nil {

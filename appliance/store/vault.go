@@ -81,7 +81,8 @@ func (kv decryptingKV) Get(ctx context.Context, key string, opts ...clientv3.OpO
 		return nil, err
 	}
 	for _, record := range response.Kvs {
-		if record.Value, err = kv.vault.decrypt(ctx, record.Key, record.Value); err != nil {
+		record.Value, err = kv.vault.decrypt(ctx, record.Key, record.Value)
+		if err != nil {
 			return nil, err
 		}
 	}

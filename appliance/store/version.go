@@ -30,7 +30,9 @@ func (d diskState) formatVersion(trial bool) (string, error) {
 		return "", fmt.Errorf("cannot read %s: invalid etcd version %q", metadataFile, format)
 	}
 	own := semver.New(builtinVersion)
-	before.Patch, own.Patch = 0, 0 // the format depends only on the minor version
+	// The format depends only on the minor version.
+	before.Patch = 0
+	own.Patch = 0
 	switch {
 	case own.LessThan(*before):
 		return "", fmt.Errorf(

@@ -23,7 +23,8 @@ func (s *Store) Watch(ctx context.Context, after int64, each func(events []api.E
 	defer end(nil)
 	go s.cancelWithoutLeader(watchCtx, end)
 	err := s.changes(watchCtx, after, func(events []api.Event) error {
-		if events = s.mergeParts(ctx, events); len(events) == 0 {
+		events = s.mergeParts(ctx, events)
+		if len(events) == 0 {
 			return nil
 		}
 		return each(events)
@@ -43,7 +44,8 @@ func (s *Store) mergeParts(ctx context.Context, events []api.Event) []api.Event 
 			continue // the host's own event accompanies it
 		case e.Kind == sightings().kind:
 			e.Kind = Hosts().kind
-			if e.Object = s.hostAt(ctx, e); e.Object == nil {
+			e.Object = s.hostAt(ctx, e)
+			if e.Object == nil {
 				continue
 			}
 		case e.Kind == Hosts().kind && bytes.Contains(e.Object, []byte(`"failures":`)):
@@ -83,7 +85,8 @@ func (s *Store) hostAt(ctx context.Context, e api.Event) json.RawMessage {
 // retries anything that failed. Without kinds, only the interval applies. A new last-seen time does not count as a
 // change of a host.
 func (s *Store) Follow(ctx context.Context, kinds []string, pause, every time.Duration, each func(context.Context)) {
-	changed, watching := make(chan struct{}, 1), make(chan struct{})
+	changed := make(chan struct{}, 1)
+	watching := make(chan struct{})
 	go func() {
 		defer close(watching)
 		if len(kinds) > 0 {

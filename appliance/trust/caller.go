@@ -48,9 +48,11 @@ func Identify(state *tls.ConnectionState, root *x509.Certificate) Caller {
 	kind, id, _ := strings.Cut(strings.TrimPrefix(uri.Path, "/"), "/")
 	switch kind {
 	case "host":
-		caller.Kind, caller.ID = "node", id
+		caller.Kind = "node"
+		caller.ID = id
 	case "operator":
-		caller.Kind, caller.ID = "operator", id
+		caller.Kind = "operator"
+		caller.ID = id
 	default:
 		return Caller{}
 	}

@@ -54,7 +54,8 @@ func LinkedSite(chain []*x509.Certificate) string {
 	if len(chain) < 2 || len(chain) > 3 || len(chain[0].URIs) != 1 {
 		return ""
 	}
-	root, uri := chain[len(chain)-1], chain[0].URIs[0]
+	root := chain[len(chain)-1]
+	uri := chain[0].URIs[0]
 	if uri.Scheme != "roost" || !strings.HasPrefix(uri.Path, "/link/") || chain[0].Equal(root) ||
 		certificate.Verify(chain, []*x509.Certificate{root}, x509.ExtKeyUsageClientAuth, "") != nil {
 		return ""

@@ -12,7 +12,8 @@ import (
 // TestFleetOperatorAfterRollback reads the entry of a person of the fleet as the releases without the hub do. They must
 // find no role in it, because the person may have a certificate of the site.
 func TestFleetOperatorAfterRollback(t *testing.T) {
-	d, bob := newDesk(t), person(t, "bob", "admin")
+	d := newDesk(t)
+	bob := person(t, "bob", "admin")
 	for _, step := range []func(*store.Tx){
 		func(tx *store.Tx) {
 			d.manager.SetFleetOperators(tx, store.Actor{}, []api.Person{{Name: bob.Name, Key: bob.Key, Role: bob.Role}})

@@ -32,7 +32,8 @@ func (a *Authority) Certify(out *api.Assignment, e *api.Enrollment) (*api.Grant,
 	if err != nil {
 		return nil, err
 	}
-	if out.Certificate, err = a.Node(node, out.Host, out.Personality, out.Time); err != nil {
+	out.Certificate, err = a.Node(node, out.Host, out.Personality, out.Time)
+	if err != nil {
 		return nil, err
 	}
 	if a.IsRoot() && out.Personality.RunsControlPlane() {
@@ -40,7 +41,8 @@ func (a *Authority) Certify(out *api.Assignment, e *api.Enrollment) (*api.Grant,
 		if err != nil {
 			return nil, err
 		}
-		if out.Authority, err = a.Intermediate(key, out.Host, out.Time); err != nil {
+		out.Authority, err = a.Intermediate(key, out.Host, out.Time)
+		if err != nil {
 			return nil, err
 		}
 	}

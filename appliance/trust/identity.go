@@ -69,11 +69,14 @@ func (k *Key) Certificate() (*tls.Certificate, error) { return &k.self, nil }
 
 // Requests adds the certificate requests, the nonce and the proof to an enrollment.
 func (k *Key) Requests(e *api.Enrollment) (err error) {
-	e.Schema, e.Nonce = 1, k.Nonce
-	if e.Request, err = certificate.Request(k.Node); err != nil {
+	e.Schema = 1
+	e.Nonce = k.Nonce
+	e.Request, err = certificate.Request(k.Node)
+	if err != nil {
 		return err
 	}
-	if e.Authority, err = certificate.Request(k.Authority); err != nil {
+	e.Authority, err = certificate.Request(k.Authority)
+	if err != nil {
 		return err
 	}
 	e.Proof, err = k.Node.Sign(rand.Reader, statement(authorityRequest, []byte(e.Authority)), crypto.SHA256)
@@ -182,7 +185,8 @@ func LoadIdentity(dir Dir) (*Identity, error) {
 		return nil, fmt.Errorf("cannot load identity: %w", err)
 	}
 	id.Chain = string(chain)
-	if id.Node, err = readKey(dir, fileNodeKey); err != nil {
+	id.Node, err = readKey(dir, fileNodeKey)
+	if err != nil {
 		return nil, err
 	}
 	if authorityOf(id.Assignment) != "" {

@@ -14,7 +14,8 @@ import (
 // after the restore than before. It also keeps the controllers' CAs and URLs, and the console certificate. The
 // operator by, who restores the site, keeps their role, so that the site still has an admin.
 func Merge(tx, current *store.Tx, by store.Actor) (changes []api.RestoreChange) {
-	backup, now := store.Sites().Get(tx, "site"), store.Sites().Get(current, "site")
+	backup := store.Sites().Get(tx, "site")
+	now := store.Sites().Get(current, "site")
 	if backup == nil || now == nil {
 		return nil
 	}

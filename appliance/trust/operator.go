@@ -29,7 +29,8 @@ func ShowKey(key *ecdsa.PublicKey) string {
 	if err != nil {
 		panic(err) // impossible for a parsed or generated key
 	}
-	x, y := point[1:1+len(point)/2], point[1+len(point)/2:]
+	x := point[1 : 1+len(point)/2]
+	y := point[1+len(point)/2:]
 	return keyPrefix + base64.RawURLEncoding.EncodeToString(append([]byte{2 + y[len(y)-1]&1}, x...))
 }
 
@@ -131,11 +132,13 @@ func (m *Manager) SetOperator(
 		}
 		out = operatorRecord(tx, site, key)
 		if !known {
-			out.Added, out.By = tx.Now(), by.Name
+			out.Added = tx.Now()
+			out.By = by.Name
 		}
 		certificate := ""
 		if public != nil {
-			if certificate, err = m.certify(out, public, tx.Now()); err != nil {
+			certificate, err = m.certify(out, public, tx.Now())
+			if err != nil {
 				return err
 			}
 		}
@@ -295,7 +298,8 @@ func (m *Manager) RenewOperator(
 			return api.Denied.Errorf("cannot renew certificate: this key is not one of the site's operators")
 		}
 		o := operatorRecord(tx, site, key)
-		if chain, err = m.certify(o, public, tx.Now()); err != nil {
+		chain, err = m.certify(o, public, tx.Now())
+		if err != nil {
 			return err
 		}
 		store.Operators().Put(tx, o)

@@ -31,19 +31,22 @@ func person(t *testing.T, name, role string) api.Operator {
 func TestWhoMayBeOperator(t *testing.T) {
 	d := newDesk(t)
 	by := store.Actor{Name: "operator/ann"}
-	ann, bob, otherBob, eve := person(
+	ann := person(
 		t,
 		"ann",
 		"admin",
-	), person(
+	)
+	bob := person(
 		t,
 		"bob",
 		"operator",
-	), person(
+	)
+	otherBob := person(
 		t,
 		"bob",
 		"operator",
-	), person(
+	)
+	eve := person(
 		t,
 		"eve",
 		"reader",
@@ -85,7 +88,10 @@ func TestWhoMayBeOperator(t *testing.T) {
 		{"who was replaced", remove(bob), api.NotFound, "ann admin, bob operator"},
 		{
 			"another role, without the key",
-			set(with(otherBob, func(o *api.Operator) { o.Key, o.Role = "", "reader" })), "", "ann admin, bob reader",
+			set(with(otherBob, func(o *api.Operator) {
+				o.Key = ""
+				o.Role = "reader"
+			})), "", "ann admin, bob reader",
 		},
 		{
 			"a stranger without the key", set(with(eve, func(o *api.Operator) { o.Key = "" })), api.Invalid,

@@ -54,7 +54,8 @@ func describeAuthority(tx *store.Tx, a *authorityRecord) *api.ControllerAuthorit
 		out.Name = h.Name
 	}
 	if c := authorityCertificates().Get(tx, a.Fingerprint.Hex()); c != nil {
-		out.Certificate, out.Expires = c.Certificate, c.Expires
+		out.Certificate = c.Certificate
+		out.Expires = c.Expires
 	}
 	return out
 }

@@ -34,13 +34,16 @@ func TestRetired(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a, b, c, e := images.DigestOf(
+	a := images.DigestOf(
 		[]byte("0"),
-	), images.DigestOf(
+	)
+	b := images.DigestOf(
 		[]byte("1"),
-	), images.DigestOf(
+	)
+	c := images.DigestOf(
 		[]byte("2"),
-	), images.DigestOf(
+	)
+	e := images.DigestOf(
 		[]byte("3"),
 	)
 	sorted := func(list ...images.Digest) []images.Digest { slices.Sort(list); return list }

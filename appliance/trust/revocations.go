@@ -47,11 +47,13 @@ func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange
 		change := api.RestoreChange{Kind: "operator", Name: o.Name}
 		switch {
 		case !stays:
-			change.Action, change.Detail = api.RestoreOmits, "key "+Show(o.Fingerprint)
+			change.Action = api.RestoreOmits
+			change.Detail = "key " + Show(o.Fingerprint)
 			store.Operators().Delete(tx, o.Fingerprint.Hex())
 			tx.Audit(by, "remove operator", "operator/"+o.Name, change.Detail+"; removed after the backup")
 		case role != o.Role:
-			change.Action, change.Detail = api.RestoreKeeps, "role "+role+"; the backup has "+o.Role
+			change.Action = api.RestoreKeeps
+			change.Detail = "role " + role + "; the backup has " + o.Role
 			tx.Audit(by, "change operator", "operator/"+name, change.Detail)
 		default:
 			continue

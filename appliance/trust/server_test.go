@@ -26,7 +26,8 @@ func TestKeptServer(t *testing.T) {
 		return root
 	}
 	own := authority()
-	first, second := net.ParseIP("10.77.0.2"), net.ParseIP("10.77.0.100")
+	first := net.ParseIP("10.77.0.2")
+	second := net.ParseIP("10.77.0.100")
 	for name, test := range map[string]struct {
 		addresses []net.IP
 		later     time.Duration
@@ -60,7 +61,8 @@ func TestKeptServer(t *testing.T) {
 				if same := bytes.Equal(before.Certificate[0], after.Certificate[0]); same != test.same {
 					t.Fatalf("the certificate is the same: %v", same)
 				}
-				before, test.same = after, true
+				before = after
+				test.same = true
 			}
 		})
 	}

@@ -64,7 +64,8 @@ func (m *Manager) IssueTicket(
 	out := &api.Ticket{Role: role, Ticket: text, Device: want.Device}
 	_, err := m.store.Update(ctx, func(tx *store.Tx) error {
 		pruneSessions(tx, key)
-		out.Expires, out.Name = tx.Now().Add(ticketLifetime), consoleName(tx)
+		out.Expires = tx.Now().Add(ticketLifetime)
+		out.Name = consoleName(tx)
 		tickets().PutAs(tx, name, &api.Session{
 			Schema: 1, Key: key, Role: role, Source: by.Source, Begun: tx.Now(), Expires: out.Expires,
 			Device: want.Device,
@@ -149,7 +150,8 @@ func valid(tx *store.Tx, s *api.Session) *api.Session {
 	if !ok {
 		return nil
 	}
-	s.Operator, s.Role = name, cmp.Or(s.Role, role)
+	s.Operator = name
+	s.Role = cmp.Or(s.Role, role)
 	if rank(role) < rank(s.Role) {
 		s.Role = role
 	}
@@ -186,7 +188,8 @@ func (m *Manager) session(
 ) (s *api.Session, now time.Time, err error) {
 	err = m.store.View(ctx, func(tx *store.Tx) error {
 		now = tx.Now()
-		if s = valid(tx, table.Get(tx, hashSecret(secret))); s == nil {
+		s = valid(tx, table.Get(tx, hashSecret(secret)))
+		if s == nil {
 			return errNoSession
 		}
 		s.ID = idOf(hashSecret(secret))
@@ -227,18 +230,24 @@ func (m *Manager) BeginSession(
 	text, name := newSecret()
 	key, _ := newSecret()
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
-		if s = valid(tx, tickets().Get(tx, hashSecret(ticket))); s == nil {
+		s = valid(tx, tickets().Get(tx, hashSecret(ticket)))
+		if s == nil {
 			return errNoSession
 		}
 		tickets().Delete(tx, hashSecret(ticket))
-		s.Source, s.Agent, s.Home = from.Source, from.Agent[:min(len(from.Agent), 200)], key
-		s.Begun, s.Used, s.Expires = tx.Now(), tx.Now(), tx.Now().Add(api.SessionLifetime)
+		s.Source = from.Source
+		s.Agent = from.Agent[:min(len(from.Agent), 200)]
+		s.Home = key
+		s.Begun = tx.Now()
+		s.Used = tx.Now()
+		s.Expires = tx.Now().Add(api.SessionLifetime)
 		if s.Device {
 			s.Expires = tx.Now().Add(api.DeviceLifetime)
 		}
 		if old := valid(tx, sessions().Get(tx, hashSecret(former))); old != nil {
 			if old.Device && !s.Device && old.Key == s.Key && old.Role == s.Role && old.Expires.After(s.Expires) {
-				s.Device, s.Expires = true, old.Expires
+				s.Device = true
+				s.Expires = old.Expires
 			}
 			sessions().Delete(tx, hashSecret(former))
 		}

@@ -23,7 +23,8 @@ func (m *Manager) Sessions(ctx context.Context, owner images.Digest) (*api.List[
 			if s == nil || owner != "" && s.Key != owner {
 				continue
 			}
-			s.ID, s.Home = idOf(name), ""
+			s.ID = idOf(name)
+			s.Home = ""
 			out.Items = append(out.Items, s)
 		}
 		return nil
@@ -47,7 +48,8 @@ func (m *Manager) RevokeSession(
 			}
 			sessions().Delete(tx, name)
 			tx.AuditAccess(by, "end session", "operator/"+s.Operator, s.Browser()+" at "+s.Source)
-			s.ID, s.Home = id, ""
+			s.ID = id
+			s.Home = ""
 			out = s
 			return nil
 		}
@@ -66,7 +68,8 @@ func (m *Manager) EndSession(ctx context.Context, secret string) error {
 			return nil
 		}
 		sessions().Delete(tx, hashSecret(secret))
-		if s = valid(tx, s); s != nil {
+		s = valid(tx, s)
+		if s != nil {
 			by := store.Actor{Name: "operator/" + s.Operator, Source: s.Source}
 			tx.AuditAccess(by, "sign out of console", by.Name, "")
 		}
@@ -110,7 +113,8 @@ func (m *Manager) changeSession(
 	change func(*store.Tx, *api.Session) error,
 ) (s *api.Session, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
-		if s = valid(tx, sessions().Get(tx, hashSecret(secret))); s == nil {
+		s = valid(tx, sessions().Get(tx, hashSecret(secret)))
+		if s == nil {
 			return errNoSession
 		}
 		if err := change(tx, s); err != nil {

@@ -36,7 +36,8 @@ func newHall(t *testing.T) *hall {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	h.store, h.Manager = s, trust.New(s, nil)
+	h.store = s
+	h.Manager = trust.New(s, nil)
 	return h
 }
 
@@ -83,9 +84,11 @@ func TestSessionsExpire(t *testing.T) {
 		t.Errorf("a ticket for a king: %v", err)
 	}
 	phone := h.begin("sha256:a", api.Ticket{Device: true}, "")
-	bob, first := h.begin("sha256:b", api.Ticket{}, ""), h.begin("sha256:a", api.Ticket{}, "")
+	bob := h.begin("sha256:b", api.Ticket{}, "")
+	first := h.begin("sha256:a", api.Ticket{}, "")
 	for n := range 19 {
-		if h.now = h.now.Add(time.Second); h.has(first) == nil {
+		h.now = h.now.Add(time.Second)
+		if h.has(first) == nil {
 			t.Fatalf("%d more sessions end the first", n)
 		}
 		h.begin("sha256:a", api.Ticket{}, "")
@@ -94,7 +97,8 @@ func TestSessionsExpire(t *testing.T) {
 		t.Errorf("after 19 more sessions of ann, her first is %v, her phone's %v, and bob's %v",
 			h.has(first), h.has(phone), h.has(bob))
 	}
-	if h.now = h.now.Add(12 * time.Hour); h.has(bob) != nil {
+	h.now = h.now.Add(12 * time.Hour)
+	if h.has(bob) != nil {
 		t.Error("a session lives for 12 hours and more")
 	}
 }
@@ -128,7 +132,8 @@ func TestDevices(t *testing.T) {
 // TestSessionsMove: a browser that has been here before goes on from another address, and a copied cookie does not.
 func TestSessionsMove(t *testing.T) {
 	h := newHall(t)
-	secret, other := h.begin("sha256:a", api.Ticket{}, ""), h.begin("sha256:a", api.Ticket{}, "")
+	secret := h.begin("sha256:a", api.Ticket{}, "")
+	other := h.begin("sha256:a", api.Ticket{}, "")
 	for name, proof := range map[string]string{"none": "", "another's": h.has(other).Home, "the cookie": secret} {
 		if _, err := h.MoveSession(t.Context(), secret, proof, "10.9.9.9"); !api.Denied.In(err) {
 			t.Errorf("%s proves that a session was not copied: %v", name, err)
@@ -143,7 +148,8 @@ func TestSessionsMove(t *testing.T) {
 // TestStaySignedIn: for 12 hours at a time, and for a week in all.
 func TestStaySignedIn(t *testing.T) {
 	h := newHall(t)
-	secret, began := h.begin("sha256:a", api.Ticket{}, ""), h.now
+	secret := h.begin("sha256:a", api.Ticket{}, "")
+	began := h.now
 	for h.has(secret).Expires.Before(began.Add(7 * 24 * time.Hour)) {
 		h.now = h.has(secret).Expires.Add(-2 * time.Minute)
 		if s, err := h.ExtendSession(t.Context(), secret); err != nil || s.Expires.After(h.now.Add(12*time.Hour)) {
@@ -154,7 +160,8 @@ func TestStaySignedIn(t *testing.T) {
 	if _, err := h.ExtendSession(t.Context(), secret); !api.Denied.In(err) {
 		t.Errorf("after a week: %v", err)
 	}
-	if h.now = h.now.Add(2 * time.Minute); h.has(secret) != nil {
+	h.now = h.now.Add(2 * time.Minute)
+	if h.has(secret) != nil {
 		t.Error("the session goes on after its end")
 	}
 }
@@ -162,7 +169,8 @@ func TestStaySignedIn(t *testing.T) {
 // TestSessionsAreListedAndEnded: everybody sees their own. The list has no secret, and the audit record has it all.
 func TestSessionsAreListedAndEnded(t *testing.T) {
 	h := newHall(t)
-	ann, bob := h.begin("sha256:a", api.Ticket{}, ""), h.begin("sha256:b", api.Ticket{}, "")
+	ann := h.begin("sha256:a", api.Ticket{}, "")
+	bob := h.begin("sha256:b", api.Ticket{}, "")
 	all, err := h.Sessions(t.Context(), "")
 	if err != nil || len(all.Items) != 2 || all.Items[0].Home != "" {
 		t.Fatalf("%+v, %v", all, err)

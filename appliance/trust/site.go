@@ -181,7 +181,10 @@ func (f *SiteFile) useAddress() error {
 		return nil
 	}
 	f.Config.Interfaces = []spec.Interface{{MAC: s.MAC, Addresses: []string{s.Address}, Gateway: s.Gateway}}
-	if s.Address, s.Gateway, f.Config.Provisioning = "", "", s.MAC; api.Personality(s.Personality).RunsWorkloads() {
+	s.Address = ""
+	s.Gateway = ""
+	f.Config.Provisioning = s.MAC
+	if api.Personality(s.Personality).RunsWorkloads() {
 		f.Config.Network = nil
 		f.Config.BridgeLAN(nil, nil)
 	}
@@ -297,7 +300,8 @@ func (f *SiteFile) Problems() []string {
 	if own.IsLoopback() { // a site for trying out the commands has no NIC
 		config.Interfaces = nil
 	}
-	problems, links := config.Problems(), config.Links()
+	problems := config.Problems()
+	links := config.Links()
 	for _, link := range links {
 		for _, p := range link.Prefixes() {
 			if p.Addr() == own && !p.IsSingleIP() && !links.HasNIC(link) && len(problems) == 0 {
@@ -386,7 +390,8 @@ func NewSite(file *SiteFile, operator string, now time.Time) (*Secrets, error) {
 		to  *[]byte
 		key *ecdsa.PrivateKey
 	}{{&secrets.RootKey, rootKey}, {&secrets.OperatorKey, operatorKey}} {
-		if *pair.to, err = EncodeKey(pair.key); err != nil {
+		*pair.to, err = EncodeKey(pair.key)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -44,7 +44,8 @@ func state(t *testing.T, chain string) *tls.ConnectionState {
 	out := &tls.ConnectionState{}
 	for rest := []byte(chain); ; {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			return out
 		}
 		cert, err := x509.ParseCertificate(block.Bytes)
@@ -247,7 +248,8 @@ func TestIdentitySurvivesCrash(t *testing.T) {
 		if err := key.Save(dir, a); err != nil {
 			t.Fatal(err)
 		}
-		if id, err = trust.LoadIdentity(dir); err != nil || id == nil {
+		id, err = trust.LoadIdentity(dir)
+		if err != nil || id == nil {
 			t.Fatalf("saved again after %d writes: %v", crash, err)
 		}
 		if own, err := id.OpenAuthority(); err != nil || own.Site() != "lab" {
@@ -307,7 +309,8 @@ func TestSiteFile(t *testing.T) {
 	file := &trust.SiteFile{
 		Name: "lab", Controller: "https://10.77.0.2:7443", First: trust.Selector{MAC: "52:54:00:AA:00:01"},
 	}
-	file.Config.NTP, file.Config.NetworkDefaults = []string{"10.77.0.1"}, spec.NetplanDefaults
+	file.Config.NTP = []string{"10.77.0.1"}
+	file.Config.NetworkDefaults = spec.NetplanDefaults
 	file.Config.Interfaces = []spec.Interface{
 		{MAC: "52:54:00:aa:00:01", Addresses: []string{"10.77.0.2/24", "10.78.0.2/24"}},
 	}
@@ -357,7 +360,8 @@ func TestSiteFile(t *testing.T) {
 			t.Errorf("accepted:\n%s", bad)
 		}
 	}
-	if back, err = trust.ParseSite([]byte(strings.Replace(string(text), `platform: "0"`, "platform: 0", 1))); err !=
+	back, err = trust.ParseSite([]byte(strings.Replace(string(text), `platform: "0"`, "platform: 0", 1)))
+	if err !=
 		nil || back.Config.CPU.Platform != "0" {
 		t.Errorf("a bare number: %v", err)
 	}

@@ -132,7 +132,9 @@ func repair(ctx context.Context, d *volume.Driver, out io.Writer) error {
 		return err
 	}
 	c := d.Cluster
-	c.Config, c.User, c.Keyring = d.Health.Path(health.ConfigFile), request.User, d.Health.Path(health.KeyringFile)
+	c.Config = d.Health.Path(health.ConfigFile)
+	c.User = request.User
+	c.Keyring = d.Health.Path(health.KeyringFile)
 	if c.FUSE != nil {
 		useFUSE(c)
 	}

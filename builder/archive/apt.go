@@ -106,7 +106,8 @@ func parseOneLine(text string) []aptSource {
 		rest = strings.TrimSpace(rest)
 		var options string
 		if strings.HasPrefix(rest, "[") {
-			if options, rest, ok = strings.Cut(rest[1:], "]"); !ok {
+			options, rest, ok = strings.Cut(rest[1:], "]")
+			if !ok {
 				continue
 			}
 		}

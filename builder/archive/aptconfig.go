@@ -79,13 +79,15 @@ func aptTokens(text string) (all []aptToken) {
 			word, text, _ = strings.Cut(text[1:], `"`)
 			all = append(all, aptToken{word, true})
 		case strings.ContainsRune("{};", rune(text[0])):
-			all, text = append(all, aptToken{text: text[:1]}), text[1:]
+			all = append(all, aptToken{text: text[:1]})
+			text = text[1:]
 		default:
 			end := strings.IndexAny(text, " \t\r\n\"{};")
 			if end < 0 {
 				end = len(text)
 			}
-			all, text = append(all, aptToken{text: text[:end]}), text[end:]
+			all = append(all, aptToken{text: text[:end]})
+			text = text[end:]
 		}
 	}
 	return all

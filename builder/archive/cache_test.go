@@ -228,7 +228,8 @@ func TestCachePruneRefusesWhileInUse(t *testing.T) {
 
 func TestCacheVerify(t *testing.T) {
 	cache := testCache(t)
-	good, bad := put(t, cache, "good", time.Now()), put(t, cache, "bad", time.Now())
+	good := put(t, cache, "good", time.Now())
+	bad := put(t, cache, "bad", time.Now())
 	if damaged, err := cache.Verify(t.Context()); len(damaged) != 0 || err != nil {
 		t.Errorf("a sound cache: %v, %v", damaged, err)
 	}

@@ -136,7 +136,8 @@ func (s *session) transfer(item Item) *transfer {
 	if item.URL != "" {
 		t.name = item.URL
 		if u, err := url.Parse(item.URL); err == nil {
-			t.name, t.urls = path.Base(u.Path), []*url.URL{u}
+			t.name = path.Base(u.Path)
+			t.urls = []*url.URL{u}
 		}
 		return t
 	}

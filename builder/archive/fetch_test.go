@@ -162,7 +162,8 @@ func TestFetchFaults(t *testing.T) {
 			s := newServer(t, map[string][]byte{name: content})
 			s.sticky = c.sticky
 			s.fail(name, c.faults...)
-			source, item := s.source(t), itemOf(name, content)
+			source := s.source(t)
+			item := itemOf(name, content)
 			if strings.HasPrefix(c.name, "stalls") {
 				source.Stall = 100 * time.Millisecond
 			}
@@ -220,7 +221,8 @@ func TestFetchSecondMirror(t *testing.T) {
 		"has no such file": status(404), "has other bytes": send(bytesOf(50_001)[:50_000], false),
 		"is down": status(500), "cuts short": cutAfter(100),
 	} {
-		first, second := newServer(t, nil), newServer(t, map[string][]byte{name: content})
+		first := newServer(t, nil)
+		second := newServer(t, map[string][]byte{name: content})
 		first.set(map[string][]byte{name: content})
 		first.fail(name, bad)
 		source := first.source(t)
@@ -262,7 +264,8 @@ func TestFetchRedirects(t *testing.T) {
 }
 
 func TestFetchFileURL(t *testing.T) {
-	dir, content := t.TempDir(), bytesOf(100_000)
+	dir := t.TempDir()
+	content := bytesOf(100_000)
 	if err := os.WriteFile(filepath.Join(dir, "a.deb"), content, 0o644); err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +273,8 @@ func TestFetchFileURL(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	source, item := &Source{Mirror: mirror, Cache: testCache(t)}, itemOf("a.deb", content)
+	source := &Source{Mirror: mirror, Cache: testCache(t)}
+	item := itemOf("a.deb", content)
 	leavePart(t, source.Cache, item, content[:1000])
 	if err := source.Fetch(t.Context(), []Item{item}); err != nil ||
 		!bytes.Equal(blobContent(t, source.Cache, item.SHA256), content) {
@@ -317,7 +321,8 @@ func TestFetchWithoutMirror(t *testing.T) {
 func TestFetchReplacesDamagedBlob(t *testing.T) {
 	content := bytesOf(1000)
 	s := newServer(t, map[string][]byte{"pool/a.deb": content})
-	source, item := s.source(t), itemOf("pool/a.deb", content)
+	source := s.source(t)
+	item := itemOf("pool/a.deb", content)
 	leavePart(t, source.Cache, item, nil)
 	if err := os.WriteFile(filepath.Join(source.Cache.dir, SectionBlobs, item.SHA256.Hex()), content[:500],
 		0o644); err != nil {
@@ -379,7 +384,8 @@ func TestFetchCancelled(t *testing.T) {
 	const name = "pool/a.deb"
 	content := bytesOf(100_000)
 	s := newServer(t, map[string][]byte{name: content})
-	source, item := s.source(t), itemOf(name, content)
+	source := s.source(t)
+	item := itemOf(name, content)
 	why := errors.New("the user pressed Ctrl-C")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	s.fail(name, func(w http.ResponseWriter, r *http.Request, content []byte) {
@@ -437,7 +443,8 @@ func TestFetchDiskFull(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { cache.Close() })
-	small, large := bytesOf(600_000), bytesOf(2_000_000)
+	small := bytesOf(600_000)
+	large := bytesOf(2_000_000)
 	s := newServer(t, map[string][]byte{"pool/small.deb": small, "pool/large.deb": large})
 	source := s.source(t)
 	source.Cache = cache

@@ -60,7 +60,8 @@ func TestFetchKilled(t *testing.T) {
 	files := map[string][]byte{}
 	var list []string
 	for i := range 4 {
-		name, content := fmt.Sprintf("pool/%d.deb", i), bytesOf(pieces*piece+i)
+		name := fmt.Sprintf("pool/%d.deb", i)
+		content := bytesOf(pieces*piece + i)
 		files[name] = content
 		list = append(list, fmt.Sprintf("%s,%d,%s", name, len(content), images.DigestOf(content)))
 	}
@@ -110,7 +111,8 @@ func TestFetchKilled(t *testing.T) {
 		for pass, done := 0, false; !done; {
 			select {
 			case <-sent:
-				if pass++; pass == 5+kills { // a few more each time, so that there is an end
+				pass++
+				if pass == 5+kills { // a few more each time, so that there is an end
 					_ = child.Process.Kill()
 				}
 			case text = <-ended:

@@ -55,7 +55,8 @@ func findLogin(all []login, u *url.URL) *login {
 	for i, l := range all {
 		scheme, machine, ok := strings.Cut(l.machine, "://")
 		if !ok {
-			scheme, machine = "https", l.machine
+			scheme = "https"
+			machine = l.machine
 		}
 		host, below, _ := strings.Cut(machine, "/")
 		below = strings.TrimSuffix(below, "/")

@@ -102,7 +102,8 @@ func (m Mirror) withSecurity() Mirror {
 			}
 		}
 		sibling := *u
-		sibling.Path, sibling.RawPath = strings.Join(parts, "/"), ""
+		sibling.Path = strings.Join(parts, "/")
+		sibling.RawPath = ""
 		m.Security = append(m.Security, &sibling)
 	}
 	return m

@@ -90,12 +90,13 @@ func decodePackages(data []byte) ([]deb.Package, error) {
 	if len(data) < head+4 || string(data[:len(parsedMagic)]) != parsedMagic {
 		return nil, errParsed
 	}
-	body, sum := data[:len(data)-4], binary.LittleEndian.Uint32(data[len(data)-4:])
+	body := data[:len(data)-4]
+	sum := binary.LittleEndian.Uint32(data[len(data)-4:])
 	if checksum(body) != sum {
 		return nil, errors.New("the parsed index is damaged")
 	}
-	count, size := binary.LittleEndian.Uint64(data[len(parsedMagic):]),
-		binary.LittleEndian.Uint64(data[len(parsedMagic)+8:])
+	count := binary.LittleEndian.Uint64(data[len(parsedMagic):])
+	size := binary.LittleEndian.Uint64(data[len(parsedMagic)+8:])
 	if size > uint64(len(body)-head) || count > size/19 { // each package has 19 numbers
 		return nil, errParsed
 	}
@@ -103,7 +104,9 @@ func decodePackages(data []byte) ([]deb.Package, error) {
 	list := make([]deb.Package, count)
 	for i := range list {
 		p := &list[i]
-		p.Size, p.InstalledSize, p.Essential = int64(r.number()), int64(r.number()), r.number() == 1
+		p.Size = int64(r.number())
+		p.InstalledSize = int64(r.number())
+		p.Essential = r.number() == 1
 		for _, s := range texts(p) {
 			*s = r.string()
 		}

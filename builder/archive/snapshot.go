@@ -90,7 +90,8 @@ func (s *Source) Snapshot(ctx context.Context, r Request) (*Snapshot, error) {
 	group, ctx := errgroup.WithContext(ctx)
 	for i, name := range r.Suites {
 		group.Go(func() (err error) {
-			if result.Suites[i], err = run.suite(ctx, r, name); err != nil {
+			result.Suites[i], err = run.suite(ctx, r, name)
+			if err != nil {
 				return fmt.Errorf("cannot take snapshot of %s: %w", name, err)
 			}
 			return nil
@@ -318,7 +319,8 @@ func (s *session) packages(ctx context.Context, r Request, suite *Suite) ([]deb.
 		all = append(all, parsed[index.SHA256]...)
 	}
 	for i := range all {
-		all[i].Suite, all[i].Origin = suite.Name, suite.Release.Origin
+		all[i].Suite = suite.Name
+		all[i].Origin = suite.Release.Origin
 	}
 	return all, nil
 }
@@ -344,7 +346,8 @@ func chooseIndexes(r Request, suite *Suite) (indexes []deb.IndexFile, err error)
 		}
 		if suite.Release.SeparateAll {
 			if index, ok := findIndex(suite.Release, path.Join(stem, "binary-all", "Packages")); ok {
-				indexes, found = append(indexes, index), true
+				indexes = append(indexes, index)
+				found = true
 			}
 		}
 		if !found {

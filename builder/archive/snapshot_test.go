@@ -169,7 +169,8 @@ func TestSnapshotOfflineAnyMirror(t *testing.T) {
 	if _, err := s.snapshot(t); err != nil {
 		t.Fatal(err)
 	}
-	s.source.Mirror, s.source.Offline = Mirror{}, true
+	s.source.Mirror = Mirror{}
+	s.source.Offline = true
 	got, err := s.snapshot(t)
 	if err != nil || len(got.Packages) != 1 || !got.FromCache {
 		t.Errorf("%+v, %v", got, err)
@@ -248,7 +249,8 @@ func TestSnapshotRefuses(t *testing.T) {
 		{"index changed", func(t *testing.T, s *site) {
 			changed := bytes.Clone(s.files[index])
 			changed[len(changed)/2] ^= 1
-			s.files[s.byHash()], s.files[index] = changed, changed
+			s.files[s.byHash()] = changed
+			s.files[index] = changed
 		}, "cannot fetch Packages.xz: "},
 		{"index shorter", func(t *testing.T, s *site) {
 			s.files[s.byHash()] = s.files[index][:100]
@@ -333,11 +335,13 @@ func TestSnapshotNeverGoesBack(t *testing.T) {
 func TestSnapshotSeveralSuites(t *testing.T) {
 	s := newSite(t)
 	updates := s.suite
-	updates.Codename, updates.Packages = "trixie-security", s.suite.Packages[:1]
+	updates.Codename = "trixie-security"
+	updates.Packages = s.suite.Packages[:1]
 	for name, content := range updates.Files(t) {
 		s.files["security/"+name] = content
 	}
-	s.request.Suites, s.request.Components["trixie-security"] = []string{"trixie-security", "trixie"}, []string{"main"}
+	s.request.Suites = []string{"trixie-security", "trixie"}
+	s.request.Components["trixie-security"] = []string{"main"}
 	all, err := s.source.Snapshot(t.Context(), s.request)
 	if err != nil {
 		t.Fatal(err)

@@ -71,7 +71,8 @@ func (s *session) close() { s.client.CloseIdleConnections() }
 
 // checkRedirect rejects redirects to local files and from https to http.
 func checkRedirect(next *http.Request, via []*http.Request) error {
-	from, to := via[len(via)-1].URL, next.URL
+	from := via[len(via)-1].URL
+	to := next.URL
 	if len(via) >= 10 || to.Scheme != "https" && (to.Scheme != "http" || from.Scheme != "http") {
 		return download.Permanent(fmt.Errorf("it redirects to %s, which is not followed", to.Redacted()))
 	}

@@ -135,14 +135,16 @@ func TestVendorSuite(t *testing.T) {
 		"Suite: stable\nArchitectures: all amd64\nComponents: main\nDate: %s\nSHA256:\n",
 		s.now.Format("Mon, 2 Jan 2006 15:04:05 +0000"),
 	)
-	files["dists/stable/main/binary-all/Packages"], files["pool/a%3a2.deb"] = []byte(index), []byte("data")
+	files["dists/stable/main/binary-all/Packages"] = []byte(index)
+	files["pool/a%3a2.deb"] = []byte("data")
 	for _, name := range []string{"main/binary-all/Packages", "main/binary-amd64/Packages.gz"} {
 		content := files["dists/stable/"+name]
 		release += fmt.Sprintf(" %s %d %s\n", images.DigestOf(content).Hex(), len(content), name)
 	}
-	files["dists/stable/Release"], files["dists/stable/Release.gpg"] = []byte(
+	files["dists/stable/Release"] = []byte(
 		release,
-	), key.SignDetached(
+	)
+	files["dists/stable/Release.gpg"] = key.SignDetached(
 		t,
 		[]byte(release),
 		s.now,
@@ -175,7 +177,8 @@ func TestVendorSuite(t *testing.T) {
 
 // TestDiscover fetches a file of which only the URL is known, over a poor connection.
 func TestDiscover(t *testing.T) {
-	content, other := bytesOf(300_000), bytesOf(200_000)
+	content := bytesOf(300_000)
+	other := bytesOf(200_000)
 	s := newServer(t, map[string][]byte{"agent.deb": content})
 	address := s.URL + "/debian/agent.deb"
 	tagged := func(tag string, f fault) fault {

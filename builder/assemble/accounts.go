@@ -61,7 +61,9 @@ func (a *assembly) fromTable(u recipe.User) (recipe.User, error) {
 			u.Name)
 	}
 	entry := ids.Users[0]
-	u.UID, u.Home, u.Shell = int(entry.UID), entry.Home, entry.Shell
+	u.UID = int(entry.UID)
+	u.Home = entry.Home
+	u.Shell = entry.Shell
 	if entry.Group != "" {
 		u.Group = entry.Group
 	}
@@ -168,13 +170,15 @@ func parseSysusers(text []byte) ([]sysuser, error) {
 func splitQuoted(line string) ([]string, error) {
 	var words []string
 	var word strings.Builder
-	quote, open := rune(0), false
+	quote := rune(0)
+	open := false
 	for _, c := range line {
 		switch {
 		case quote != 0 && c == quote:
 			quote = 0
 		case quote == 0 && (c == '"' || c == '\''):
-			quote, open = c, true
+			quote = c
+			open = true
 		case quote == 0 && (c == ' ' || c == '\t'):
 			if open {
 				words = append(words, word.String())
@@ -249,13 +253,17 @@ func (a *assembly) addSysuser(d *tree.Draft, s sysuser) error {
 	}
 	var gid uint32
 	if hasGroup {
-		if gid, err = a.lookupID(d, "/etc/group", group); err != nil {
+		gid, err = a.lookupID(d, "/etc/group", group)
+		if err != nil {
 			return err
 		}
-	} else if gid, err = a.lookupID(d, "/etc/group", s.name); err != nil {
-		gid = uint32(n)
-		if err := a.addAccount(d, "/etc/group", s.name, int(n), fmt.Sprintf("%s:*:%d:", s.name, n)); err != nil {
-			return err
+	} else {
+		gid, err = a.lookupID(d, "/etc/group", s.name)
+		if err != nil {
+			gid = uint32(n)
+			if err := a.addAccount(d, "/etc/group", s.name, int(n), fmt.Sprintf("%s:*:%d:", s.name, n)); err != nil {
+				return err
+			}
 		}
 	}
 	line := fmt.Sprintf("%s:*:%d:%d:%s:%s:%s", s.name, n, gid, s.comment, cmp.Or(s.home, "/"),

@@ -134,7 +134,8 @@ func (a *assembly) tree(ctx context.Context) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	a.copies, a.trash = &copies{dir: dir, kept: map[copyKey]string{}}, new(errgroup.Group)
+	a.copies = &copies{dir: dir, kept: map[copyKey]string{}}
+	a.trash = new(errgroup.Group)
 	defer a.trash.Wait() // pruning the cache removes any leftovers
 	defer a.discard(dir)
 	a.emulator = sync.OnceValues(func() (string, error) { return a.unpackEmulator(dir) })
@@ -149,15 +150,18 @@ func (a *assembly) tree(ctx context.Context) (Result, error) {
 	})
 	group.Go(func() (err error) {
 		if a.Programs != nil {
-			if a.programs, err = a.Programs(early); err != nil {
+			a.programs, err = a.Programs(early)
+			if err != nil {
 				return err
 			}
 		}
-		if key, err = a.finishKey(); err != nil {
+		key, err = a.finishKey()
+		if err != nil {
 			return err
 		}
 		var found bool
-		if result, found, err = a.loadResult(early, key); err == nil && found {
+		result, found, err = a.loadResult(early, key)
+		if err == nil && found {
 			err = errFound
 		}
 		return err
@@ -216,7 +220,8 @@ func (a *assembly) finish(ctx context.Context, t tree.Tree) (Result, error) {
 		return Result{}, err
 	}
 	if ok {
-		if t, err = a.modules(ctx, t, kernel); err != nil {
+		t, err = a.modules(ctx, t, kernel)
+		if err != nil {
 			return Result{}, err
 		}
 	}
@@ -228,17 +233,20 @@ func (a *assembly) finish(ctx context.Context, t tree.Tree) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	if t, err = a.disableRecommended(t, packages); err != nil {
+	t, err = a.disableRecommended(t, packages)
+	if err != nil {
 		return Result{}, err
 	}
 	selection, err := firmware.Select(a.Store, t, kernel.Version, a.Recipe.Kernel.FirmwareFiles)
 	if err != nil {
 		return Result{}, err
 	}
-	if t, packages, err = a.addFirmware(t, selection, packages); err != nil {
+	t, packages, err = a.addFirmware(t, selection, packages)
+	if err != nil {
 		return Result{}, err
 	}
-	if t, err = a.edit(t); err != nil {
+	t, err = a.edit(t)
+	if err != nil {
 		return Result{}, err
 	}
 	t, microcode := firmware.SplitMicrocode(t, selection.Rules)

@@ -114,7 +114,8 @@ func TestRebuilds(t *testing.T) {
 
 	b.events = nil
 	b.config.Lock.Groups = b.config.Lock.Groups[:1]
-	top.version, top.files = "2", []tarFile{text("./usr/share/top", "2")}
+	top.version = "2"
+	top.files = []tarFile{text("./usr/share/top", "2")}
 	changed := b.group("top", top).build()
 	if got := strings.Join(b.events, "; "); got != "group assembled top" {
 		t.Errorf("build with a changed top: %s", got)

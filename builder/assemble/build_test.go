@@ -90,7 +90,8 @@ func makeTar(files []tarFile) []byte {
 		h := &tar.Header{Name: f.path, Mode: f.mode, Uid: f.uid, Gid: f.gid, Linkname: f.target, Typeflag: f.kind,
 			Format: tar.FormatGNU}
 		if f.kind == 0 {
-			h.Typeflag, h.Size = tar.TypeReg, int64(len(f.content))
+			h.Typeflag = tar.TypeReg
+			h.Size = int64(len(f.content))
 		}
 		if err := w.WriteHeader(h); err != nil {
 			panic(err)

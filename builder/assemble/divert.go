@@ -81,7 +81,8 @@ func (a *assembly) unpackGroup(
 	if !errors.As(err, &shared) || !slices.ContainsFunc(layers, (*layer).diverts) {
 		return d, err
 	}
-	if diversions, err = a.tryDiversions(ctx, below, g, layers, before.clone()); err != nil {
+	diversions, err = a.tryDiversions(ctx, below, g, layers, before.clone())
+	if err != nil {
 		return nil, err
 	}
 	*own = *before

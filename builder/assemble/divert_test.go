@@ -36,7 +36,8 @@ func TestDiversion(t *testing.T) {
 				t.Errorf("diversions are\n%s", got)
 			}
 			fresh := newBench(t)
-			fresh.config.Lock, fresh.debs = b.config.Lock, b.debs
+			fresh.config.Lock = b.config.Lock
+			fresh.debs = b.debs
 			if got := fresh.build(); got.Tree.Digest() != image.Digest() {
 				changed, removed := image.Changes(got.Tree)
 				t.Errorf("a build from nothing differs: %v %v", changed, removed)

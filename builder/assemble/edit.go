@@ -94,9 +94,11 @@ func (a *assembly) addProgram(d *tree.Draft, p Program) error {
 	if err != nil {
 		return err
 	}
-	blob, size := a.digests[p.Path], info.Size()
+	blob := a.digests[p.Path]
+	size := info.Size()
 	if blob == "" || !a.Store.Has(blob, size) {
-		if blob, size, err = a.Store.Put(f); err != nil {
+		blob, size, err = a.Store.Put(f)
+		if err != nil {
 			return err
 		}
 	}
@@ -144,7 +146,8 @@ func (a *assembly) editText(d *tree.Draft, change recipe.Edit) error {
 			change.Old, n)
 	}
 	text = []byte(strings.Replace(string(text), change.Old, change.New, 1))
-	if e.Blob, err = a.Store.PutBytes(text); err != nil {
+	e.Blob, err = a.Store.PutBytes(text)
+	if err != nil {
 		return err
 	}
 	e.Size = int64(len(text))

@@ -102,9 +102,13 @@ func (a *assembly) emulate(cmd *exec.Cmd) error {
 		return err
 	}
 	p := cmd.SysProcAttr
-	cmd.Path, cmd.Args = "/bin/sh", append([]string{"sh", "-c", register, "sh", emulator, p.Chroot}, cmd.Args...)
-	p.Chroot, p.Cloneflags = "", syscall.CLONE_NEWUSER|syscall.CLONE_NEWNS
-	p.UidMappings, p.GidMappings, p.GidMappingsEnableSetgroups = users, groups, true
+	cmd.Path = "/bin/sh"
+	cmd.Args = append([]string{"sh", "-c", register, "sh", emulator, p.Chroot}, cmd.Args...)
+	p.Chroot = ""
+	p.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS
+	p.UidMappings = users
+	p.GidMappings = groups
+	p.GidMappingsEnableSetgroups = true
 	return nil
 }
 

@@ -45,10 +45,12 @@ func (a *assembly) fileEntry(d *tree.Draft, f recipe.File) (tree.Entry, error) {
 		e.Path = images.TemplatesPath + f.Path
 	}
 	var err error
-	if e.UID, err = a.lookupID(d, "/etc/passwd", f.Owner); err != nil {
+	e.UID, err = a.lookupID(d, "/etc/passwd", f.Owner)
+	if err != nil {
 		return e, err
 	}
-	if e.GID, err = a.lookupID(d, "/etc/group", f.Group); err != nil {
+	e.GID, err = a.lookupID(d, "/etc/group", f.Group)
+	if err != nil {
 		return e, err
 	}
 	switch {
@@ -56,10 +58,13 @@ func (a *assembly) fileEntry(d *tree.Draft, f recipe.File) (tree.Entry, error) {
 		e.Type = tree.Directory
 		return mergeDirectory(d, f, e)
 	case f.Link != "":
-		e.Type, e.Mode, e.Target = tree.Symlink, 0o777, f.Link
+		e.Type = tree.Symlink
+		e.Mode = 0o777
+		e.Target = f.Link
 		return e, nil
 	}
-	e.Type, e.Size = tree.File, int64(len(f.Content))
+	e.Type = tree.File
+	e.Size = int64(len(f.Content))
 	e.Blob, err = a.Store.PutBytes(f.Content)
 	return e, err
 }
@@ -78,7 +83,8 @@ func mergeDirectory(d *tree.Draft, f recipe.File, e tree.Entry) (tree.Entry, err
 		old.Mode = e.Mode
 	}
 	if !f.KeepOwner {
-		old.UID, old.GID = e.UID, e.GID
+		old.UID = e.UID
+		old.GID = e.GID
 	}
 	return old, nil
 }

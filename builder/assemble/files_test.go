@@ -31,8 +31,10 @@ func TestFilesStay(t *testing.T) {
 		recipe.File{Path: "/srv", Directory: true, Mode: 0o750, Group: "adm"},
 	)
 	b.config.Recipe.Moves = []recipe.Move{{From: "/srv/conf.db", To: "/etc/openvswitch/conf.db"}}
-	want["/etc/openvswitch/conf.db"], want["/etc/ssl/private/snakeoil.key"], want["/mnt/left"], want["/srv"] = "data",
-		"nothing", "nothing", "directory 0750 0:4"
+	want["/etc/openvswitch/conf.db"] = "data"
+	want["/etc/ssl/private/snakeoil.key"] = "nothing"
+	want["/mnt/left"] = "nothing"
+	want["/srv"] = "directory 0750 0:4"
 	image := b.build().Tree
 	for name, content := range want {
 		if got := b.read(image, name); got != content {
@@ -89,7 +91,8 @@ func TestFolderStays(t *testing.T) {
 				t,
 			).group("base", aliases, pkg{name: "p", files: []tarFile{folder("./srv/closed/", 0o750, 0, 42),
 				symlink("./srv/link", "closed")}})
-			if c.file.Directory = true; c.file.Path == "" {
+			c.file.Directory = true
+			if c.file.Path == "" {
 				c.file.Path = "/srv/closed"
 			}
 			b.config.Recipe.Files = []recipe.File{c.file, {Path: c.file.Path + "/new", Mode: 0o644,

@@ -43,7 +43,8 @@ func (a *assembly) groups(ctx context.Context, done func(tree.Tree)) (tree.Tree,
 			return tree.Tree{}, err
 		}
 		if ok {
-			built, next = t, i+1
+			built = t
+			next = i + 1
 			break
 		}
 	}
@@ -81,7 +82,8 @@ func (a *assembly) groups(ctx context.Context, done func(tree.Tree)) (tree.Tree,
 			err = own.record(layers, built.Draft())
 		default:
 			err = a.Cores.Urgent(func() (err error) {
-				if built, err = a.buildGroup(ctx, built, g, layers, own); err == nil {
+				built, err = a.buildGroup(ctx, built, g, layers, own)
+				if err == nil {
 					err = a.Store.SaveTree(keys[i], built)
 				}
 				return err
@@ -125,7 +127,8 @@ func (a *assembly) buildGroup(
 	if err != nil {
 		return tree.Tree{}, err
 	}
-	if unpacked, err = a.configure(ctx, unpacked, g, layers); err != nil {
+	unpacked, err = a.configure(ctx, unpacked, g, layers)
+	if err != nil {
 		return tree.Tree{}, err
 	}
 	return unpacked, a.checkIDs(unpacked.Draft(), g.Name)

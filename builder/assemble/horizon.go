@@ -21,11 +21,13 @@ func (a *assembly) sortHorizonManifest(d *tree.Draft) error {
 	if err := json.Unmarshal(text, &assets); err != nil {
 		return fmt.Errorf("cannot parse %s: %w", horizonManifest, err)
 	}
-	if text, err = json.Marshal(assets); err != nil {
+	text, err = json.Marshal(assets)
+	if err != nil {
 		return err
 	}
 	e, _ := d.Lookup(horizonManifest)
-	if e.Blob, err = a.Store.PutBytes(text); err != nil {
+	e.Blob, err = a.Store.PutBytes(text)
+	if err != nil {
 		return err
 	}
 	e.Size = int64(len(text))

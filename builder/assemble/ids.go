@@ -47,7 +47,9 @@ func ParseIDs(text []byte) (IDs, error) {
 	if err := d.Decode(&t); err != nil {
 		return IDs{}, fmt.Errorf("cannot read the ID table: %w", err)
 	}
-	names, uids, gids := map[string]bool{}, map[uint32]string{}, map[uint32]string{}
+	names := map[string]bool{}
+	uids := map[uint32]string{}
+	gids := map[uint32]string{}
 	for i := range t.Groups {
 		g := t.Groups[i]
 		if err := claimID(gids, g.GID, g.Name); err != nil || names[g.Name] {
@@ -68,7 +70,8 @@ func ParseIDs(text []byte) (IDs, error) {
 			return IDs{}, fmt.Errorf("cannot read the ID table: user %s: %w", u.Name, cmp.Or(err, errDuplicate))
 		}
 		names[u.Name] = true
-		u.Home, u.Shell = cmp.Or(u.Home, "/nonexistent"), cmp.Or(u.Shell, "/usr/sbin/nologin")
+		u.Home = cmp.Or(u.Home, "/nonexistent")
+		u.Shell = cmp.Or(u.Shell, "/usr/sbin/nologin")
 	}
 	return t, nil
 }

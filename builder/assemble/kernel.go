@@ -82,7 +82,8 @@ func moduleName(p string) string {
 // modules returns t with only the kernel modules that the rules keep and their dependencies, decompressed and
 // reindexed by the tree's own depmod. Decompressed modules keep the differences between releases small.
 func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tree.Tree, error) {
-	version, rules := kernel.Version, a.Recipe.Kernel.Modules
+	version := kernel.Version
+	rules := a.Recipe.Kernel.Modules
 	home := modulesDir + "/" + version
 	depmod, ok := t.Lookup("/usr/bin/kmod")
 	if !ok {
@@ -100,7 +101,8 @@ func (a *assembly) modules(ctx context.Context, t tree.Tree, kernel Kernel) (tre
 	}
 	if !ok {
 		started := time.Now()
-		if done, err = a.makeModules(ctx, t, home, rules); err != nil {
+		done, err = a.makeModules(ctx, t, home, rules)
+		if err != nil {
 			return tree.Tree{}, fmt.Errorf("cannot prepare modules of kernel %s: %w", version, err)
 		}
 		if err := a.Store.SaveTree(key, done); err != nil {
@@ -244,11 +246,13 @@ func (a *assembly) decompressModule(ctx context.Context, e tree.Entry) (module, 
 		}
 		defer a.plain.Put(buffer)
 		buffer.Reset()
-		if content, err = a.decompress(buffer, content); err != nil {
+		content, err = a.decompress(buffer, content)
+		if err != nil {
 			return module{}, fmt.Errorf("%s: %w", e.Path, err)
 		}
 		e.Path = plain
-		if e.Blob, err = a.Store.PutBytes(content); err != nil {
+		e.Blob, err = a.Store.PutBytes(content)
+		if err != nil {
 			return module{}, err
 		}
 		e.Size = int64(len(content))

@@ -270,7 +270,8 @@ func (a *assembly) absorbFile(d *tree.Draft, name, at string) error {
 		return &fs.PathError{Op: "lstat", Path: name, Err: err}
 	}
 	e := tree.Entry{Path: at, Mode: st.Mode & 0o7777, UID: st.Uid, GID: st.Gid}
-	major, minor := unix.Major(st.Rdev), unix.Minor(st.Rdev)
+	major := unix.Major(st.Rdev)
+	minor := unix.Minor(st.Rdev)
 	var err error
 	switch st.Mode & unix.S_IFMT {
 	case unix.S_IFREG:
@@ -279,16 +280,21 @@ func (a *assembly) absorbFile(d *tree.Draft, name, at string) error {
 	case unix.S_IFDIR:
 		e.Type = tree.Directory
 	case unix.S_IFLNK:
-		e.Type, e.Mode = tree.Symlink, 0o777
+		e.Type = tree.Symlink
+		e.Mode = 0o777
 		e.Target, err = os.Readlink(name)
 	case unix.S_IFCHR:
 		if st.Rdev == 0 { // a whiteout
 			d.Remove(at)
 			return nil
 		}
-		e.Type, e.Major, e.Minor = tree.CharDevice, major, minor
+		e.Type = tree.CharDevice
+		e.Major = major
+		e.Minor = minor
 	case unix.S_IFBLK:
-		e.Type, e.Major, e.Minor = tree.BlockDevice, major, minor
+		e.Type = tree.BlockDevice
+		e.Major = major
+		e.Minor = minor
 	case unix.S_IFIFO:
 		e.Type = tree.FIFO
 	default:

@@ -95,7 +95,8 @@ func (o *ownership) claim(d *tree.Draft, l *layer) (kept tree.Tree, moved []tree
 		}
 		at := path.Join(dir, path.Base(p))
 		away, diverted := o.diverted[at]
-		if diverted = diverted && away.by != l.Name; diverted {
+		diverted = diverted && away.by != l.Name
+		if diverted {
 			at = away.to
 		}
 		e.Path = at

@@ -293,7 +293,8 @@ func (a *assembly) execute(ctx context.Context, root string, j job) error {
 	cmd.Err = nil
 	cmd.Dir = "/"
 	cmd.Env = environment()
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout = out
+	cmd.Stderr = out
 	cmd.WaitDelay = 10 * time.Second // time for the kernel to reap a killed job's processes
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Chroot:    root,
@@ -369,7 +370,8 @@ func (w *lastLines) take(line string) {
 	if w.report != nil {
 		w.report(line)
 	}
-	if w.lines = append(w.lines, line); len(w.lines) > keptLines {
+	w.lines = append(w.lines, line)
+	if len(w.lines) > keptLines {
 		w.lines = w.lines[1:]
 	}
 }

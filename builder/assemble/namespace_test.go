@@ -168,7 +168,8 @@ func TestDiskFull(t *testing.T) {
 	}
 	b.group("base", aliases, pkg{name: "large", files: []tarFile{text("./usr/share/large", string(content))}})
 	want := b.build().Tree.Digest()
-	b.config.Store, b.store = store, store
+	b.config.Store = store
+	b.store = store
 	// The packages are unpacked in parallel, so the small one can be the first to find the disk full.
 	full := regexp.MustCompile(`no space left for the build.*cannot unpack (large|base-files) `)
 	if _, err := Tree(t.Context(), b.config); err == nil || !full.MatchString(err.Error()) {
@@ -194,7 +195,8 @@ func TestUmask(t *testing.T) {
 		t.Fatal(err)
 	}
 	seen := b.read(want.Tree, "/srv/seen")
-	b.config.Store, b.store = store, store
+	b.config.Store = store
+	b.store = store
 	defer unix.Umask(unix.Umask(0o077))
 	got := b.build()
 	if changed, removed := want.Tree.Changes(got.Tree); len(changed)+len(removed) > 0 {

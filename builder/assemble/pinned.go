@@ -77,7 +77,8 @@ func (t IDs) and(more IDs) IDs {
 
 // byName returns the ID of each user and group.
 func (t IDs) byName() (uids, gids map[string]uint32) {
-	uids, gids = map[string]uint32{}, map[string]uint32{}
+	uids = map[string]uint32{}
+	gids = map[string]uint32{}
 	for _, u := range t.Users {
 		uids[u.Name] = u.UID
 		if u.Group == "" {
@@ -158,7 +159,8 @@ func (p *pinning) pin(d *tree.Draft, users, groups []account) error {
 		_, gid := p.recipeIDs(g.name)
 		gid = cmp.Or(gid, p.gids[g.name], p.free())
 		p.made[g.name] = lock.Account{Name: g.name, Layer: p.layer, GID: gid}
-		p.renumbered[g.id], p.groups[g.name] = g.name, gid
+		p.renumbered[g.id] = g.name
+		p.groups[g.name] = gid
 	}
 	for _, u := range users {
 		fields := strings.Split(u.line, ":")
@@ -166,9 +168,13 @@ func (p *pinning) pin(d *tree.Draft, users, groups []account) error {
 			return fmt.Errorf("cannot pin account IDs: /etc/passwd has the invalid line %q", u.line)
 		}
 		x := p.made[u.name]
-		x.Name, x.Layer, x.Home, x.Shell = u.name, p.layer, fields[5], fields[6]
+		x.Name = u.name
+		x.Layer = p.layer
+		x.Home = fields[5]
+		x.Shell = fields[6]
 		uid, _ := p.recipeIDs(u.name)
-		if uid = cmp.Or(uid, p.uids[u.name]); uid == 0 && x.GID == 0 && u.id == firstDynamic {
+		uid = cmp.Or(uid, p.uids[u.name])
+		if uid == 0 && x.GID == 0 && u.id == firstDynamic {
 			uid = u.id // images had such users before locks recorded IDs
 		}
 		x.UID = cmp.Or(uid, x.GID, p.free()) // the GID of its own group, if that is new too
@@ -217,7 +223,8 @@ func (p *pinning) free() uint32 {
 		taken[uint32(g.GID)] = true
 	}
 	for _, x := range p.made {
-		taken[x.UID], taken[x.GID] = true, true
+		taken[x.UID] = true
+		taken[x.GID] = true
 	}
 	for n := uint32(firstPinned); n <= lastPinned; n++ {
 		if !taken[n] {
@@ -244,7 +251,8 @@ func (p *pinning) primary(d *tree.Draft, x *lock.Account, gid string) error {
 		if g.name == x.Name && x.GID != 0 {
 			return nil
 		}
-		x.Group, x.GID = g.name, g.id
+		x.Group = g.name
+		x.GID = g.id
 		if name, ok := p.renumbered[g.id]; ok {
 			x.GID = p.groups[name]
 		}

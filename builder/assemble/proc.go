@@ -22,7 +22,8 @@ func runProtected(cmd *exec.Cmd) error {
 	if err != nil {
 		return err
 	}
-	ours, theirs := os.NewFile(uintptr(pair[0]), "job"), os.NewFile(uintptr(pair[1]), "builder")
+	ours := os.NewFile(uintptr(pair[0]), "job")
+	theirs := os.NewFile(uintptr(pair[1]), "builder")
 	cmd.ExtraFiles = []*os.File{theirs}
 	err = cmd.Start()
 	theirs.Close()

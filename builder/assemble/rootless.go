@@ -64,7 +64,8 @@ func becomeRoot(u *user.User) error {
 		{program: "newuidmap", own: u.Uid, file: "/etc/subuid"},
 		{program: "newgidmap", own: u.Gid, file: "/etc/subgid"},
 	} {
-		if maps[i], err = m.find(u); err != nil {
+		maps[i], err = m.find(u)
+		if err != nil {
 			return err
 		}
 	}

@@ -44,7 +44,8 @@ func packageInProgress(line string) string {
 // process other packages' triggers afterward. A failure before dpkg runs belongs to the package current.
 func (a *assembly) explainScript(current string, failed *jobError) error {
 	const blame = "dpkg: error processing package "
-	own, cause := failed.lines, failed.cause.Error()
+	own := failed.lines
+	cause := failed.cause.Error()
 	if i := slices.IndexFunc(own, func(line string) bool { return strings.HasPrefix(line, blame) }); i >= 0 {
 		current, _, _ = strings.Cut(strings.TrimPrefix(own[i], blame), " ")
 		if i+1 < len(own) {

@@ -82,20 +82,23 @@ func (a *assembly) seal(t tree.Tree) (sealed tree.Tree, warnings []string, err e
 	if err := a.sealAccounts(d); err != nil {
 		return tree.Tree{}, nil, fmt.Errorf("cannot seal accounts: %w", err)
 	}
-	if warnings, err = a.sealVar(d); err != nil {
+	warnings, err = a.sealVar(d)
+	if err != nil {
 		return tree.Tree{}, nil, fmt.Errorf("cannot seal /var: %w", err)
 	}
 	d.Remove("/var")
 	if err := d.Put(tree.Entry{Path: "/var", Type: tree.Directory, Mode: 0o755}); err != nil {
 		return tree.Tree{}, nil, fmt.Errorf("cannot seal: %w", err)
 	}
-	if sealed, err = d.Tree(); err != nil {
+	sealed, err = d.Tree()
+	if err != nil {
 		return tree.Tree{}, nil, err
 	}
 	if err := a.sealFiles(d, EnabledUnits(sealed)); err != nil {
 		return tree.Tree{}, nil, fmt.Errorf("cannot seal: %w", err)
 	}
-	if sealed, err = d.Tree(); err != nil {
+	sealed, err = d.Tree()
+	if err != nil {
 		return tree.Tree{}, nil, err
 	}
 	others, err := a.overriddenFiles(sealed)

@@ -13,7 +13,8 @@ import (
 func checkServices(r *recipe.Recipe, t tree.Tree) error {
 	var errs []error
 	for _, s := range r.Services {
-		units, enabled := unitNames(r, t), EnabledUnits(t)
+		units := unitNames(r, t)
+		enabled := EnabledUnits(t)
 		for _, unit := range s.AllUnits() {
 			template, _ := splitInstance(unit)
 			var problem string

@@ -25,7 +25,8 @@ type install struct {
 
 // splitInstance splits "getty@tty1.service" into the name of its file, "getty@.service", and "tty1".
 func splitInstance(unit string) (file, instance string) {
-	stem, suffix := strings.TrimSuffix(unit, path.Ext(unit)), path.Ext(unit)
+	stem := strings.TrimSuffix(unit, path.Ext(unit))
+	suffix := path.Ext(unit)
 	if prefix, instance, ok := strings.Cut(stem, "@"); ok {
 		return prefix + "@" + suffix, instance
 	}
@@ -97,7 +98,8 @@ func suffixed(words []string, suffix string) []string {
 
 // readInstall finds a unit and parses its [Install] section. The returned name includes the default instance.
 func (a *assembly) readInstall(d *tree.Draft, unit string) (name, file string, in install, err error) {
-	if file, err = findUnit(d, unit); err != nil {
+	file, err = findUnit(d, unit)
+	if err != nil {
 		return "", "", install{}, err
 	}
 	text, err := a.text(d, file)

@@ -106,7 +106,8 @@ func (a *assembly) packageTree(ctx context.Context, p lock.Package) (tree.Tree, 
 	if err != nil || ok {
 		return t, err
 	}
-	if t, err = a.unpackNew(ctx, p); err != nil {
+	t, err = a.unpackNew(ctx, p)
+	if err != nil {
 		return tree.Tree{}, err
 	}
 	return t, a.Store.SaveTree(key, t)
@@ -141,7 +142,8 @@ func (a *assembly) splitLayer(p lock.Package, t tree.Tree) (*layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if l.control, err = deb.ParseParagraph(text); err != nil {
+	l.control, err = deb.ParseParagraph(text)
+	if err != nil {
 		return nil, err
 	}
 	if got := l.control.Get("Package"); got != p.Name || l.control.Get("Version") != string(p.Version) {
@@ -247,11 +249,17 @@ func (a *assembly) entry(h *tar.Header, content io.Reader, d *tree.Draft) (tree.
 	case tar.TypeDir:
 		e.Type = tree.Directory
 	case tar.TypeSymlink:
-		e.Type, e.Mode, e.Target = tree.Symlink, 0o777, h.Linkname
+		e.Type = tree.Symlink
+		e.Mode = 0o777
+		e.Target = h.Linkname
 	case tar.TypeChar:
-		e.Type, e.Major, e.Minor = tree.CharDevice, uint32(h.Devmajor), uint32(h.Devminor)
+		e.Type = tree.CharDevice
+		e.Major = uint32(h.Devmajor)
+		e.Minor = uint32(h.Devminor)
 	case tar.TypeBlock:
-		e.Type, e.Major, e.Minor = tree.BlockDevice, uint32(h.Devmajor), uint32(h.Devminor)
+		e.Type = tree.BlockDevice
+		e.Major = uint32(h.Devmajor)
+		e.Minor = uint32(h.Devminor)
 	case tar.TypeFifo:
 		e.Type = tree.FIFO
 	}

@@ -51,7 +51,8 @@ func (m idMap) find(u *user.User) (idMap, error) {
 	}
 	defer f.Close()
 	ok := false
-	if m.first, m.count, ok = findIDs(f, u.Username, u.Uid); !ok {
+	m.first, m.count, ok = findIDs(f, u.Username, u.Uid)
+	if !ok {
 		return m, fmt.Errorf("%s has no range of %d IDs for this user: run usermod %s %s", m.file,
 			idRange, freeIDs(), u.Username)
 	}

@@ -65,11 +65,13 @@ func Build() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if order.Keys, err = keys.Open(set); err != nil {
+		order.Keys, err = keys.Open(set)
+		if err != nil {
 			return err
 		}
 		if order.Version != "" {
-			if order.Version, err = images.ParseVersion(string(order.Version)); err != nil {
+			order.Version, err = images.ParseVersion(string(order.Version))
+			if err != nil {
 				return &cli.UsageError{Command: c, Err: err}
 			}
 		}
@@ -78,7 +80,8 @@ func Build() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("cannot read --cache-key: %w", err)
 			}
-			if order.Programs.Keys, err = release.ParseKeys(text); err != nil {
+			order.Programs.Keys, err = release.ParseKeys(text)
+			if err != nil {
 				return err
 			}
 		}
@@ -91,7 +94,8 @@ func Build() *cobra.Command {
 		order.Recipe = args[0]
 		var built *builder.Result
 		err = flags.work(c, func(w *builder.Builder) error {
-			if built, err = w.Build(c.Context(), order); err != nil {
+			built, err = w.Build(c.Context(), order)
+			if err != nil {
 				return err
 			}
 			_, err := w.Cache.Prune(archive.Prune{MaxBytes: maxImageCache, Section: pack.Section}, time.Now())

@@ -50,7 +50,8 @@ func (f *builderFlags) add(c *cobra.Command) {
 func openCache(dir string) (*archive.Cache, error) {
 	if dir == "" {
 		var err error
-		if dir, err = archive.DefaultDir(os.Getenv); err != nil {
+		dir, err = archive.DefaultDir(os.Getenv)
+		if err != nil {
 			return nil, err
 		}
 	}

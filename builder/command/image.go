@@ -147,12 +147,14 @@ func verifyRelease(c *cobra.Command, r *depot.Release, keyFile, certFile string)
 		return fmt.Errorf("cannot read release key: %w; specify it with --key", err)
 	}
 	trust := release.Policy{}
-	if trust.Keys, err = release.ParseKeys(text); err != nil {
+	trust.Keys, err = release.ParseKeys(text)
+	if err != nil {
 		return err
 	}
 	var cert *x509.Certificate
 	if certFile != "" {
-		if cert, err = keys.ReadCertificate(certFile); err != nil {
+		cert, err = keys.ReadCertificate(certFile)
+		if err != nil {
 			return err
 		}
 	}

@@ -34,7 +34,8 @@ import (
 func smallRelease(t *testing.T) (depotDir, set string) {
 	t.Helper()
 	dir := t.TempDir()
-	depotDir, set = filepath.Join(dir, "depot"), filepath.Join(dir, "keys")
+	depotDir = filepath.Join(dir, "depot")
+	set = filepath.Join(dir, "keys")
 	cache, err := archive.OpenCache(filepath.Join(dir, "cache"))
 	if err != nil {
 		t.Fatal(err)
@@ -98,7 +99,8 @@ func smallRelease(t *testing.T) (depotDir, set string) {
 		p.Parts[kind] = f.Path
 	}
 	contents := `{"schema":1,"components":[{"name":"debian","packages":1,"size":1000}]}`
-	if p.Attachments[images.MediaTypeSBOM], err = os.ReadFile(a.SBOM.Path); err != nil {
+	p.Attachments[images.MediaTypeSBOM], err = os.ReadFile(a.SBOM.Path)
+	if err != nil {
 		t.Fatal(err)
 	}
 	p.Attachments[images.MediaTypeContents] = []byte(contents)
@@ -201,7 +203,8 @@ func TestDamagedRelease(t *testing.T) {
 // TestDeltaArchive runs the roost image commands on an archive that has only a delta.
 func TestDeltaArchive(t *testing.T) {
 	t.Chdir(t.TempDir())
-	key, source := releasetest.Key(t), depottest.Open(t, "./depot")
+	key := releasetest.Key(t)
+	source := depottest.Open(t, "./depot")
 	base := deltatest.New(t, "1", 1).Publish(t, source, key)
 	d, err := depot.MakeDelta(t.Context(), base, deltatest.New(t, "2", 1).Publish(t, source, key))
 	if err != nil {
@@ -327,7 +330,8 @@ func fileSum(t *testing.T, path string) string {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	h, block := sha256.New(), make([]byte, 1<<20)
+	h := sha256.New()
+	block := make([]byte, 1<<20)
 	for at := int64(0); ; {
 		data, err := f.Seek(at, unix.SEEK_DATA)
 		if errors.Is(err, unix.ENXIO) {

@@ -49,9 +49,12 @@ func recipeList() *cobra.Command {
 		}
 		prefix := recipe.Shipped
 		if parts {
-			names, prefix = partNames, "" // part names already include the prefix
+			// Part names already include the prefix.
+			names = partNames
+			prefix = ""
 		}
-		list, width := make([]shippedRecipe, 0, len(names)), 0
+		list := make([]shippedRecipe, 0, len(names))
+		width := 0
 		for _, name := range names {
 			width = max(width, len(name))
 		}
@@ -66,7 +69,8 @@ func recipeList() *cobra.Command {
 			if *format == "table" {
 				shown = clip(shown, 80-width-2)
 			}
-			list, table.Rows = append(list, r), append(table.Rows, []string{r.Name, shown})
+			list = append(list, r)
+			table.Rows = append(table.Rows, []string{r.Name, shown})
 		}
 		table.Value = list
 		return table.Print(c.OutOrStdout(), *format)

@@ -82,7 +82,8 @@ func writeProgram(w io.Writer, c recipe.Container, program []byte, architecture 
 		return err
 	}
 	m.Config = l.add(v1.MediaTypeImageConfig, text)
-	if text, err = json.Marshal(m); err != nil {
+	text, err = json.Marshal(m)
+	if err != nil {
 		return err
 	}
 	return l.write(w, l.add(v1.MediaTypeImageManifest, text))

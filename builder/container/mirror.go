@@ -21,7 +21,8 @@ func ParseMirrors(s string) (Mirrors, error) {
 	for _, word := range strings.FieldsFunc(s, func(r rune) bool { return strings.ContainsRune(" ,\t\n", r) }) {
 		prefix, location, ok := strings.Cut(word, "=")
 		if !ok {
-			prefix, location = "", word
+			prefix = ""
+			location = word
 		}
 		location = strings.TrimRight(location, "/")
 		// A host without a dot or port would be parsed as a Docker Hub namespace.
@@ -46,7 +47,8 @@ func familiarName(name string) string {
 // resolve returns the repository to pull from: the mirror with the longest matching prefix, or else the original.
 // There is no fallback from a mirror, because a site without internet access would wait for a timeout.
 func (m Mirrors) resolve(published registries.Repository) (registries.Repository, error) {
-	name, best := familiarName(published.Name()), mirror{}
+	name := familiarName(published.Name())
+	best := mirror{}
 	for _, one := range m {
 		within := one.prefix == "" || name == one.prefix || strings.HasPrefix(name, one.prefix+"/")
 		if within && (best.location == "" || len(one.prefix) > len(best.prefix)) {

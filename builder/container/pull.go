@@ -153,7 +153,8 @@ func (p Puller) open(
 		}
 		dir = scratch
 	}
-	if image, err = p.fromLayout(dir, tag); err != nil {
+	image, err = p.fromLayout(dir, tag)
+	if err != nil {
 		done()
 		return nil, nil, err
 	}
@@ -229,7 +230,8 @@ func (p Puller) fromLayout(dir, tag string) (registry.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	if m, err = inner.IndexManifest(); err != nil {
+	m, err = inner.IndexManifest()
+	if err != nil {
 		return nil, err
 	}
 	for _, d := range m.Manifests {

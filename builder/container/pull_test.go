@@ -78,7 +78,8 @@ func push(t *testing.T, name string, index gcr.ImageIndex) registries.Reference 
 // writeLayout writes a layout directory and an archive of it, with the index under a tag.
 func writeLayout(t *testing.T, index gcr.ImageIndex) (dir, file string) {
 	t.Helper()
-	dir, file = filepath.Join(t.TempDir(), "layout"), filepath.Join(t.TempDir(), "image.tar")
+	dir = filepath.Join(t.TempDir(), "layout")
+	file = filepath.Join(t.TempDir(), "image.tar")
 	at, err := layout.Write(dir, empty.Index)
 	if err != nil {
 		t.Fatal(err)
@@ -212,7 +213,8 @@ func TestDamagedBlob(t *testing.T) {
 	if err := os.WriteFile(blob, text, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	p, c := Puller{Architecture: "amd64"}, recipe.Container{Name: "r.org/app:1", From: "oci:" + dir}
+	p := Puller{Architecture: "amd64"}
+	c := recipe.Container{Name: "r.org/app:1", From: "oci:" + dir}
 	pin, err := p.Pin(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)

@@ -79,7 +79,8 @@ func (s signer) check(
 func systemContext(
 	repository registries.Repository, dir string, keychain authn.Keychain,
 ) (*types.SystemContext, error) {
-	attachments, none := filepath.Join(dir, "registries.d"), filepath.Join(dir, "none")
+	attachments := filepath.Join(dir, "registries.d")
+	none := filepath.Join(dir, "none")
 	configuration, err := json.Marshal(map[string]any{ // JSON is YAML
 		"docker": map[string]any{repository.Name(): map[string]any{"use-sigstore-attachments": true}},
 	})

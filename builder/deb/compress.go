@@ -61,7 +61,8 @@ func (m *DecoderPool) Decompress(r io.Reader) (io.ReadCloser, error) {
 		var z *zstd.Decoder
 		z, err = zstd.NewReader(d.buffer, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxZstdWindow))
 		if err == nil {
-			x.Reader, x.end = z, z.Close
+			x.Reader = z
+			x.end = z.Close
 		}
 	case bytes.HasPrefix(head, []byte("BZh")):
 		x.Reader = bzip2.NewReader(d.buffer)
@@ -91,7 +92,9 @@ func (x *decompressed) Close() error {
 		x.decoder.buffer.Reset(nil)
 		x.pool.decoders.Put(x.decoder)
 	}
-	x.Reader, x.end, x.decoder = closed{}, nil, nil
+	x.Reader = closed{}
+	x.end = nil
+	x.decoder = nil
 	return nil
 }
 

@@ -90,7 +90,8 @@ func (f *File) read(r io.ReaderAt, size int64) error {
 	if control == nil || data == nil {
 		return errors.New("it has no control or no data archive")
 	}
-	f.data, f.size = io.NewSectionReader(r, data.offset, data.size), data.size
+	f.data = io.NewSectionReader(r, data.offset, data.size)
+	f.size = data.size
 	if err := f.readControl(io.NewSectionReader(r, control.offset, control.size)); err != nil {
 		return fmt.Errorf("control archive: %w", err)
 	}
@@ -132,7 +133,8 @@ func (f *File) readControl(r io.Reader) error {
 		if h.Size > maxControlFile || len(f.Members) == maxControlList {
 			return fmt.Errorf("%s: %d bytes, or more than %d files", name, h.Size, maxControlList)
 		}
-		if f.Members[name], err = io.ReadAll(t); err != nil {
+		f.Members[name], err = io.ReadAll(t)
+		if err != nil {
 			return err
 		}
 	}
@@ -146,7 +148,8 @@ func (f *File) interpret() error {
 		return errors.New("it has no control file")
 	}
 	var err error
-	if f.Control, err = ParseParagraph(text); err != nil {
+	f.Control, err = ParseParagraph(text)
+	if err != nil {
 		return err
 	}
 	for _, need := range []string{"Package", "Version", "Architecture"} {
@@ -160,7 +163,8 @@ func (f *File) interpret() error {
 			f.Scripts[name] = script
 		}
 	}
-	if f.Conffiles, err = parseConffiles(f.Members["conffiles"]); err != nil {
+	f.Conffiles, err = parseConffiles(f.Members["conffiles"])
+	if err != nil {
 		return err
 	}
 	f.Triggers, err = parseTriggers(f.Members["triggers"])
@@ -261,16 +265,19 @@ func (d *Data) Next() (*tar.Header, error) {
 }
 
 func (d *Data) check(h *tar.Header) (err error) {
-	if d.entries++; d.entries > maxDataEntries {
+	d.entries++
+	if d.entries > maxDataEntries {
 		return fmt.Errorf("more than %d entries", maxDataEntries)
 	}
-	if h.Name, err = cleanName(h.Name); err != nil {
+	h.Name, err = cleanName(h.Name)
+	if err != nil {
 		return err
 	}
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeDir, tar.TypeSymlink, tar.TypeChar, tar.TypeBlock, tar.TypeFifo:
 	case tar.TypeLink:
-		if h.Linkname, err = cleanName(h.Linkname); err != nil {
+		h.Linkname, err = cleanName(h.Linkname)
+		if err != nil {
 			return fmt.Errorf("hard link %s: %w", h.Name, err)
 		}
 	default:
@@ -310,7 +317,8 @@ type boundedReader struct {
 
 func (b *boundedReader) Read(p []byte) (int, error) {
 	n, err := b.r.Read(p)
-	if b.left -= int64(n); b.left < 0 {
+	b.left -= int64(n)
+	if b.left < 0 {
 		return 0, errors.New("the archive unpacks to more than its limit")
 	}
 	return n, err

@@ -156,8 +156,10 @@ func indexField(name []byte) fieldKey {
 }
 
 func (s *indexScanner) next() (Package, error) {
-	s.text, s.spans = s.text[:0], [fieldCount]span{}
-	current, seen := fieldIgnored, false
+	s.text = s.text[:0]
+	s.spans = [fieldCount]span{}
+	current := fieldIgnored
+	seen := false
 	for {
 		line, err := s.lines.next()
 		if err != nil && err != io.EOF {
@@ -176,7 +178,8 @@ func (s *indexScanner) next() (Package, error) {
 			}
 			continue
 		}
-		if current, err = s.add(line, current); err != nil {
+		current, err = s.add(line, current)
+		if err != nil {
 			return Package{}, err
 		}
 		seen = true
@@ -229,11 +232,13 @@ func (s *indexScanner) pack() (Package, error) {
 		Filename: strings.TrimPrefix(get(fieldFilename), "./"), SHA256: images.Digest(get(fieldSHA256)),
 	}
 	var err error
-	if p.Size, err = parseSize(get(fieldSize)); err != nil {
+	p.Size, err = parseSize(get(fieldSize))
+	if err != nil {
 		return Package{}, fmt.Errorf("package %q: Size: %w", p.Name, err)
 	}
 	if installed := get(fieldInstalledSize); installed != "" {
-		if p.InstalledSize, err = parseSize(installed); err != nil {
+		p.InstalledSize, err = parseSize(installed)
+		if err != nil {
 			return Package{}, fmt.Errorf("package %q: Installed-Size: %w", p.Name, err)
 		}
 	}

@@ -103,7 +103,8 @@ const signatureHead = "-----BEGIN PGP SIGNATURE-----"
 // [Keyring.OpenInRelease] accepts the result.
 func JoinRelease(release, signature []byte) ([]byte, error) {
 	if block, err := armor.Decode(bytes.NewReader(signature)); err == nil {
-		if signature, err = io.ReadAll(block.Body); err != nil {
+		signature, err = io.ReadAll(block.Body)
+		if err != nil {
 			return nil, fmt.Errorf("cannot read Release.gpg: %w", err)
 		}
 	}

@@ -40,7 +40,8 @@ func (p Paragraph) Get(name string) string {
 func (p Paragraph) Lines(name string) []string {
 	var lines []string
 	for line := range strings.Lines(p.Get(name)) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			lines = append(lines, line)
 		}
 	}

@@ -181,7 +181,8 @@ func parseRelation(s string) (Relation, error) {
 	}
 	for s = trimBlanks(s[end:]); s != ""; s = trimBlanks(s) {
 		var err error
-		if s, err = r.parseRestriction(s); err != nil {
+		s, err = r.parseRestriction(s)
+		if err != nil {
 			return r, err
 		}
 	}

@@ -50,15 +50,18 @@ func ParseRelease(text []byte) (*Release, error) {
 	}
 	r.SeparateAll = slices.Contains(r.Architectures, "all") &&
 		!slices.Contains(strings.Fields(p.Get("No-Support-for-Architecture-all")), "Packages")
-	if r.Date, err = parseReleaseTime(p.Get("Date")); err != nil {
+	r.Date, err = parseReleaseTime(p.Get("Date"))
+	if err != nil {
 		return nil, fmt.Errorf("cannot parse release file: Date: %w", err)
 	}
 	if until := p.Get("Valid-Until"); until != "" {
-		if r.ValidUntil, err = parseReleaseTime(until); err != nil {
+		r.ValidUntil, err = parseReleaseTime(until)
+		if err != nil {
 			return nil, fmt.Errorf("cannot parse release file: Valid-Until: %w", err)
 		}
 	}
-	if r.Indexes, err = parseIndexList(p.Lines("SHA256")); err != nil {
+	r.Indexes, err = parseIndexList(p.Lines("SHA256"))
+	if err != nil {
 		return nil, fmt.Errorf("cannot parse release file: SHA256: %w", err)
 	}
 	return r, nil

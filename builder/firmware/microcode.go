@@ -34,7 +34,8 @@ func SplitMicrocode(t tree.Tree, rules []recipe.Rule) (rest tree.Tree, files []t
 // bundle has it once, which saves a third of the size.
 func Bundle(store *tree.Store, files []tree.Entry) (map[string][]byte, error) {
 	const intel, amd = "kernel/x86/microcode/GenuineIntel.bin", "kernel/x86/microcode/AuthenticAMD.bin"
-	bundles, seen := map[string][]byte{}, map[images.Digest]bool{}
+	bundles := map[string][]byte{}
+	seen := map[images.Digest]bool{}
 	for _, e := range files {
 		content, err := store.ReadFile(e.Blob)
 		if err != nil {
@@ -67,9 +68,11 @@ func intelUpdates(b []byte) (updates [][]byte, err error) {
 		if len(b) < header || word(0) != 1 || word(20) != 1 {
 			return nil, errors.New("an update has an unknown header")
 		}
-		data, total := int64(word(28)), int64(word(32))
+		data := int64(word(28))
+		total := int64(word(32))
 		if data == 0 {
-			data, total = 2000, 2048
+			data = 2000
+			total = 2048
 		}
 		if total < header+data || total > int64(len(b)) || total%4 != 0 {
 			return nil, errors.New("an update has a wrong size")
@@ -81,7 +84,8 @@ func intelUpdates(b []byte) (updates [][]byte, err error) {
 		if sum != 0 {
 			return nil, errors.New("an update has a wrong checksum")
 		}
-		updates, b = append(updates, b[:total]), b[total:]
+		updates = append(updates, b[:total])
+		b = b[total:]
 	}
 	return updates, nil
 }

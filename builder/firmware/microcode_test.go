@@ -17,7 +17,8 @@ func update(data, total uint32, length int) []byte {
 }
 
 func TestIntelUpdates(t *testing.T) {
-	old, recent := update(0, 0, 2048), update(976, 1024, 1024)
+	old := update(0, 0, 2048)
+	recent := update(976, 1024, 1024)
 	if got, err := intelUpdates(slices.Concat(old, recent)); err != nil ||
 		!slices.EqualFunc(got, [][]byte{old, recent}, bytes.Equal) {
 		t.Errorf("got %d updates, %v", len(got), err)

@@ -75,10 +75,12 @@ func makePackages(ctx context.Context, dir string, programs bool) error {
 	if err != nil {
 		return err
 	}
-	if p.announce(); !programs {
+	p.announce()
+	if !programs {
 		return nil
 	}
-	if p, err = makePrograms(ctx, dir, p.revision); err != nil {
+	p, err = makePrograms(ctx, dir, p.revision)
+	if err != nil {
 		return fmt.Errorf("%w; roost itself does not need this second package", err)
 	}
 	p.announce()

@@ -112,7 +112,8 @@ func checkOutsideSources(dir string) error {
 		return err
 	}
 	for _, path := range []*string{&module, &dir} {
-		if *path, err = filepath.Abs(*path); err == nil {
+		*path, err = filepath.Abs(*path)
+		if err == nil {
 			*path, err = filepath.EvalSymlinks(*path)
 		}
 		if err != nil {

@@ -23,7 +23,8 @@ func newKeys(t *testing.T) string {
 // The scenario quickstart/dist has the successful run.
 func TestDistFailures(t *testing.T) {
 	t.Setenv("PATH", "")
-	set, parent := newKeys(t), t.TempDir()
+	set := newKeys(t)
+	parent := t.TempDir()
 	for want, change := range map[string]func(*dist){
 		"KEYS=DIR":             func(d *dist) { d.keys = "" },
 		"VERSION=":             func(d *dist) { d.version = "" },

@@ -90,12 +90,14 @@ func checkCarried(t *testing.T, roost string) {
 				t.Fatal(err)
 			}
 			defer cache.Close()
-			s.Package, s.Architecture = pkg, architecture
+			s.Package = pkg
+			s.Architecture = architecture
 			b, err := program.Compile(t.Context(), cache, s)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if made[i], err = os.ReadFile(b.Path); err != nil {
+			made[i], err = os.ReadFile(b.Path)
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

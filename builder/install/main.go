@@ -50,7 +50,8 @@ func main() {
 	var err error
 	switch {
 	case d.dir != "":
-		d.recipes, d.clients = strings.Fields(*names), strings.Fields(*clients)
+		d.recipes = strings.Fields(*names)
+		d.clients = strings.Fields(*clients)
 		err = makeDist(ctx, d)
 	case *deb != "":
 		err = makePackages(ctx, *deb, *programs)
@@ -181,11 +182,13 @@ func compile(ctx context.Context, roost string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	programs, files := map[program.Source]*program.Binary{}, []string{roost}
+	programs := map[program.Source]*program.Binary{}
+	files := []string{roost}
 	for _, pkg := range own {
 		fmt.Println("compiling", strings.TrimPrefix(pkg, "./"), "for images")
 		s := program.Source{Module: module, Package: pkg, Architecture: architecture}
-		if programs[s], err = program.Compile(ctx, cache, s); err != nil {
+		programs[s], err = program.Compile(ctx, cache, s)
+		if err != nil {
 			return nil, err
 		}
 		files = append(files, programs[s].Path)

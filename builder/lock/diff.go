@@ -142,14 +142,19 @@ func WriteDiff(w io.Writer, changes []Change) error {
 			fmt.Fprintf(t, "%s\t%s\t%s\n", c.Kind(), c.Name, versions)
 			continue
 		case c.Old == nil:
-			versions, delta, size = string(c.New.Version), c.New.Installed, c.New.Size
+			versions = string(c.New.Version)
+			delta = c.New.Installed
+			size = c.New.Size
 		case c.New == nil:
-			versions, delta = string(c.Old.Version), -c.Old.Installed
+			versions = string(c.Old.Version)
+			delta = -c.Old.Installed
 		default:
-			versions, delta, size = fmt.Sprintf("%s → %s", c.Old.Version, c.New.Version),
-				c.New.Installed-c.Old.Installed, c.New.Size
+			versions = fmt.Sprintf("%s → %s", c.Old.Version, c.New.Version)
+			delta = c.New.Installed - c.Old.Installed
+			size = c.New.Size
 		}
-		download, installed = download+size, installed+delta
+		download = download + size
+		installed = installed + delta
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", c.Kind(), c.Name, versions, signed(delta))
 	}
 	if err := t.Flush(); err != nil {

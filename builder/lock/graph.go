@@ -44,7 +44,8 @@ const (
 
 func newGraph(u *universe) *graph {
 	g := &graph{universe: u, number: map[*deb.Package]int{}, needs: map[int][][]int{}}
-	g.solver.expand, g.solver.decide = g.expand, g.decide
+	g.solver.expand = g.expand
+	g.solver.decide = g.decide
 	return g
 }
 
@@ -52,7 +53,8 @@ func (g *graph) variable(p *deb.Package) int {
 	v, ok := g.number[p]
 	if !ok {
 		v = len(g.packages)
-		g.number[p], g.packages = v, append(g.packages, p)
+		g.number[p] = v
+		g.packages = append(g.packages, p)
 		g.solver.grow(v + 1)
 	}
 	return v
@@ -112,7 +114,8 @@ func (g *graph) expand(v int) []clause {
 		literals := []literal{no(v)}
 		for _, s := range d.solutions {
 			n := g.variable(s)
-			solutions, literals = append(solutions, n), append(literals, yes(n))
+			solutions = append(solutions, n)
+			literals = append(literals, yes(n))
 		}
 		if slices.Contains(solutions, v) {
 			continue // a package that provides what it depends on

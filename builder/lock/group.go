@@ -70,7 +70,8 @@ func Pin(p *deb.Package) Package {
 		File: p.Filename, Size: p.Size, Installed: p.InstalledSize << 10, SHA256: p.SHA256,
 	}
 	if isStandalone(p) {
-		out.File, out.Deb = "", p.Filename
+		out.File = ""
+		out.Deb = p.Filename
 	}
 	return out
 }

@@ -87,7 +87,8 @@ func newUniverse(r *recipe.Recipe, index *Index, keep *Lock) (*universe, error) 
 		u.rank[s.Name] = suiteRank{index.priority(r, s.Name, s.Priority), i}
 	}
 	for i, a := range r.Archives {
-		u.rank[a.Name], u.vendors[a.Name] = suiteRank{index.priority(r, a.Name, a.Priority), len(r.Base.Suites) + i}, a
+		u.rank[a.Name] = suiteRank{index.priority(r, a.Name, a.Priority), len(r.Base.Suites) + i}
+		u.vendors[a.Name] = a
 	}
 	for _, p := range r.Provided {
 		u.provided[p.Name] = p
@@ -190,7 +191,8 @@ func (u *universe) better(a, b *deb.Package) bool {
 	if keep, ok := u.keep[a.Name]; ok && (a.Version == keep) != (b.Version == keep) {
 		return a.Version == keep
 	}
-	ra, rb := u.rank[a.Suite], u.rank[b.Suite]
+	ra := u.rank[a.Suite]
+	rb := u.rank[b.Suite]
 	if ra.priority != rb.priority {
 		return ra.priority > rb.priority
 	}

@@ -222,7 +222,9 @@ func (l *Lock) rename(r *recipe.Recipe, former []string) (*Lock, bool) {
 		return name
 	}
 	next := *l
-	next.Wants, next.Groups, next.Accounts = r.RequirementsDigest(), slices.Clone(l.Groups), slices.Clone(l.Accounts)
+	next.Wants = r.RequirementsDigest()
+	next.Groups = slices.Clone(l.Groups)
+	next.Accounts = slices.Clone(l.Accounts)
 	for i := range next.Groups {
 		next.Groups[i].Name = now(next.Groups[i].Name)
 	}
@@ -359,7 +361,8 @@ func CompareModules(a, b Module) int {
 }
 
 func (l *Lock) validateGroups(suites map[string]Suite) error {
-	groups, packages := map[string]bool{}, map[string]bool{}
+	groups := map[string]bool{}
+	packages := map[string]bool{}
 	for _, g := range l.Groups {
 		if g.Name == "" || groups[g.Name] || len(g.Packages) == 0 {
 			return fmt.Errorf("group %q is empty, unnamed or listed twice", g.Name)

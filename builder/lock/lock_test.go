@@ -39,14 +39,21 @@ func sample(t testing.TB, text string) *Lock {
 // withVendor adds packages that are not Debian's.
 func withVendor(l *Lock) *Lock {
 	suite := l.Suites[0]
-	suite.Name, suite.URL = "vendor", "https://v.org/debian"
+	suite.Name = "vendor"
+	suite.URL = "https://v.org/debian"
 	l.Suites = append(l.Suites, suite)
 	agent := l.Groups[0].Packages[0]
-	agent.Name, agent.Suite, agent.File = "agent", "vendor", "agent.deb"
+	agent.Name = "agent"
+	agent.Suite = "vendor"
+	agent.File = "agent.deb"
 	driver := agent
-	driver.Name, driver.Suite, driver.File, driver.Deb = "driver", "", "", "https://v.org/driver?build=1"
+	driver.Name = "driver"
+	driver.Suite = ""
+	driver.File = ""
+	driver.Deb = "https://v.org/driver?build=1"
 	own := driver
-	own.Name, own.Deb = "own", "../debs/own.deb"
+	own.Name = "own"
+	own.Deb = "../debs/own.deb"
 	l.Groups = append(l.Groups, Group{Name: "vendor.yaml", Packages: []Package{agent, driver, own}})
 	return l
 }
@@ -182,7 +189,8 @@ removed   tool   1              -3.1 kB
 	}
 	changed := sample(t, sampleIndex+"\nPackage: unused\n")
 	changed.Programs[0].Modules[0].Version = "v1.1.0"
-	changed.Programs, changed.Containers = changed.Programs[:1], nil
+	changed.Programs = changed.Programs[:1]
+	changed.Containers = nil
 	b.Reset()
 	if err := WriteDiff(&b, Diff(old, changed)); err != nil {
 		t.Fatal(err)

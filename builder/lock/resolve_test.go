@@ -38,7 +38,8 @@ func TestResolve(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			fsys, index := fstest.MapFS{}, &Index{}
+			fsys := fstest.MapFS{}
+			index := &Index{}
 			var result *txtar.File
 			for i := range archive.Files {
 				f := &archive.Files[i]
@@ -273,7 +274,8 @@ func bruteForce(t *testing.T, r *recipe.Recipe, index *Index, n int) bool {
 	for i := range n {
 		number[index.Suites[0].Packages[i].Name] = i
 	}
-	needs, clashing := make([][]int, n), make([]int, n)
+	needs := make([][]int, n)
+	clashing := make([]int, n)
 	for i := range n {
 		p := &index.Suites[0].Packages[i]
 		dependencies, err := u.dependencies(p)
@@ -380,7 +382,8 @@ func TestKeep(t *testing.T) {
 		"linux-image-6.1-amd64": "linux-image-6.1-amd64", "linux-image-6.0-amd64": "linux-image-6.2-amd64",
 		"linux-image-6.1-rt-amd64": "linux-image-6.2-amd64"} {
 		r := recipeFor("none", nil)
-		r.Base.Suites, r.Kernel.Flavour = r.Base.Suites[:1], "standard"
+		r.Base.Suites = r.Base.Suites[:1]
+		r.Kernel.Flavour = "standard"
 		if l, err := Resolve(context.Background(), r, kernels, &Lock{Kernel: locked}); err != nil || l.Kernel != want {
 			t.Errorf("keeping kernel %q: %+v, %v, want %s", locked, l, err, want)
 		}

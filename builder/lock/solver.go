@@ -108,7 +108,8 @@ func (s *solver) assign(l literal, reason int) {
 	if l&1 == 1 {
 		s.values[v] = isFalse
 	}
-	s.levels[v], s.reasons[v] = len(s.limits), reason
+	s.levels[v] = len(s.limits)
+	s.reasons[v] = reason
 	s.trail = append(s.trail, l)
 }
 
@@ -140,13 +141,15 @@ func (s *solver) propagate() int {
 
 // check returns clause n if it is violated. If it has exactly one unassigned literal, check assigns it.
 func (s *solver) check(n int) int {
-	last, count := literal(0), 0
+	last := literal(0)
+	count := 0
 	for _, l := range s.clauses[n].literals {
 		switch s.value(l) {
 		case isTrue:
 			return none
 		case unassigned:
-			last, count = l, count+1
+			last = l
+			count = count + 1
 		}
 	}
 	switch count {
@@ -164,7 +167,9 @@ func (s *solver) learn(conflict int) {
 	seen := map[int]bool{}
 	parents := []int{conflict}
 	var learned []literal // of lower levels; the asserting literal is put in front
-	back, pending, at := 0, 0, len(s.trail)
+	back := 0
+	pending := 0
+	at := len(s.trail)
 	reason := conflict
 	var uip literal
 	for {
@@ -187,7 +192,8 @@ func (s *solver) learn(conflict int) {
 		for at--; !seen[s.trail[at].variable()] || s.levels[s.trail[at].variable()] != level; at-- {
 		}
 		uip = s.trail[at]
-		if pending--; pending == 0 {
+		pending--
+		if pending == 0 {
 			break
 		}
 		reason = s.reasons[uip.variable()]

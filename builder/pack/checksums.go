@@ -34,7 +34,8 @@ type checksums map[images.Digest]checksum
 // the same name.
 func checksumsOf(ctx context.Context, s stages, in Input) (checksums, error) {
 	name := checksumsKey(in.Name, in.Architecture)
-	known, all := s.loadChecksums(name), checksums{}
+	known := s.loadChecksums(name)
+	all := checksums{}
 	var missing []images.Digest
 	for _, e := range in.Tree.Entries() {
 		if _, seen := all[e.Blob]; seen || e.Type != tree.File {
@@ -67,7 +68,8 @@ func checksumOf(ctx context.Context, store *tree.Store, d images.Digest) (checks
 	if err != nil {
 		return checksum{}, err
 	}
-	h, crc := sha1.New(), crc32.NewIEEE()
+	h := sha1.New()
+	crc := crc32.NewIEEE()
 	_, err = io.Copy(io.MultiWriter(h, crc, contextWriter{ctx}), r)
 	return checksum{SHA1: hex.EncodeToString(h.Sum(nil)), CRC: crc.Sum32()}, errors.Join(err, r.Close())
 }

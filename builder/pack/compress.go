@@ -77,7 +77,8 @@ func (f *frameWriter) collect(w io.Writer, jobs <-chan *job) (err error) {
 	for x := range jobs {
 		<-x.done
 		f.free.Put(new(x.plain))
-		x.Offset, offset = offset, offset+x.Size
+		x.Offset = offset
+		offset = offset + x.Size
 		f.made.Frames = append(f.made.Frames, x.frameInfo)
 		if err == nil {
 			_, err = w.Write(x.packed)
@@ -99,7 +100,8 @@ func (f *frameWriter) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 {
 		if f.pending == nil {
-			f.pending, f.checked = f.buffer(), frame.Min-frame.Block
+			f.pending = f.buffer()
+			f.checked = frame.Min - frame.Block
 		}
 		take := min(len(p), frame.Max-len(f.pending))
 		f.pending = append(f.pending, p[:take]...)
@@ -118,7 +120,8 @@ func (f *frameWriter) cut() {
 			next := append(f.buffer(), rest...)
 			f.pending = f.pending[:f.checked]
 			f.dispatch()
-			f.pending, f.checked = next, frame.Min-frame.Block
+			f.pending = next
+			f.checked = frame.Min - frame.Block
 		}
 	}
 }
@@ -138,7 +141,8 @@ func (f *frameWriter) dispatch() {
 	go func() {
 		defer close(x.done)
 		tag := f.cache.tag(x.plain)
-		if x.packed, x.frameInfo = f.cache.get(tag); x.packed != nil {
+		x.packed, x.frameInfo = f.cache.get(tag)
+		if x.packed != nil {
 			return
 		}
 		x.packed = f.encoder.EncodeAll(x.plain, make([]byte, 0, len(x.plain)/2))

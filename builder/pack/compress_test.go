@@ -17,7 +17,8 @@ import (
 
 // content is data as in root images: half of it compresses.
 func content(seed uint64, size int) []byte {
-	random, out := rand.NewChaCha8([32]byte{byte(seed)}), make([]byte, size)
+	random := rand.NewChaCha8([32]byte{byte(seed)})
+	out := make([]byte, size)
 	random.Read(out)
 	for at := 0; at < size; at += 8 {
 		copy(out[at:min(at+4, size)], "edge")
@@ -74,7 +75,8 @@ func TestFramesMove(t *testing.T) {
 
 	cache := stored(t, oldPacked, oldFrames)
 	got, index := packed(t, next, cache)
-	frames, found := index.Frames, 0
+	frames := index.Frames
+	found := 0
 	for _, f := range frames {
 		if _, ok := cache.at[f.Plain]; ok {
 			found++

@@ -40,7 +40,8 @@ func TestSBOMModules(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if in.Tree, err = d.Tree(); err != nil {
+	in.Tree, err = d.Tree()
+	if err != nil {
 		t.Fatal(err)
 	}
 	in.Contained = map[string]string{"/etc/motd": path} // not an archive, which nobody here opens
@@ -64,7 +65,8 @@ func TestSBOMModules(t *testing.T) {
 	for _, r := range doc.Relationships {
 		related[r.SPDXElementID+" "+r.RelationshipType+" "+r.RelatedSPDXElement]++
 	}
-	file, ids := map[string]string{}, map[string]string{}
+	file := map[string]string{}
+	ids := map[string]string{}
 	for _, f := range doc.Files {
 		file[f.FileName] = f.SPDXID
 	}

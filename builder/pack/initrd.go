@@ -23,7 +23,8 @@ func Prepare(ctx context.Context, in Input) error {
 	make := func() (err error) {
 		if in.Kernel.Version != "" {
 			var modules *moduleSet
-			if modules, err = chooseModules(in); err == nil {
+			modules, err = chooseModules(in)
+			if err == nil {
 				_, err = packModules(ctx, s, in, modules)
 			}
 		}
@@ -150,7 +151,8 @@ func addModules(a *cpio, in Input, modules *moduleSet) error {
 		}
 		name := strings.TrimPrefix(e.Path, "/usr/")
 		if len(content) >= largeDriver && strings.HasPrefix(e.Path, path.Join(modules.home, driversDir)) {
-			name, content = name+".zst", encoder.EncodeAll(content, nil)
+			name = name + ".zst"
+			content = encoder.EncodeAll(content, nil)
 		}
 		if err := a.file(name, 0o644, content); err != nil {
 			return err

@@ -63,7 +63,8 @@ func (in *Input) addLoader(ctx context.Context) error {
 	}
 	defer f.Close()
 	e := tree.Entry{Path: images.LoaderPath, Type: tree.File, Mode: 0o644}
-	if e.Blob, e.Size, err = in.Store.Put(f); err != nil {
+	e.Blob, e.Size, err = in.Store.Put(f)
+	if err != nil {
 		return err
 	}
 	draft := in.Tree.Draft()

@@ -175,7 +175,8 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	group, gctx := errgroup.WithContext(ctx)
 	group.Go(func() (err error) { root, err = makeRoot(gctx, s, in); return err })
 	group.Go(func() (err error) {
-		if a.Initrd, err = makeInitrd(gctx, s, in); err != nil {
+		a.Initrd, err = makeInitrd(gctx, s, in)
+		if err != nil {
 			return fmt.Errorf("initrd: %w", err)
 		}
 		return nil
@@ -184,7 +185,9 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
-	a.Root, a.RootZstd, a.Verity = root.data, root.packed, root.verity
+	a.Root = root.data
+	a.RootZstd = root.packed
+	a.Verity = root.verity
 	if a.Root.Size > in.Slot || a.Verity.Size > in.Verity {
 		return nil, fmt.Errorf("root image of %d bytes and verity data of %d do not fit the slot's %d and %d; enlarge the recipe's slot or remove files",
 			a.Root.Size, a.Verity.Size, in.Slot, in.Verity)
@@ -215,7 +218,8 @@ func image(ctx context.Context, in Input) (*Artifacts, error) {
 	}
 	a.Release = describe(in, a, root.hash)
 	a.Release.Drivers = modules.drivers
-	if a.Document, err = a.Release.Encode(); err != nil {
+	a.Document, err = a.Release.Encode()
+	if err != nil {
 		return nil, err
 	}
 	a.Provenance, err = makeProvenance(ctx, s, in, a)

@@ -49,11 +49,13 @@ func newPacker(t testing.TB) *packer {
 	dir := t.TempDir()
 	w := &packer{t: t, dir: dir}
 	var err error
-	if w.store, err = tree.OpenStore(filepath.Join(dir, "store")); err != nil {
+	w.store, err = tree.OpenStore(filepath.Join(dir, "store"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	w.emptyCache("cache")
-	if w.set, err = keys.Open(madeKeys()); err != nil {
+	w.set, err = keys.Open(madeKeys())
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := os.WriteFile(filepath.Join(dir, "init"), []byte("#!init\n"), 0o755); err != nil {
@@ -75,7 +77,8 @@ var scratch string
 
 func TestMain(m *testing.M) {
 	var err error
-	if scratch, err = os.MkdirTemp("", "pack-"); err != nil {
+	scratch, err = os.MkdirTemp("", "pack-")
+	if err != nil {
 		panic(err)
 	}
 	code := m.Run()
@@ -232,7 +235,8 @@ func TestUKI(t *testing.T) {
 // is in it, which the kernel would not forgive.
 func unpack(t *testing.T, archive string) (files map[string]string, rest string) {
 	t.Helper()
-	files, rest = map[string]string{}, archive
+	files = map[string]string{}
+	rest = archive
 	for {
 		if len(rest) < 110 || rest[:6] != "070701" {
 			t.Fatalf("no header %d bytes before the end", len(rest))
@@ -244,7 +248,9 @@ func unpack(t *testing.T, archive string) (files map[string]string, rest string)
 			}
 			return int(n)
 		}
-		size, mode, nameSize := field(6), field(1), field(11)
+		size := field(6)
+		mode := field(1)
+		nameSize := field(11)
 		name := rest[110 : 110+nameSize-1]
 		rest = rest[(110+nameSize+3)/4*4:]
 		if name == "TRAILER!!!" {
@@ -301,7 +307,8 @@ func TestInitrd(t *testing.T) {
 			}
 			files, rest = unpack(t, run(t, "zstd", "-dc", packed))
 			modules, rest := unpack(t, rest)
-			if _, rest = unpack(t, rest); rest != "" { // the firmware
+			_, rest = unpack(t, rest)
+			if rest != "" { // the firmware
 				t.Errorf("%d bytes behind the last archive", len(rest))
 			}
 			maps.Copy(files, modules)
@@ -337,7 +344,8 @@ func TestInitrd(t *testing.T) {
 
 // TestDrivers: a release tells which drivers it starts with, in its initrd and in the kernel itself, and no others.
 func TestDrivers(t *testing.T) {
-	w, tree := newPacker(t), files()
+	w := newPacker(t)
+	tree := files()
 	tree[home+"/modules.dep"] += "kernel/drivers/nvme/host/nvme.ko: kernel/drivers/nvme/host/nvme-core.ko\nkernel/drivers/nvme/host/nvme-core.ko:\nkernel/drivers/scsi/lpfc/lpfc.ko:\n" +
 		"updates/dkms/vendor-raid.ko:\n"
 	for _, name := range []string{"nvme/host/nvme", "nvme/host/nvme-core", "scsi/lpfc/lpfc"} {
@@ -419,7 +427,8 @@ func TestCache(t *testing.T) {
 // TestRebuild checks that a build that reuses the work of an earlier one detects a file that was damaged since, and
 // gives the same bytes as a build with an empty cache.
 func TestRebuild(t *testing.T) {
-	w, changed := newPacker(t), files()
+	w := newPacker(t)
+	changed := files()
 	w.pack(w.input(changed))
 	changed["/etc/motd"] = "changed\n"
 	in := w.input(changed)
@@ -584,7 +593,8 @@ func run(t testing.TB, name string, args ...string) string {
 }
 
 func TestLargeDriversAreCompressed(t *testing.T) {
-	w, tree := newPacker(t), files()
+	w := newPacker(t)
+	tree := files()
 	tree[home+"/modules.dep"] += "kernel/drivers/large.ko: kernel/drivers/small.ko\nkernel/drivers/small.ko:\n"
 	tree[home+"/kernel/drivers/large.ko"] = strings.Repeat(".", 1<<20)
 	tree[home+"/kernel/drivers/small.ko"] = "."

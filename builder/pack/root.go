@@ -27,7 +27,8 @@ func makeRoot(ctx context.Context, s stages, in Input) (rootImage, error) {
 		defer known.Close()
 		var frames *frameWriter
 		if err := put("zst", func(packed io.Writer) (err error) {
-			if frames, err = newFrameWriter(packed, salt, known); err != nil {
+			frames, err = newFrameWriter(packed, salt, known)
+			if err != nil {
 				return err
 			}
 			_, err = rootfs.Write(io.MultiWriter(frames, contextWriter{ctx}), entriesOf(in),
@@ -104,7 +105,8 @@ func derive(seed, purpose string) []byte {
 // uuid returns a version 8 UUID (RFC 9562) that depends on the seed and purpose only.
 func uuid(seed, purpose string) [16]byte {
 	b := [16]byte(derive(seed, purpose))
-	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80
+	b[6] = b[6]&0x0f | 0x80
+	b[8] = b[8]&0x3f | 0x80
 	return b
 }
 

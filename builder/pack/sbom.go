@@ -140,10 +140,12 @@ func sbomOf(in Input, key string, sums checksums, programs map[string]*debug.Bui
 		if !ok {
 			i = len(in.Packages)
 		}
-		id, sum := fmt.Sprintf("SPDXRef-File-%d", len(doc.Files)), sums[e.Blob].SHA1
+		id := fmt.Sprintf("SPDXRef-File-%d", len(doc.Files))
+		sum := sums[e.Blob].SHA1
 		doc.Files = append(doc.Files,
 			spdxFile{id, "." + e.Path, []spdxChecksum{{"SHA1", sum}, {"SHA256", e.Blob.Hex()}}})
-		owned[i], codes[i] = append(owned[i], id), append(codes[i], sum)
+		owned[i] = append(owned[i], id)
+		codes[i] = append(codes[i], sum)
 	}
 	for i, p := range in.Packages {
 		doc.add(debianPackage(p, i), owned[i], codes[i])
@@ -187,7 +189,8 @@ func (doc *spdx) add(p spdxPackage, files, sums []string) {
 	if len(files) > 0 {
 		slices.Sort(sums)
 		code := sha1.Sum([]byte(strings.Join(sums, ""))) // SPDX 2.3, 7.9
-		p.Analyzed, p.Verification = true, &spdxVerification{hex.EncodeToString(code[:])}
+		p.Analyzed = true
+		p.Verification = &spdxVerification{hex.EncodeToString(code[:])}
 	}
 	doc.Packages = append(doc.Packages, p)
 	doc.relate(imageID, contains, p.ID)
@@ -203,7 +206,8 @@ func (doc *spdx) relate(from, kind, to string) {
 // purl returns the package URL of a Debian package (type deb). A standalone package has the type generic, because no
 // distributor's versions and advisories apply to it.
 func purl(p Package) string {
-	query, distributor := url.Values{"arch": {p.Architecture}}, cmp.Or(p.Distribution, "debian")
+	query := url.Values{"arch": {p.Architecture}}
+	distributor := cmp.Or(p.Distribution, "debian")
 	switch o := p.Origin; {
 	case o == nil:
 	case o.Vendor != "":

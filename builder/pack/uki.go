@@ -24,23 +24,27 @@ func makeUKI(ctx context.Context, s stages, in Input, initrd File, rootHash stri
 	if err != nil {
 		return File{}, err
 	}
-	line, sbat := commandLine(in, rootHash), sbatOf(in)
+	line := commandLine(in, rootHash)
+	sbat := sbatOf(in)
 	key := keyOf("uki 4", string(stub), osRelease, line, sbat, in.Kernel.Version, string(in.Kernel.Image),
 		string(initrd.Digest), string(in.Signers.PolicyID()), string(in.Cert.Raw))
 	return s.one(ctx, "UKI", key, func(w io.Writer) error {
 		p := uki.Parts{OSRelease: osRelease, CommandLine: line, Uname: in.Kernel.Version, SBAT: sbat, Policy: in.Policy}
 		var err error
-		if p.Stub, err = os.ReadFile(in.Stub); err != nil {
+		p.Stub, err = os.ReadFile(in.Stub)
+		if err != nil {
 			return err
 		}
-		if p.Kernel, err = in.Store.ReadFile(in.Kernel.Image); err != nil {
+		p.Kernel, err = in.Store.ReadFile(in.Kernel.Image)
+		if err != nil {
 			return err
 		}
 		if !bytes.HasPrefix(p.Kernel, []byte("MZ")) { // the stub would return, which not every host survives
 			return fmt.Errorf("the kernel %s is not an EFI program; use one that has CONFIG_EFI_STUB, and is not "+
 				"compressed as a whole", in.Kernel.Version)
 		}
-		if p.Initrd, err = os.ReadFile(initrd.Path); err != nil {
+		p.Initrd, err = os.ReadFile(initrd.Path)
+		if err != nil {
 			return err
 		}
 		image, err := uki.Assemble(p)

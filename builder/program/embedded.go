@@ -165,7 +165,8 @@ func writeEmbedded(w io.Writer, programs map[Source]*Binary) error {
 			Source:       b.Source,
 			SHA256:       images.DigestOf(text),
 		}
-		index, paths[p.key()] = append(index, p), b.Path
+		index = append(index, p)
+		paths[p.key()] = b.Path
 	}
 	slices.SortFunc(index, func(a, b embeddedProgram) int {
 		return cmp.Or(cmp.Compare(a.Package, b.Package), cmp.Compare(a.Architecture, b.Architecture))
@@ -217,7 +218,8 @@ func addSection(f *os.File, name string, write func(w io.Writer) error) error {
 		return uint64(at), err
 	}
 	section := elf.Section64{Name: uint32(len(names)), Type: uint32(elf.SHT_PROGBITS), Addralign: 8}
-	if section.Off, err = end(); err != nil {
+	section.Off, err = end()
+	if err != nil {
 		return err
 	}
 	if err := write(io.NewOffsetWriter(f, int64(section.Off))); err != nil {
@@ -230,14 +232,16 @@ func addSection(f *os.File, name string, write func(w io.Writer) error) error {
 	section.Size = uint64(after) - section.Off
 	names = append(append(names, name...), 0)
 	stringTable := &table[header.Shstrndx]
-	if stringTable.Off, err = end(); err != nil {
+	stringTable.Off, err = end()
+	if err != nil {
 		return err
 	}
 	stringTable.Size = uint64(len(names))
 	if _, err := f.Write(names); err != nil {
 		return err
 	}
-	if header.Shoff, err = end(); err != nil {
+	header.Shoff, err = end()
+	if err != nil {
 		return err
 	}
 	if err := binary.Write(f, binary.LittleEndian, append(table, section)); err != nil {

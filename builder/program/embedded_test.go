@@ -13,16 +13,19 @@ import (
 // TestCarried has an executable carry two programs: it runs as before, its build information can be read, and a
 // computer with neither sources nor Go takes from it the very bytes that were compiled.
 func TestCarried(t *testing.T) {
-	dir, cache := module(t), openCache(t)
+	dir := module(t)
+	cache := openCache(t)
 	write(t, filepath.Join(dir, "cmd/other/main.go"), "package main\n\nfunc main() { println(\"other\") }\n")
-	programs, texts := map[Source]*Binary{}, map[string][]byte{}
+	programs := map[Source]*Binary{}
+	texts := map[string][]byte{}
 	for _, name := range []string{"./cmd/hello", "./cmd/other"} {
 		s := Source{Module: dir, Package: name, Architecture: "amd64"}
 		b, err := Compile(t.Context(), cache, s)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if texts[name], err = os.ReadFile(b.Path); err != nil {
+		texts[name], err = os.ReadFile(b.Path)
+		if err != nil {
 			t.Fatal(err)
 		}
 		programs[s] = b
@@ -88,7 +91,8 @@ func TestCarried(t *testing.T) {
 
 // TestCarriedDamaged changes a byte in each part of what is carried: no other program comes out of it.
 func TestCarriedDamaged(t *testing.T) {
-	dir, cache := module(t), openCache(t)
+	dir := module(t)
+	cache := openCache(t)
 	s := Source{Module: dir, Package: "./cmd/hello", Architecture: "amd64"}
 	b, err := Compile(t.Context(), cache, s)
 	if err != nil {

@@ -67,7 +67,8 @@ func (m *Meter) expect(names []string) {
 func (m *Meter) finish(names []string) (known bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	before, known := m.done, true
+	before := m.done
+	known = true
 	for _, name := range names {
 		done, expected := m.compiled[name]
 		if expected && !done {

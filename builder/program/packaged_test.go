@@ -16,7 +16,8 @@ import (
 // packaged packs two programs into a directory, which are texts.
 func packaged(t testing.TB) (dir string, texts map[string]string) {
 	t.Helper()
-	dir, texts = t.TempDir(), map[string]string{"kube": strings.Repeat("kube", 9000), "pause": "pause"}
+	dir = t.TempDir()
+	texts = map[string]string{"kube": strings.Repeat("kube", 9000), "pause": "pause"}
 	programs := map[*Binary]string{}
 	for name, text := range texts {
 		file := filepath.Join(t.TempDir(), name)
@@ -58,7 +59,8 @@ func TestPackaged(t *testing.T) {
 		}
 	}
 
-	kube, pause := filepath.Join(dir, keyOfText("kube")+".zst"), filepath.Join(dir, keyOfText("pause")+".zst")
+	kube := filepath.Join(dir, keyOfText("kube")+".zst")
+	pause := filepath.Join(dir, keyOfText("pause")+".zst")
 	if err := errors.Join(os.Rename(pause, kube), os.WriteFile(pause, []byte("damaged"), 0o644)); err != nil {
 		t.Fatal(err)
 	}

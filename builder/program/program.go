@@ -88,7 +88,8 @@ func Compile(ctx context.Context, cache *archive.Cache, s Source) (*Binary, erro
 	}
 	key := cacheKey(version, source, s.Package, s.Architecture)
 	b := &Binary{Source: source, Toolchain: version}
-	if b.Path, err = cache.Entry(Section, key); errors.Is(err, fs.ErrNotExist) {
+	b.Path, err = cache.Entry(Section, key)
+	if errors.Is(err, fs.ErrNotExist) {
 		b.Path, err = s.Embedded.unpack(cache, key)
 	}
 	if err == nil || !errors.Is(err, fs.ErrNotExist) {
@@ -170,7 +171,9 @@ func environment(toolchain string) []string {
 func compile(ctx context.Context, s Source, toolchain, out string) error {
 	run := func(w io.Writer, args ...string) error {
 		cmd := exec.CommandContext(ctx, "go", args...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = s.Module, w, w
+		cmd.Dir = s.Module
+		cmd.Stdout = w
+		cmd.Stderr = w
 		cmd.Env = append(environment(toolchain), "GOOS=linux", "GOARCH="+s.Architecture)
 		return cmd.Run()
 	}
@@ -225,7 +228,8 @@ func copyFile(w io.Writer, path string) error {
 // files and build output. In the top directory it hashes only Go files, because users keep logs there. Roost's
 // directories test and appliance/lab are skipped for programs under appliance, which never import them.
 func sourceDigest(s Source) (images.Digest, error) {
-	module, h := s.Module, sha256.New()
+	module := s.Module
+	h := sha256.New()
 	ignored := []string{filepath.Join(module, "out")}
 	if isRoost(module) && strings.HasPrefix(s.Package, "./appliance/") {
 		ignored = append(ignored, filepath.Join(module, "test"), filepath.Join(module, "appliance", "lab"))

@@ -118,7 +118,8 @@ func TestDigestIgnoresTests(t *testing.T) {
 }
 
 func TestCacheFollowsSource(t *testing.T) {
-	dir, cache := module(t), openCache(t)
+	dir := module(t)
+	cache := openCache(t)
 	s := Source{Module: dir, Package: "./cmd/hello", Architecture: "amd64"}
 	compile := func() string {
 		b, err := Compile(t.Context(), cache, s)
@@ -147,7 +148,9 @@ func TestEditWhileCompiling(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir, cache, bin := module(t), openCache(t), t.TempDir()
+	dir := module(t)
+	cache := openCache(t)
+	bin := t.TempDir()
 	source := filepath.Join(dir, "cmd/hello/main.go")
 	old, err := os.ReadFile(source)
 	if err != nil {
@@ -204,7 +207,9 @@ func TestToolchain(t *testing.T) {
 // TestCompileFullDisk fills the disk of temporary files and that of the compiler's cache, which has the go command miss
 // packages of its own.
 func TestCompileFullDisk(t *testing.T) {
-	dir, cache, small := module(t), openCache(t), t.TempDir()
+	dir := module(t)
+	cache := openCache(t)
+	small := t.TempDir()
 	if err := unix.Mount("roost-test", small, "tmpfs", 0, "size=64k"); err != nil {
 		t.Skipf("needs the right to mount: %v", err)
 	}

@@ -213,7 +213,8 @@ func (c Compiler) newWorkspace(ctx context.Context, version string) (*workspace,
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
-	b.command, b.env = command, append(b.env, env...)
+	b.command = command
+	b.env = append(b.env, env...)
 	return b, nil
 }
 
@@ -242,7 +243,10 @@ func (b *workspace) run(ctx context.Context, args ...string) ([]byte, error) {
 // start runs the go command in the module.
 func (b *workspace) start(ctx context.Context, stdout, stderr io.Writer, args ...string) error {
 	cmd := exec.CommandContext(ctx, b.command, args...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = b.dir, b.env, stdout, stderr
+	cmd.Dir = b.dir
+	cmd.Env = b.env
+	cmd.Stdout = stdout
+	cmd.Stderr = stderr
 	if err := cmd.Start(); err != nil {
 		return err
 	}

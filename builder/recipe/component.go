@@ -100,7 +100,8 @@ func (r *Recipe) replacePackages() {
 	for _, program := range r.Programs {
 		for _, old := range program.Replaces {
 			same := func(p Package) bool { return p.Name == old.Name }
-			r.Packages, r.Recommends = slices.DeleteFunc(r.Packages, same), slices.DeleteFunc(r.Recommends, same)
+			r.Packages = slices.DeleteFunc(r.Packages, same)
+			r.Recommends = slices.DeleteFunc(r.Recommends, same)
 			r.Provided = mergeByKey(r.Provided, []Provision{{Name: old.Name, At: old.At}},
 				func(p Provision) string { return p.Name })
 		}

@@ -52,7 +52,8 @@ func (d *decoder) mapping(n *yaml.Node, what string, fields ...field) map[string
 	names := make([]string, len(fields))
 	byName := make(map[string]field, len(fields))
 	for i, f := range fields {
-		names[i], byName[f.name] = f.name, f
+		names[i] = f.name
+		byName[f.name] = f
 	}
 	seen := map[string]*yaml.Node{}
 	d.pairs(n, what, func(key string, k, v *yaml.Node) {
@@ -75,7 +76,8 @@ func (d *decoder) mapping(n *yaml.Node, what string, fields ...field) map[string
 func (d *decoder) pairs(n *yaml.Node, what string, visit func(key string, k, v *yaml.Node)) {
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		k, v := n.Content[i], n.Content[i+1]
+		k := n.Content[i]
+		v := n.Content[i+1]
 		if k.Kind != yaml.ScalarNode || k.Tag == "!!merge" {
 			d.report(k, "a key of "+what+" must be a plain string", "use include to reuse parts")
 			continue

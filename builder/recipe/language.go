@@ -124,9 +124,12 @@ func Schema() ([]byte, error) {
 		return nil, err
 	}
 	s := key{Type: "object", Keys: l.Keys}.schema()
-	s.Schema, s.Title, s.Required = "https://json-schema.org/draft/2020-12/schema", "Roost recipe", nil
+	s.Schema = "https://json-schema.org/draft/2020-12/schema"
+	s.Title = "Roost recipe"
+	s.Required = nil
 	include := s.Properties["include"]
-	include.Type, include.Types = "", []string{"array", "string"}
+	include.Type = ""
+	include.Types = []string{"array", "string"}
 	text, err := json.MarshalIndent(s, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("cannot encode the recipe schema: %w", err)
@@ -186,7 +189,8 @@ func (k key) objectSchema() *jsonschema.Schema {
 		AdditionalProperties: &jsonschema.Schema{Not: &jsonschema.Schema{}},
 	}
 	if k.Short {
-		s.Type, s.Types = "", []string{"object", "string"}
+		s.Type = ""
+		s.Types = []string{"object", "string"}
 	}
 	for _, nested := range k.Keys {
 		s.Properties[nested.Name] = nested.schema()

@@ -39,13 +39,17 @@ func TestLanguageMatchesDecoder(t *testing.T) {
 				names = append(names, nested.Name)
 				check(nested, fmt.Sprintf(template, "{"+nested.Name+": %s}"))
 			}
-			value, want = "{zzzzzzzzzzzz: 1}", oneOf(names)
+			value = "{zzzzzzzzzzzz: 1}"
+			want = oneOf(names)
 		case len(k.Values) > 0:
-			value, want = "zzzzzzzzzzzz", oneOf(k.Values)
+			value = "zzzzzzzzzzzz"
+			want = oneOf(k.Values)
 		case k.Type == "integer":
-			value, want = "-1", "from "+k.Min+" to "+k.Max+"\n"
+			value = "-1"
+			want = "from " + k.Min + " to " + k.Max + "\n"
 		case k.Type == "size":
-			value, want = "0MiB", "from "+k.Min+" to "+k.Max+"\n"
+			value = "0MiB"
+			want = "from " + k.Min + " to " + k.Max + "\n"
 		default:
 			return
 		}

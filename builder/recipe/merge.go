@@ -21,7 +21,8 @@ func (r *Recipe) merge(up *part, layer string) {
 	override(&r.Base.Minimum, up.Base.Minimum)
 	replaced := up.Base.Suites
 	if up.replaceSuites {
-		replaced, r.Base.Suites = slices.Concat(replaced, r.Base.Suites), nil
+		replaced = slices.Concat(replaced, r.Base.Suites)
+		r.Base.Suites = nil
 	}
 	r.prioritized = slices.DeleteFunc(r.prioritized, func(name string) bool {
 		return slices.ContainsFunc(replaced, func(s Suite) bool { return s.Name == name }) ||
@@ -118,10 +119,13 @@ func addFiles(below, above []File) []File {
 // mergeDirectory returns directory f with the attributes set by up, a later entry for the same directory.
 func (f File) mergeDirectory(up File) File {
 	if up.KeepMode {
-		up.Mode, up.KeepMode = f.Mode, f.KeepMode
+		up.Mode = f.Mode
+		up.KeepMode = f.KeepMode
 	}
 	if up.KeepOwner {
-		up.Owner, up.Group, up.KeepOwner = f.Owner, f.Group, f.KeepOwner
+		up.Owner = f.Owner
+		up.Group = f.Group
+		up.KeepOwner = f.KeepOwner
 	}
 	return up
 }

@@ -32,7 +32,8 @@ func (w *walk) checkPlatform(d *decoder, p *part, file platformPart) {
 		w.suites = &file
 		return
 	}
-	first, have := w.suites, w.recipe.Base.Suites
+	first := w.suites
+	have := w.recipe.Base.Suites
 	if first == nil || len(have) == 0 || slices.Contains(first.chain, file.name) { // an including file may mix suites
 		return
 	}

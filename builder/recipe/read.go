@@ -78,7 +78,8 @@ func (d *decoder) read(n *yaml.Node, p *part) {
 		field{"base", func(n *yaml.Node) { d.base(n, p) }},
 		field{"archives", func(n *yaml.Node) {
 			list, prioritized := d.archives(n)
-			p.Archives, p.prioritized = list, append(p.prioritized, prioritized...)
+			p.Archives = list
+			p.prioritized = append(p.prioritized, prioritized...)
 		}},
 		field{"packages", func(n *yaml.Node) { p.Packages = d.packages(n) }},
 		field{"recommends", func(n *yaml.Node) { p.Recommends = d.packageNames(n, "recommends") }},
@@ -147,7 +148,8 @@ func (d *decoder) base(n *yaml.Node, p *part) {
 		field{"minimum", func(n *yaml.Node) { b.Minimum, _ = d.choice(n, "minimum", "essential", "required", "none") }},
 		field{"suites", func(n *yaml.Node) {
 			list, prioritized := d.suites(n)
-			b.Suites, p.prioritized = list, append(p.prioritized, prioritized...)
+			b.Suites = list
+			p.prioritized = append(p.prioritized, prioritized...)
 		}},
 	)
 }
@@ -228,15 +230,18 @@ func (d *decoder) packages(n *yaml.Node) (list []Package) {
 				"write one package per entry, and a version as name=version")
 			return
 		}
-		if rest, p.Version, ok = strings.Cut(rest, "="); ok && !versionPattern.MatchString(p.Version) {
+		rest, p.Version, ok = strings.Cut(rest, "=")
+		if ok && !versionPattern.MatchString(p.Version) {
 			d.report(n, fmt.Sprintf("%q is not a valid version of %s", p.Version, rest), "write "+versionForm)
 			return
 		}
-		if rest, p.Suite, ok = strings.Cut(rest, "/"); ok && (!suitePattern.MatchString(p.Suite) || p.Version != "") {
+		rest, p.Suite, ok = strings.Cut(rest, "/")
+		if ok && (!suitePattern.MatchString(p.Suite) || p.Version != "") {
 			d.report(n, fmt.Sprintf("%q is not a valid package", s), "write name=version or name/suite")
 			return
 		}
-		if p.Name, p.architecture, ok = strings.Cut(rest, ":"); ok && p.architecture == "" {
+		p.Name, p.architecture, ok = strings.Cut(rest, ":")
+		if ok && p.architecture == "" {
 			d.report(n, fmt.Sprintf("%q is not a valid package", s), "write name or name:amd64")
 			return
 		}

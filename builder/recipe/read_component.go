@@ -305,7 +305,9 @@ func (d *decoder) portNumbers(n *yaml.Node) (first, last int) {
 		}
 		return int(v)
 	}
-	if first, last = number(from), number(to); first == 0 || several && last <= first {
+	first = number(from)
+	last = number(to)
+	if first == 0 || several && last <= first {
 		d.report(n, fmt.Sprintf("%q is not a valid port", s),
 			"write an integer from 1 to 65535, or a range like 6800-7568")
 		return 0, 0

@@ -20,11 +20,15 @@ func (d *decoder) files(n *yaml.Node) (list []fileSource) {
 			field{"mode", func(n *yaml.Node) { f.Mode, f.mode = d.mode(n) }},
 			field{"owner", func(n *yaml.Node) { f.Owner, f.Group = d.owner(n) }},
 			field{"content", func(n *yaml.Node) { s, _ := d.text(n, "content"); f.Content = []byte(s) }},
-			field{"template", func(n *yaml.Node) { f.Content, f.Template = d.template(n), true }},
+			field{"template", func(n *yaml.Node) {
+				f.Content = d.template(n)
+				f.Template = true
+			}},
 			field{"source", func(n *yaml.Node) { f.source, _ = d.text(n, "source") }},
 			field{"link", func(n *yaml.Node) { f.Link = d.link(n) }},
 			field{"directory", func(n *yaml.Node) {
-				if f.Directory = d.boolean(n, "directory"); !f.Directory {
+				f.Directory = d.boolean(n, "directory")
+				if !f.Directory {
 					d.report(n, "directory is false", "delete the line")
 				}
 			}},
@@ -64,7 +68,8 @@ func (d *decoder) files(n *yaml.Node) (list []fileSource) {
 			f.Mode = defaultMode(f.Directory)
 		}
 		f.owner = seen["owner"] != nil
-		f.KeepMode, f.KeepOwner = f.Directory && !f.mode, f.Directory && !f.owner
+		f.KeepMode = f.Directory && !f.mode
+		f.KeepOwner = f.Directory && !f.owner
 		list = append(list, f)
 	})
 	return list
@@ -96,7 +101,8 @@ func (d *decoder) moves(n *yaml.Node) (list []Move) {
 		seen := d.mapping(n, "move",
 			field{"from", func(n *yaml.Node) {
 				var ok bool
-				if m.From, ok = d.text(n, "from"); ok && (path.Clean("/"+m.From) != m.From || m.From == "/") {
+				m.From, ok = d.text(n, "from")
+				if ok && (path.Clean("/"+m.From) != m.From || m.From == "/") {
 					d.report(n, fmt.Sprintf("%q is not a clean absolute path", shorten(m.From)),
 						"write the path that a package creates, like \"/var/lib/x/static\"")
 					m.From = ""
@@ -331,7 +337,8 @@ func (d *decoder) gates(n *yaml.Node) (list []images.Gate, positions []gatePosit
 			d.report(n, "the program of gate "+g.Name+" has no absolute path", "write exec: [/usr/bin/…]")
 			return
 		}
-		list, positions = append(list, g), append(positions, gatePosition{g.Name, d.at(n)})
+		list = append(list, g)
+		positions = append(positions, gatePosition{g.Name, d.at(n)})
 	})
 	return list, positions
 }

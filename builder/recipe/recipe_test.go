@@ -104,7 +104,8 @@ files:
 			changed[name] = strings.Replace(text, test.old, test.new, 1)
 		}
 		next := load(t, changed)
-		wants, whole := next.RequirementsDigest() != r.RequirementsDigest(), next.Digest() != r.Digest()
+		wants := next.RequirementsDigest() != r.RequirementsDigest()
+		whole := next.Digest() != r.Digest()
 		if wants != test.wants || whole != test.whole {
 			t.Errorf("%s for %s: wants changed %v, recipe changed %v", test.new, test.old, wants, whole)
 		}

@@ -66,8 +66,10 @@ func Match(pattern, file string) bool {
 
 // matchElements backtracks only to the last **, so it takes at most len(pattern)·len(file) steps.
 func matchElements(pattern, file []string) bool {
-	p, f := 0, 0
-	star, resume := -1, 0
+	p := 0
+	f := 0
+	star := -1
+	resume := 0
 	for {
 		switch {
 		case p == len(pattern): // the rest of file is under a matching directory
@@ -76,35 +78,43 @@ func matchElements(pattern, file []string) bool {
 			if p == len(pattern)-1 {
 				return f < len(file) || len(pattern) == 1
 			}
-			star, resume = p, f
+			star = p
+			resume = f
 			p++
 			continue
 		case f < len(file) && matchElement(pattern[p], file[f]):
-			p, f = p+1, f+1
+			p = p + 1
+			f = f + 1
 			continue
 		}
 		if star < 0 || resume >= len(file) {
 			return false
 		}
 		resume++
-		p, f = star+1, resume
+		p = star + 1
+		f = resume
 	}
 }
 
 // matchElement matches one path element with * and ?.
 func matchElement(pattern, name string) bool {
-	p, n := 0, 0
-	star, resume := -1, 0
+	p := 0
+	n := 0
+	star := -1
+	resume := 0
 	for n < len(name) {
 		switch {
 		case p < len(pattern) && pattern[p] == '*':
-			star, resume = p, n
+			star = p
+			resume = n
 			p++
 		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
-			p, n = p+1, n+1
+			p = p + 1
+			n = n + 1
 		case star >= 0:
 			resume++
-			p, n = star+1, resume
+			p = star + 1
+			n = resume
 		default:
 			return false
 		}

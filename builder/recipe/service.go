@@ -67,7 +67,8 @@ func (d *decoder) each(name string, visit func(*yaml.Node)) field {
 func (d *decoder) duration(name string, into *time.Duration) field {
 	return field{name, func(n *yaml.Node) {
 		s, ok := d.text(n, name)
-		if *into, _ = time.ParseDuration(s); ok && (*into < time.Second || *into > 24*time.Hour) {
+		*into, _ = time.ParseDuration(s)
+		if ok && (*into < time.Second || *into > 24*time.Hour) {
 			d.report(n, fmt.Sprintf("%q is not a valid duration", shorten(s)), `write one from 1s to 24h, like "45s"`)
 		}
 	}}
@@ -93,7 +94,9 @@ func (d *decoder) serviceUnit(n *yaml.Node) images.ServiceUnit {
 }
 
 func (d *decoder) serviceData(n *yaml.Node) images.ServiceData {
-	path, owner, group := "", "root", "root"
+	path := ""
+	owner := "root"
+	group := "root"
 	seen := d.mapping(n, "data",
 		field{"path", func(n *yaml.Node) { path = d.statePath(n) }},
 		field{"owner", func(n *yaml.Node) { owner, group = d.owner(n) }},

@@ -100,7 +100,8 @@ func (l Loader) Export(name string) ([]byte, error) {
 	includes := slices.SortedFunc(slices.Values(slices.Concat(p.includes, p.optionalIncludes)),
 		func(a, b include) int { return a.at.Column - b.at.Column })
 	for _, inc := range slices.Backward(includes) { // backward, so that earlier columns stay valid
-		line, column := lines[inc.at.Line-1], inc.at.Column-1
+		line := lines[inc.at.Line-1]
+		column := inc.at.Column - 1
 		if line[column] == '"' || line[column] == '\'' {
 			column++
 		}

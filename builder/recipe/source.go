@@ -78,17 +78,23 @@ func (w *walk) source(d *decoder, name string, s fileSource) []File {
 // sourceFile reads one entry. Symbolic links below a source directory stay links.
 func (w *walk) sourceFile(fsys fs.FS, file string, info fs.FileInfo, target string, s fileSource) (File, error) {
 	f := s.File
-	f.Path, f.Content = target, nil
-	if w.count++; w.count > maxSourceCount {
+	f.Path = target
+	f.Content = nil
+	w.count++
+	if w.count > maxSourceCount {
 		return f, fmt.Errorf("the recipe has more than %d source files", maxSourceCount)
 	}
 	switch kind := info.Mode().Type(); kind {
 	case fs.ModeDir:
-		f.Directory, f.Mode, f.KeepMode, f.KeepOwner = true, defaultMode(true), true, !s.owner
+		f.Directory = true
+		f.Mode = defaultMode(true)
+		f.KeepMode = true
+		f.KeepOwner = !s.owner
 		return f, nil
 	case fs.ModeSymlink:
 		link, err := fs.ReadLink(fsys, file)
-		f.Link, f.Mode = link, 0
+		f.Link = link
+		f.Mode = 0
 		return f, err
 	case 0:
 	default:

@@ -152,7 +152,8 @@ func (r *Recipe) validatePackages(d *decoder) {
 }
 
 func (r *Recipe) validateAccounts(d *decoder) {
-	users, groups := map[int]string{}, map[int]string{}
+	users := map[int]string{}
+	groups := map[int]string{}
 	for _, g := range r.Groups {
 		if other := groups[g.GID]; other != "" {
 			d.reportAt(g.At, fmt.Sprintf("groups %s and %s have the same gid %d", other, g.Name, g.GID),

@@ -227,7 +227,8 @@ func (w *walk) archive(d *decoder, name string, a *Archive) {
 		)
 		return
 	}
-	a.SignedBy, a.key = key, ""
+	a.SignedBy = key
+	a.key = ""
 }
 
 // deb computes the digest of a local .deb, and makes its path relative to the top recipe.

@@ -59,9 +59,13 @@ func tryProxies(try func(base *url.URL) error) error {
 	}
 	var failed error
 	for list != "" {
-		name, rest, separator := list, "", byte(',')
+		name := list
+		rest := ""
+		separator := byte(',')
 		if i := strings.IndexAny(list, ",|"); i >= 0 {
-			name, rest, separator = list[:i], list[i+1:], list[i]
+			name = list[:i]
+			rest = list[i+1:]
+			separator = list[i]
 		}
 		list = rest
 		name = strings.TrimSpace(name)
@@ -71,7 +75,8 @@ func tryProxies(try func(base *url.URL) error) error {
 		case "off":
 			return errors.Join(failed, errors.New("download disabled by GOPROXY=off"))
 		case "direct":
-			name, list = origin, ""
+			name = origin
+			list = ""
 		}
 		base, err := url.Parse(name)
 		if err == nil {

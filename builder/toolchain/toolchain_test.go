@@ -273,7 +273,8 @@ func TestDatabase(t *testing.T) {
 		t.Cleanup(server.Close)
 		return server.URL
 	}
-	right, wrong := states(sum), states(other)
+	right := states(sum)
+	wrong := states(other)
 	for name, test := range map[string]struct{ proxy, database, want string }{
 		"directly":        {right, key + " " + right, ""},
 		"through a proxy": {right, key, ""},

@@ -124,7 +124,9 @@ func (d *decoder) entry(before string) Entry {
 	if kind := d.take(1); d.err == nil {
 		e.Type = Type(kind[0])
 	}
-	e.Mode, e.UID, e.GID = d.number32(), d.number32(), d.number32()
+	e.Mode = d.number32()
+	e.UID = d.number32()
+	e.GID = d.number32()
 	switch e.Type {
 	case File:
 		e.Blob = images.Digest("sha256:" + hex.EncodeToString(d.take(sha256.Size)))
@@ -132,7 +134,8 @@ func (d *decoder) entry(before string) Entry {
 	case Symlink:
 		e.Target = d.text()
 	case CharDevice, BlockDevice:
-		e.Major, e.Minor = d.number32(), d.number32()
+		e.Major = d.number32()
+		e.Minor = d.number32()
 	}
 	for n := d.number(); n > 0 && d.err == nil; n-- {
 		e.Xattrs = append(e.Xattrs, Xattr{Name: d.text(), Value: []byte(d.text())})
@@ -142,7 +145,8 @@ func (d *decoder) entry(before string) Entry {
 
 func (d *decoder) fail(err error) {
 	if d.err == nil {
-		d.err, d.rest = err, nil
+		d.err = err
+		d.rest = nil
 	}
 }
 

@@ -94,7 +94,8 @@ func (s *Store) putStream(r io.Reader) (d images.Digest, size int64, err error) 
 		return "", 0, fmt.Errorf("cannot store content: %w", err)
 	}
 	defer os.Remove(f.Name()) // fails harmlessly once renamed
-	sum, crc := sha256.New(), crc32.NewIEEE()
+	sum := sha256.New()
+	crc := crc32.NewIEEE()
 	size, err = io.Copy(io.MultiWriter(f, sum, crc), r)
 	if err = errors.Join(err, finish(f)); err != nil {
 		return "", 0, fmt.Errorf("cannot store content: %w", err)
@@ -175,7 +176,8 @@ func (s *Store) ReadFile(d images.Digest) ([]byte, error) {
 		return nil, fmt.Errorf("cannot open content %s: %w", d, err)
 	}
 	sum, want := s.checksum(d)
-	if sum.Write(b); hex.EncodeToString(sum.Sum(nil)) != want {
+	sum.Write(b)
+	if hex.EncodeToString(sum.Sum(nil)) != want {
 		return nil, s.drop(d)
 	}
 	return b, nil

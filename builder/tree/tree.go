@@ -214,7 +214,9 @@ func (t Tree) Resolve(p string) (string, bool, error) { return resolve(t.Lookup,
 
 func resolve(lookup func(string) (Entry, bool), p string) (string, bool, error) {
 	todo := strings.Split(strings.TrimPrefix(path.Clean("/"+p), "/"), "/")
-	done, links, exists := "/", 0, true
+	done := "/"
+	links := 0
+	exists := true
 	for len(todo) > 0 {
 		name := todo[0]
 		todo = todo[1:]
@@ -232,7 +234,8 @@ func resolve(lookup func(string) (Entry, bool), p string) (string, bool, error) 
 			done = at
 			continue
 		}
-		if links++; links > maxLinks {
+		links++
+		if links > maxLinks {
 			return "", false, fmt.Errorf("cannot resolve %q: more than %d symlinks", p, maxLinks)
 		}
 		if strings.HasPrefix(e.Target, "/") {

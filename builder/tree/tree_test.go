@@ -124,7 +124,8 @@ func TestOverlay(t *testing.T) {
 	lower := mustTree(t, dir("/"), link("/lib", "usr/lib"), dir("/usr"), dir("/usr/lib"), file("/usr/lib/a", "old"),
 		file("/same", "s"), dir("/d"))
 	owned := dir("/d")
-	owned.UID, owned.Mode = 7, 0o700
+	owned.UID = 7
+	owned.Mode = 0o700
 	upper := mustTree(t, dir("/"), owned, dir("/lib"), file("/lib/a", "new"), file("/lib/b", "b"), file("/same", "s"))
 	got, conflicts, err := lower.Overlay(upper)
 	if err != nil {

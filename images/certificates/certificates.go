@@ -70,7 +70,8 @@ func add(t *http.Transport, file string) error {
 		return err
 	}
 	if config.RootCAs == nil {
-		if config.RootCAs, err = x509.SystemCertPool(); err != nil {
+		config.RootCAs, err = x509.SystemCertPool()
+		if err != nil {
 			return err
 		}
 	}

@@ -23,7 +23,8 @@ func checkVersion(s string) error {
 	if s == "" {
 		return fmt.Errorf("it is empty")
 	}
-	upstream, revision := s, ""
+	upstream := s
+	revision := ""
 	if epoch, rest, ok := strings.Cut(s, ":"); ok {
 		if !isNumber(epoch) || compareNumbers(epoch, "2147483647") > 0 {
 			return fmt.Errorf("epoch %q is not a number from 0 to 2147483647", epoch)
@@ -31,7 +32,8 @@ func checkVersion(s string) error {
 		upstream = rest
 	}
 	if i := strings.LastIndexByte(upstream, '-'); i >= 0 {
-		upstream, revision = upstream[:i], upstream[i+1:]
+		revision = upstream[i+1:]
+		upstream = upstream[:i]
 		if revision == "" {
 			return fmt.Errorf("the revision after '-' is empty")
 		}
@@ -90,7 +92,8 @@ func (v Version) Revision() string { _, _, r := v.split(); return r }
 func (v Version) split() (epoch, upstream, revision string) {
 	s := string(v)
 	if i := strings.IndexByte(s, ':'); i > 0 && isNumber(s[:i]) {
-		epoch, s = s[:i], s[i+1:]
+		epoch = s[:i]
+		s = s[i+1:]
 	}
 	if i := strings.LastIndexByte(s, '-'); i >= 0 {
 		return epoch, s[:i], s[i+1:]
@@ -101,15 +104,18 @@ func (v Version) split() (epoch, upstream, revision string) {
 // comparePart compares an upstream part or a revision: alternately a run of non-digits, in which letters sort before
 // everything else and '~' before even the end, and a run of digits compared as a number.
 func comparePart(a, b string) int {
-	i, j := 0, 0
+	i := 0
+	j := 0
 	for i < len(a) || j < len(b) {
 		for (i < len(a) && !isDigit(a[i])) || (j < len(b) && !isDigit(b[j])) {
 			if x, y := weight(a, i), weight(b, j); x != y {
 				return sign(x - y)
 			}
-			i, j = i+1, j+1
+			i = i + 1
+			j = j + 1
 		}
-		i0, j0 := i, j
+		i0 := i
+		j0 := j
 		for i < len(a) && isDigit(a[i]) {
 			i++
 		}
@@ -138,7 +144,8 @@ func weight(s string, i int) int {
 
 // compareNumbers compares two runs of digits of any length; an empty run is zero.
 func compareNumbers(a, b string) int {
-	a, b = strings.TrimLeft(a, "0"), strings.TrimLeft(b, "0")
+	a = strings.TrimLeft(a, "0")
+	b = strings.TrimLeft(b, "0")
 	if len(a) != len(b) {
 		return sign(len(a) - len(b))
 	}

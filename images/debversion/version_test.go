@@ -120,7 +120,8 @@ func mutateVersion(r *rand.Rand, v Version) Version {
 	for {
 		b := []byte(v)
 		for range r.IntN(3) {
-			i, c := r.IntN(len(b)), "01290azAZ.+~-:"[r.IntN(14)]
+			i := r.IntN(len(b))
+			c := "01290azAZ.+~-:"[r.IntN(14)]
 			switch r.IntN(3) {
 			case 0:
 				b[i] = c
@@ -141,7 +142,8 @@ func FuzzVersion(f *testing.F) {
 		f.Add(s, "1.0-1")
 	}
 	f.Fuzz(func(t *testing.T, a, b string) {
-		v, w := Version(a), Version(b)
+		v := Version(a)
+		w := Version(b)
 		if c := v.Compare(w); c != -w.Compare(v) || v.Compare(v) != 0 || c < -1 || c > 1 {
 			t.Fatalf("%q and %q are not ordered: %d and %d", a, b, c, w.Compare(v))
 		}

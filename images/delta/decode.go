@@ -56,7 +56,8 @@ func (r *reader) next() error {
 		// The cause is not wrapped: a caller must not mistake a truncated patch for the end of the output.
 		return fmt.Errorf("cannot apply patch %d bytes before its end: %v", r.left, err)
 	}
-	r.unread, r.left = r.output, r.left-int64(len(r.output))
+	r.unread = r.output
+	r.left = r.left - int64(len(r.output))
 	return nil
 }
 
@@ -69,7 +70,8 @@ func (r *reader) segment() error {
 		return fmt.Errorf("a segment has %d bytes, want 1 to %d", size, limit)
 	}
 	for _, section := range []*[]byte{&r.commands, &r.differences, &r.literals} {
-		if *section, err = r.section(*section, int(size)+slack); err != nil {
+		*section, err = r.section(*section, int(size)+slack)
+		if err != nil {
 			return err
 		}
 	}
@@ -95,7 +97,10 @@ func (r *reader) section(buffer []byte, limit int) ([]byte, error) {
 
 // execute fills the output of a segment from its sections.
 func (r *reader) execute() error {
-	commands, differences, literals, out := bytes.NewReader(r.commands), r.differences, r.literals, r.output
+	commands := bytes.NewReader(r.commands)
+	differences := r.differences
+	literals := r.literals
+	out := r.output
 	for offset := int64(0); len(out) > 0; {
 		move, err1 := binary.ReadVarint(commands)
 		add, err2 := binary.ReadUvarint(commands)
@@ -114,7 +119,10 @@ func (r *reader) execute() error {
 			out[i] += d
 		}
 		copy(out[add:], literals[:insert])
-		differences, literals, out, offset = differences[add:], literals[insert:], out[add+insert:], offset+int64(add)
+		differences = differences[add:]
+		literals = literals[insert:]
+		out = out[add+insert:]
+		offset = offset + int64(add)
 	}
 	if commands.Len()+len(differences)+len(literals) > 0 {
 		return errors.New("a segment has unused data")

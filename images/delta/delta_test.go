@@ -56,7 +56,8 @@ func edit(r *rand.Rand, base []byte, edits int) (target []byte, added int) {
 		n := r.IntN(min(len(target)-at, 3000) + 1)
 		switch r.IntN(5) {
 		case 0:
-			target, added = slices.Insert(target, at, noise(r.Uint64(), n+1)...), added+n+1
+			target = slices.Insert(target, at, noise(r.Uint64(), n+1)...)
+			added = added + n + 1
 		case 1:
 			target = slices.Delete(target, at, at+n)
 		case 2:
@@ -149,7 +150,8 @@ func command(move int64, add, insert uint64) []byte {
 
 // TestFormat fixes the format, which hosts of earlier releases read, and lists invalid patches.
 func TestFormat(t *testing.T) {
-	base, two := []byte("abcd"), []byte{0, 1}
+	base := []byte("abcd")
+	two := []byte{0, 1}
 	good := segment(t, 4, command(1, 2, 2), two, []byte("xy"))
 	if got, err := decode(good, base, 4); err != nil || string(got) != "bdxy" {
 		t.Fatalf("got %q, %v", got, err)
@@ -196,7 +198,8 @@ func TestDecodeMemory(t *testing.T) {
 
 // TestApply checks all parts, with the hash tree before and after the root image.
 func TestApply(t *testing.T) {
-	base, target := deltatest.New(t, "1", 1), deltatest.New(t, "2", 1)
+	base := deltatest.New(t, "1", 1)
+	target := deltatest.New(t, "2", 1)
 	for _, kinds := range [][]images.Kind{images.Kinds(), {images.KindVerity, images.KindRoot}} {
 		d := target.DeltaFrom(t, base)
 		for _, kind := range kinds {

@@ -45,7 +45,8 @@ func encode(ctx context.Context, w io.Writer, x *index, target io.Reader, parall
 		for i := 0; i < len(segments) && more; i++ {
 			var content []byte
 			content, err = io.ReadAll(io.LimitReader(target, maxSegment))
-			if more = err == nil && len(content) == maxSegment; len(content) > 0 {
+			more = err == nil && len(content) == maxSegment
+			if len(content) > 0 {
 				workers.Go(func() { segments[i] = x.segment(content, encoder) })
 			}
 		}
@@ -108,7 +109,8 @@ func (x *index) segment(target []byte, encoder *zstd.Encoder) []byte {
 		for from > max(s.start, at-4*stride) && s.agrees(from-1, shift) {
 			from--
 		}
-		if at += n; s.disagrees(from, at) {
+		at += n
+		if s.disagrees(from, at) {
 			s.realign(from, shift)
 		}
 		matched = at
@@ -141,7 +143,8 @@ func (s *scanner) exact(at, shift int) (n int) {
 	if !s.agrees(at, shift) {
 		return 0
 	}
-	a, b := s.target[at:], s.base[at+shift:]
+	a := s.target[at:]
+	b := s.base[at+shift:]
 	size := min(len(a), len(b))
 	for n+8 <= size && binary.LittleEndian.Uint64(a[n:]) == binary.LittleEndian.Uint64(b[n:]) {
 		n += 8
@@ -165,11 +168,15 @@ func (s *scanner) disagrees(from, to int) bool {
 
 // extendForward returns the end, up to limit, at which the current alignment has the most hits over misses.
 func (s *scanner) extendForward(limit int) int {
-	end, score := s.start, 0
+	end := s.start
+	score := 0
 	for at := s.start; at < limit; at++ {
 		n := min(s.exact(at, s.shift), limit-at)
-		if at, score = at+n, score+n; score > 0 {
-			end, score = at, 0
+		at = at + n
+		score = score + n
+		if score > 0 {
+			end = at
+			score = 0
 		}
 		score--
 	}
@@ -178,7 +185,8 @@ func (s *scanner) extendForward(limit int) int {
 
 // realign ends the current alignment and begins one that matches at a target offset.
 func (s *scanner) realign(match, shift int) {
-	end, begin := s.extendForward(match), match
+	end := s.extendForward(match)
+	begin := match
 	// The new alignment extends backward as far as it gains. A literal counts as half a hit.
 	for at, score := match-1, 0; at >= max(s.start, -shift) && score > -4*advantage; at-- {
 		if s.agrees(at, shift) {
@@ -191,7 +199,8 @@ func (s *scanner) realign(match, shift int) {
 			score -= 2
 		}
 		if score > 0 {
-			begin, score = at, 0
+			begin = at
+			score = 0
 		}
 	}
 	s.emit(min(end, begin), begin)
@@ -205,7 +214,8 @@ func (s *scanner) emit(end, next int) {
 	}
 	move := 0
 	if end > s.start {
-		move, s.offset = s.start+s.shift-s.offset, end+s.shift
+		move = s.start + s.shift - s.offset
+		s.offset = end + s.shift
 		n := len(s.differences)
 		s.differences = append(s.differences, s.target[s.start:end]...)
 		added := s.differences[n:]

@@ -71,7 +71,8 @@ func (a *archive) scan() error {
 	if err := checkLayout(documents[layoutFile]); err != nil {
 		return err
 	}
-	if a.index, err = release.ParseIndex(documents[indexFile]); err != nil {
+	a.index, err = release.ParseIndex(documents[indexFile])
+	if err != nil {
 		return err
 	}
 	for _, m := range a.index.Manifests {
@@ -210,7 +211,8 @@ func (w *archiveWriter) write(ctx context.Context, o CopyOptions, releases []cop
 		return err
 	}
 	for _, c := range releases {
-		c.w, c.repository = w, c.from.Document.Name
+		c.w = w
+		c.repository = c.from.Document.Name
 		if err := c.run(ctx, o); err != nil {
 			return c.from.explainThin(ctx, err, nil)
 		}

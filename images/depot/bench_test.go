@@ -34,7 +34,8 @@ func largeRelease(b *testing.B) depot.Publication {
 		}
 	}
 	r.Root = images.Part{Digest: images.DigestOf(root), Size: benchSize}
-	r.Needs.Slot, r.Needs.Disk = 1<<30, 4<<30
+	r.Needs.Slot = 1 << 30
+	r.Needs.Disk = 4 << 30
 	f, err := os.Create(p.Parts[images.KindRoot])
 	if err != nil {
 		b.Fatal(err)

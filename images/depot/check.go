@@ -65,7 +65,8 @@ func (l *layout) checkManifest(m release.Descriptor, deep bool) error {
 		}
 		if err == nil && deep {
 			var got images.Digest
-			if got, _, err = digestFile(l.blobPath(b.Digest)); err == nil && got != b.Digest {
+			got, _, err = digestFile(l.blobPath(b.Digest))
+			if err == nil && got != b.Digest {
 				err = fmt.Errorf("blob %s is %s: %w", b.Digest, got, ErrCorrupt)
 			}
 		}

@@ -118,7 +118,9 @@ type copier struct {
 
 // run writes in the same order as Publish.
 func (c *copier) run(ctx context.Context, o CopyOptions) error {
-	r, w, repository := c.from, c.w, c.repository
+	r := c.from
+	w := c.w
+	repository := c.repository
 	if c.delta == nil {
 		if err := c.items(ctx, r.items(), 0, o.Progress); err != nil {
 			return err
@@ -310,7 +312,8 @@ func (c *copier) signatures(ctx context.Context) error {
 	}
 	var have []release.Signature
 	if c.to != nil {
-		if have, err = c.to.signatures(ctx, &Release{Manifest: r.Manifest, repository: c.repository}); err != nil {
+		have, err = c.to.signatures(ctx, &Release{Manifest: r.Manifest, repository: c.repository})
+		if err != nil {
 			return err
 		}
 	}

@@ -19,11 +19,13 @@ func TestCosignVerifies(t *testing.T) {
 	scenario.Require(t, "build-tools/cosign")
 	cosign := buildCosign(t)
 	host, _ := newRegistry(t)
-	key, other := releasetest.Key(t), releasetest.Key(t)
+	key := releasetest.Key(t)
+	other := releasetest.Key(t)
 	signed := depottest.Publish(t, "docker://"+host, imagestest.Release("edge", "1"), key)
 	depottest.Publish(t, "docker://"+host, imagestest.Release("edge", "2"), nil)
 	dir := t.TempDir()
-	trusted, foreign := filepath.Join(dir, "trusted.pub"), filepath.Join(dir, "foreign.pub")
+	trusted := filepath.Join(dir, "trusted.pub")
+	foreign := filepath.Join(dir, "foreign.pub")
 	for file, pem := range map[string][]byte{trusted: releasetest.PEM(t, &key.PublicKey),
 		foreign: releasetest.PEM(t, &other.PublicKey)} {
 		if err := os.WriteFile(file, pem, 0o600); err != nil {

@@ -104,7 +104,8 @@ func (d *Delta) open() *delta.Delta {
 		var all closers
 		for _, x := range d.Patches[kind] {
 			layer := d.depot.stream(ctx, d.repository, x) // opened by its first read
-			readers, all = append(readers, layer), append(all, layer)
+			readers = append(readers, layer)
+			all = append(all, layer)
 		}
 		return readCloser{io.MultiReader(readers...), all}, nil
 	}
@@ -175,8 +176,10 @@ func (r *Release) FetchDelta(
 	if d == nil {
 		return nil, err
 	}
-	layers, parts := d.layers(images.KindRoot, images.KindUKI), r.Manifest.Parts
-	size, full := sizeOf(layers), parts[images.KindRoot].Size+parts[images.KindVerity].Size+parts[images.KindUKI].Size
+	layers := d.layers(images.KindRoot, images.KindUKI)
+	parts := r.Manifest.Parts
+	size := sizeOf(layers)
+	full := parts[images.KindRoot].Size + parts[images.KindVerity].Size + parts[images.KindUKI].Size
 	if size >= full {
 		return nil, fmt.Errorf("the delta has %d bytes, the full image %d", size, full)
 	}

@@ -42,13 +42,16 @@ func makeDeltaIn(ctx context.Context, dir string, encoder patchEncoder, base, ta
 }
 
 func (d *Delta) make(ctx context.Context, dir string, base *Release) (err error) {
-	if d.config, err = newDeltaConfig(ctx, d.target); err != nil {
+	d.config, err = newDeltaConfig(ctx, d.target)
+	if err != nil {
 		return err
 	}
-	if d.temporary, err = os.MkdirTemp(dir, "roost-delta"); err != nil {
+	d.temporary, err = os.MkdirTemp(dir, "roost-delta")
+	if err != nil {
 		return err
 	}
-	if d.depot, err = Open(ctx, "oci:"+d.temporary, Options{Create: true}); err != nil {
+	d.depot, err = Open(ctx, "oci:"+d.temporary, Options{Create: true})
+	if err != nil {
 		return err
 	}
 	for _, kind := range []images.Kind{images.KindRoot, images.KindUKI, images.KindLoader} {
@@ -63,7 +66,8 @@ func (d *Delta) make(ctx context.Context, dir string, base *Release) (err error)
 	if err != nil {
 		return err
 	}
-	if d.Config, err = d.store(ctx, config); err != nil {
+	d.Config, err = d.store(ctx, config)
+	if err != nil {
 		return err
 	}
 	d.manifest, err = d.Encode()
@@ -121,7 +125,8 @@ func (d *Delta) encodePart(ctx context.Context, base *Release, kind images.Kind)
 func (d *Delta) encodeSBOM(ctx context.Context, base *Release) error {
 	before, err1 := base.Attachments(ctx)
 	after, err2 := d.target.Attachments(ctx)
-	from, to := before[images.MediaTypeSBOM], after[images.MediaTypeSBOM]
+	from := before[images.MediaTypeSBOM]
+	to := after[images.MediaTypeSBOM]
 	if len(from) == 0 || len(to) == 0 {
 		return errors.Join(err1, err2)
 	}

@@ -48,7 +48,8 @@ func newDeltaSite(t *testing.T, seed byte) *deltaSite {
 	t.Helper()
 	s := &deltaSite{key: releasetest.Key(t), one: deltatest.New(t, "1", 1), two: deltatest.New(t, "2", seed),
 		source: depottest.Open(t, "oci:"+tempDir(t)), dir: t.TempDir()}
-	s.base, s.target = s.one.Publish(t, s.source, s.key), s.two.Publish(t, s.source, s.key)
+	s.base = s.one.Publish(t, s.source, s.key)
+	s.target = s.two.Publish(t, s.source, s.key)
 	s.one.Publish(t, depottest.Open(t, "oci:"+s.dir), s.key)
 	admit := func(b release.Bundle) error {
 		_, err := release.Verify(b, release.Policy{Keys: []*ecdsa.PublicKey{&s.key.PublicKey}})
@@ -142,7 +143,8 @@ func TestPushDelta(t *testing.T) {
 	if !s.hasDelta(t, pushed) || !s.hasDelta(t, s.target) {
 		t.Error("the site or the source did not keep the delta")
 	}
-	before, stored := s.uploaded, s.progress.Saved+2*s.progress.Total // the parts and the delta
+	before := s.uploaded
+	stored := s.progress.Saved + 2*s.progress.Total // the parts and the delta
 	if err := s.push(t, s.target); err != nil || s.uploaded != before || len(s.notes) > 0 {
 		t.Errorf("a repeated push sent %d bytes: %q, %v", s.uploaded-before, s.notes, err)
 	}
@@ -291,7 +293,8 @@ func changeDelta(t *testing.T, s *deltaSite, body io.Reader, change func(*deltaS
 	layer := &d.Patches[images.KindRoot][0]
 	patch, readErr := os.ReadFile(filepath.Join(s.dir, "blobs/sha256", layer.Digest.Hex()))
 	patch = change(s, patch)
-	layer.Digest, layer.Size = images.DigestOf(patch), int64(len(patch))
+	layer.Digest = images.DigestOf(patch)
+	layer.Size = int64(len(patch))
 	writeErr := os.WriteFile(filepath.Join(s.dir, "blobs/sha256", layer.Digest.Hex()), patch, 0o644)
 	request.Delta, err = d.Encode()
 	out, marshalErr := json.Marshal(request)
@@ -402,7 +405,8 @@ func TestFetchDelta(t *testing.T) {
 	if err := s.push(t, s.target); err != nil {
 		t.Fatal(err)
 	}
-	r, dir := s.check(t, "rebuilding"), t.TempDir()
+	r := s.check(t, "rebuilding")
+	dir := t.TempDir()
 	if d, err := r.FetchDelta(t.Context(), r.Manifest.Digest, dir, nil); d != nil || err != nil {
 		t.Errorf("found a delta for another base: %v", err)
 	}
@@ -411,7 +415,8 @@ func TestFetchDelta(t *testing.T) {
 	s.intercept = func(w http.ResponseWriter, r *http.Request, registry http.Handler) {
 		response := httptest.NewRecorder()
 		registry.ServeHTTP(response, r)
-		if ranges = append(ranges, r.Header.Get("Range")); !broken || response.Body.Len() < 20e3 {
+		ranges = append(ranges, r.Header.Get("Range"))
+		if !broken || response.Body.Len() < 20e3 {
 			registry.ServeHTTP(w, r)
 			return
 		}
@@ -425,7 +430,8 @@ func TestFetchDelta(t *testing.T) {
 		t.Fatal("the download succeeded")
 	}
 	s.mu.Lock()
-	broken, ranges = false, nil
+	broken = false
+	ranges = nil
 	s.mu.Unlock()
 	d, err := r.FetchDelta(t.Context(), s.base.Manifest.Digest, dir, nil)
 	if err != nil || !slices.Contains(ranges, "bytes=20000-") {
@@ -448,7 +454,8 @@ func TestDeltaOnDemand(t *testing.T) {
 	var demands int
 	var host string
 	s.intercept = func(w http.ResponseWriter, r *http.Request, registry http.Handler) {
-		if host = r.Host; strings.Contains(r.URL.Path, "/_roost/delta/") {
+		host = r.Host
+		if strings.Contains(r.URL.Path, "/_roost/delta/") {
 			demands++
 		}
 		registry.ServeHTTP(w, r)

@@ -193,8 +193,10 @@ func (d *Depot) entry(ctx context.Context, p repoTag) Entry {
 		e.Err = err
 		return e
 	}
-	e.Name, e.Version, e.Architecture, e.Created = r.Document.Name, r.Document.Version, r.Document.Architecture,
-		r.Document.Created
+	e.Name = r.Document.Name
+	e.Version = r.Document.Version
+	e.Architecture = r.Document.Architecture
+	e.Created = r.Document.Created
 	e.Digest = r.Manifest.Digest
 	return e
 }
@@ -221,7 +223,8 @@ func (d *Depot) Get(ctx context.Context, reference string) (*Release, error) {
 	if r.repository == "" {
 		r.repository = r.Document.Name // found by digest; attachments are stored under the name
 	}
-	if r.Bundle.Signatures, err = d.signatures(ctx, r); err != nil {
+	r.Bundle.Signatures, err = d.signatures(ctx, r)
+	if err != nil {
 		return nil, fmt.Errorf("cannot read signatures of release %s in %s: %w", p.tag, d, err)
 	}
 	return r, nil

@@ -295,7 +295,8 @@ func readAll(t *testing.T, r io.ReadCloser) []byte {
 func TestExportReplacesOnlyArchives(t *testing.T) {
 	dir := tempDir(t)
 	r := depottest.Publish(t, "oci:"+filepath.Join(dir, "layout"), imagestest.Release("edge", "1"), releasetest.Key(t))
-	archive, key := filepath.Join(dir, "edge.roost"), filepath.Join(dir, "root.key")
+	archive := filepath.Join(dir, "edge.roost")
+	key := filepath.Join(dir, "root.key")
 	export := func(file string) error { return depot.Export(t.Context(), file, depot.CopyOptions{}, r) }
 	if err := errors.Join(export(archive), export(archive), os.Truncate(archive, 1000), export(archive)); err != nil {
 		t.Error(err)
@@ -507,7 +508,8 @@ func TestPrune(t *testing.T) {
 
 // TestPruneDuringCopy brings back a release whose blobs lie about from long ago, and prunes meanwhile.
 func TestPruneDuringCopy(t *testing.T) {
-	dir, key := tempDir(t), releasetest.Key(t)
+	dir := tempDir(t)
+	key := releasetest.Key(t)
 	r := depottest.Publish(t, "oci:"+tempDir(t), imagestest.Release("edge", "1"), key)
 	to := depottest.Open(t, "oci:"+dir)
 	old, err := depot.Copy(context.Background(), r, to, depot.CopyOptions{})

@@ -172,7 +172,8 @@ func makeCertificate(t *testing.T, dir string) (authority []byte) {
 	var keys [2]*ecdsa.PrivateKey
 	for i := range keys {
 		var err error
-		if keys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
+		keys[i], err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -240,13 +241,17 @@ func (r *relay) listen(t *testing.T) string {
 func (r *relay) pass(to, from net.Conn, cut *atomic.Bool) {
 	defer to.Close()
 	defer from.Close()
-	buffer, passed := make([]byte, 4096), 0
+	buffer := make([]byte, 4096)
+	passed := 0
 	for {
 		n, err := from.Read(buffer)
 		if !cut.Load() {
 			passed = 0
-		} else if passed += n; passed > 12000 && cut.Swap(false) {
-			return
+		} else {
+			passed += n
+			if passed > 12000 && cut.Swap(false) {
+				return
+			}
 		}
 		if _, failed := to.Write(buffer[:n]); failed != nil || err != nil {
 			return

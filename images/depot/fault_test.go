@@ -371,7 +371,8 @@ func TestRepeatedPushResumes(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
-		r, key := imagestest.Release("edge", "2"), releasetest.Key(t)
+		r := imagestest.Release("edge", "2")
+		key := releasetest.Key(t)
 		var sent atomic.Int64
 		ref, _ := badServer(t, func(w http.ResponseWriter, q *http.Request, next http.Handler) {
 			if q.Method == http.MethodPatch && q.Header.Get("Roost-Blob") == string(r.UKI.Digest) {

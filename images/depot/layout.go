@@ -272,7 +272,8 @@ func (l *layout) putBlob(ctx context.Context, _ string, d release.Descriptor, op
 			return err
 		}
 		// Another process may have completed the blob since hasBlob; the next iteration then finds it.
-		if f, sum, offset, err = l.partial(d); err != nil && !errors.Is(err, errMoved) {
+		f, sum, offset, err = l.partial(d)
+		if err != nil && !errors.Is(err, errMoved) {
 			return err
 		}
 	}
@@ -335,14 +336,16 @@ func (l *layout) partial(d release.Descriptor) (*os.File, hash.Hash, int64, erro
 	if err != nil {
 		return nil, nil, 0, err
 	}
-	if f, err = lockPartial(f); err != nil {
+	f, err = lockPartial(f)
+	if err != nil {
 		return nil, nil, 0, err
 	}
 	sum := sha256.New()
 	n, err := io.Copy(sum, f)
 	if err == nil && n > d.Size {
 		sum.Reset()
-		n, err = 0, f.Truncate(0)
+		n = 0
+		err = f.Truncate(0)
 		if err == nil {
 			_, err = f.Seek(0, io.SeekStart)
 		}

@@ -27,7 +27,9 @@ func TestProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := strings.Repeat("ab", 32)
-	ann, bob, eve := releasetest.Key(t), releasetest.Key(t), releasetest.Key(t)
+	ann := releasetest.Key(t)
+	bob := releasetest.Key(t)
+	eve := releasetest.Key(t)
 	host, _ := newRegistry(t)
 	for _, ref := range []string{
 		"oci:" + filepath.Join(tempDir(t), "layout"),
@@ -68,13 +70,15 @@ func TestProgram(t *testing.T) {
 
 // TestProgramSwapped: a signed program under the key of another is refused, and so is one with other bytes.
 func TestProgramSwapped(t *testing.T) {
-	signer, dir := releasetest.Key(t), filepath.Join(tempDir(t), "layout")
+	signer := releasetest.Key(t)
+	dir := filepath.Join(tempDir(t), "layout")
 	d := depottest.Open(t, "oci:"+dir)
 	file := filepath.Join(t.TempDir(), "program")
 	if err := os.WriteFile(file, []byte("old, with a fault"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	old, current := strings.Repeat("01", 32), strings.Repeat("02", 32)
+	old := strings.Repeat("01", 32)
+	current := strings.Repeat("02", 32)
 	if err := d.PutProgram(t.Context(), old, file, signer); err != nil {
 		t.Fatal(err)
 	}

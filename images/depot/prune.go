@@ -36,7 +36,8 @@ func (d *Depot) remove(ctx context.Context, r *Release) error {
 	if !ok {
 		return ErrReadOnly
 	}
-	signatures, referrers := release.SignatureTag(r.Manifest.Digest), release.ReferrersTag(r.Manifest.Digest)
+	signatures := release.SignatureTag(r.Manifest.Digest)
+	referrers := release.ReferrersTag(r.Manifest.Digest)
 	// Remove the release first, so that a tag never refers to an incomplete one. Most registries delete tags with
 	// their manifests; some need an explicit request, and others do not support one.
 	references := []string{Tag(r.Document.Version), string(r.Manifest.Digest), signatures, referrers}

@@ -97,7 +97,8 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 
 // tag points the publication's version at a manifest, and reports a release that this replaces.
 func (d *Depot) tag(ctx context.Context, w writer, repository string, p Publication, manifest []byte) error {
-	tag, previous := Tag(p.Document.Version), images.Digest("")
+	tag := Tag(p.Document.Version)
+	previous := images.Digest("")
 	if p.Replaced != nil {
 		// An error does not prevent publishing: the version is usually new.
 		if existing, err := d.storage.manifest(ctx, repository, tag); err == nil {
@@ -216,7 +217,8 @@ func (d *Depot) listReferrers(
 	if len(index.Manifests) == before {
 		return nil
 	}
-	if data, err = index.Encode(); err != nil {
+	data, err = index.Encode()
+	if err != nil {
 		return err
 	}
 	return w.putManifest(ctx, repository, tag, release.MediaTypeIndex, data)

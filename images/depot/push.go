@@ -82,7 +82,8 @@ func (s *remote) putBlob(ctx context.Context, repository string, d release.Descr
 		if err == nil || ctx.Err() != nil || permanent(err) && !u.resumeRejected() {
 			return err
 		}
-		if failures++; failures > s.retry.retries {
+		failures++
+		if failures > s.retry.retries {
 			return fmt.Errorf("gave up upload at byte %d of %d after %d attempts: %w", u.offset, d.Size, failures, err)
 		}
 		if err := s.retry.wait(ctx, failures, err); err != nil {
@@ -90,7 +91,8 @@ func (s *remote) putBlob(ctx context.Context, repository string, d release.Descr
 		}
 		u.resume(ctx, err)
 		if u.offset > reached {
-			failures, reached = 0, u.offset
+			failures = 0
+			reached = u.offset
 		}
 	}
 }
@@ -165,7 +167,8 @@ func (u *upload) send(ctx context.Context, watch *sendWatchdog) error {
 
 // begin opens a session. In a registry of Roost, it continues an interrupted upload of the same blob.
 func (u *upload) begin(ctx context.Context) error {
-	u.offset, u.resumed = 0, false
+	u.offset = 0
+	u.resumed = false
 	err := u.session(ctx, request{
 		method: http.MethodPost, path: u.repository + "/blobs/uploads/", want: []int{http.StatusAccepted},
 		header: http.Header{headerBlob: {string(u.blob.Digest)}},
@@ -240,7 +243,8 @@ func (u *upload) session(ctx context.Context, q request) error {
 		u.location = location.String()
 	}
 	if n, err := strconv.ParseInt(resp.Header.Get(headerResumed), 10, 64); err == nil && n > 0 {
-		u.offset, u.resumed = min(n, u.blob.Size), true
+		u.offset = min(n, u.blob.Size)
+		u.resumed = true
 	}
 	return resp.Body.Close()
 }
@@ -271,7 +275,8 @@ func (u *upload) finish(ctx context.Context) error {
 func (u *upload) resume(ctx context.Context, cause error) {
 	misplaced := statusOf(cause) == http.StatusRequestedRangeNotSatisfiable
 	if u.location == "" || misplaced && u.ahead > 0 {
-		u.location, u.offset = "", 0
+		u.location = ""
+		u.offset = 0
 		return
 	}
 	if misplaced {
@@ -283,10 +288,12 @@ func (u *upload) resume(ctx context.Context, cause error) {
 	}, maxManifest)
 	offset, ok := rangeEnd(header.Get("Range"))
 	if err != nil || !ok || offset > u.blob.Size || offset <= u.ahead {
-		u.location, u.offset = "", 0
+		u.location = ""
+		u.offset = 0
 		return
 	}
-	u.offset, u.resumed = offset-u.ahead, true
+	u.offset = offset - u.ahead
+	u.resumed = true
 }
 
 // rangeEnd parses "0-N" as N+1 bytes. Some registries report an empty upload as "0-0" and would reject data at offset
@@ -345,7 +352,8 @@ func newSendWatchdog(ctx context.Context, stall time.Duration) *sendWatchdog {
 	w := &sendWatchdog{limit: 4 * stall}
 	ctx, cancel := context.WithCancelCause(ctx)
 	w.timer = time.AfterFunc(w.limit, func() { cancel(ErrStalled) })
-	w.ctx, w.cancel = ctx, func(cause error) {
+	w.ctx = ctx
+	w.cancel = func(cause error) {
 		w.timer.Stop()
 		cancel(cause)
 	}

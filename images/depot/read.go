@@ -32,7 +32,8 @@ type Release struct {
 // Reference returns a reference to the release by digest.
 func (r *Release) Reference() Reference {
 	ref := r.depot.reference
-	ref.Version, ref.Digest = "", r.Manifest.Digest
+	ref.Version = ""
+	ref.Digest = r.Manifest.Digest
 	if ref.Kind == KindRegistry {
 		ref.Repository = r.repository
 	}
@@ -63,8 +64,10 @@ func (d *Depot) load(ctx context.Context, repository string, manifest []byte) (*
 		return nil, fmt.Errorf("cannot read release document: %w", err)
 	}
 	r := &Release{Manifest: m, depot: d, repository: repository}
-	r.Bundle.Manifest, r.Bundle.Document = manifest, document
-	if r.Document, err = images.DecodeRelease(document); err != nil {
+	r.Bundle.Manifest = manifest
+	r.Bundle.Document = document
+	r.Document, err = images.DecodeRelease(document)
+	if err != nil {
 		return nil, err
 	}
 	return r, nil
@@ -170,7 +173,8 @@ func (r *Release) Attachments(ctx context.Context) (map[string][]byte, error) {
 	}
 	documents := map[string][]byte{}
 	for mediaType, x := range attached {
-		if documents[mediaType], err = r.depot.readSmall(ctx, r.repository, x, limit); err != nil {
+		documents[mediaType], err = r.depot.readSmall(ctx, r.repository, x, limit)
+		if err != nil {
 			return nil, fmt.Errorf("cannot read attachment %s: %w", mediaType, err)
 		}
 	}
@@ -193,7 +197,8 @@ func (r *Release) Attachment(ctx context.Context, mediaType string) (io.ReadClos
 
 // attached returns the descriptors of the attachments by media type.
 func (r *Release) attached(ctx context.Context) (map[string]release.Descriptor, error) {
-	documents, thin := map[string]release.Descriptor{}, r.OnlyDelta(ctx)
+	documents := map[string]release.Descriptor{}
+	thin := r.OnlyDelta(ctx)
 	attachments, err := r.depot.referrers(ctx, r.repository, r.Manifest.Digest)
 	if err != nil {
 		return nil, fmt.Errorf("cannot list attachments of release %s: %w", r.Document.Version, err)

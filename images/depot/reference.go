@@ -84,7 +84,8 @@ func parseReference(s string) (Reference, error) {
 func parsePath(kind Kind, s string) (Reference, error) {
 	drive := filepath.VolumeName(s)
 	path, which, _ := strings.Cut(s[len(drive):], ":")
-	if path = drive + path; path == "" {
+	path = drive + path
+	if path == "" {
 		return Reference{}, fmt.Errorf("no path")
 	}
 	r := Reference{Kind: kind, Path: path}
@@ -135,7 +136,8 @@ func parseRegistry(s string) (Reference, error) {
 	r.Repository = repository
 	if hasDigest {
 		var err error
-		if r.Digest, err = images.ParseDigest(digest); err != nil {
+		r.Digest, err = images.ParseDigest(digest)
+		if err != nil {
 			return Reference{}, err
 		}
 	}

@@ -205,7 +205,8 @@ func (g *Registry) fail(w http.ResponseWriter, r *http.Request, err error) {
 func writeJSON(w http.ResponseWriter, status int, mediaType string, v any) {
 	data, err := json.Marshal(v)
 	if err != nil {
-		status, data = http.StatusInternalServerError, nil
+		status = http.StatusInternalServerError
+		data = nil
 	}
 	w.Header().Set("Content-Type", mediaType)
 	w.Header().Set("Content-Length", strconv.Itoa(len(data)))
@@ -278,7 +279,8 @@ func page(w http.ResponseWriter, r *http.Request, names []string) ([]string, err
 	n := len(names)
 	if s := query.Get("n"); s != "" {
 		var err error
-		if n, err = strconv.Atoi(s); err != nil || n < 0 {
+		n, err = strconv.Atoi(s)
+		if err != nil || n < 0 {
 			return nil, httpErrorf(http.StatusBadRequest, "PAGINATION_NUMBER_INVALID", "n=%q", s)
 		}
 	}
@@ -358,7 +360,9 @@ func (g *Registry) referrers(w http.ResponseWriter, r *http.Request, q route) er
 		if subject != images.Digest(q.argument) || (filter != "" && d.ArtifactType != filter) {
 			continue
 		}
-		d.MediaType, d.Digest, d.Size = m.MediaType, m.Digest, m.Size
+		d.MediaType = m.MediaType
+		d.Digest = m.Digest
+		d.Size = m.Size
 		if !slices.ContainsFunc(list, func(x release.Descriptor) bool { return x.Digest == d.Digest }) {
 			list = append(list, d)
 		}
@@ -437,7 +441,8 @@ func (g *Registry) admit(ctx context.Context, q route, manifest []byte) error {
 	if err != nil {
 		return httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "%v", err)
 	}
-	if r.Bundle.Signatures, err = d.signatures(ctx, r); err != nil {
+	r.Bundle.Signatures, err = d.signatures(ctx, r)
+	if err != nil {
 		return httpErrorf(http.StatusBadRequest, "MANIFEST_INVALID", "signatures of %s: %v", r.Manifest.Digest, err)
 	}
 	if err := g.config.Admit(r.Bundle); err != nil {

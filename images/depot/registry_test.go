@@ -253,7 +253,8 @@ func TestRegistryManifests(t *testing.T) {
 	dir := tempDir(t)
 	r := depottest.Publish(t, "oci:"+dir, imagestest.Release("edge", "1"), releasetest.Key(t))
 	c := openRegistry(t, dir, depot.RegistryConfig{})
-	manifest, digest := string(r.Bundle.Manifest), string(r.Manifest.Digest)
+	manifest := string(r.Bundle.Manifest)
+	digest := string(r.Manifest.Digest)
 	mediaType := []string{"Content-Type", release.MediaTypeManifest}
 
 	for _, reference := range []string{"1", digest} {
@@ -361,7 +362,8 @@ func TestRegistryAccess(t *testing.T) {
 	if resp := c.want(http.StatusUnauthorized, "GET", "/v2/", ""); resp.Header.Get("WWW-Authenticate") == "" {
 		t.Error("no challenge")
 	}
-	node, operator := []string{"Authorization", "Basic bm9kZTp4"}, []string{"Authorization", "Basic b3BlcmF0b3I6eA=="}
+	node := []string{"Authorization", "Basic bm9kZTp4"}
+	operator := []string{"Authorization", "Basic b3BlcmF0b3I6eA=="}
 	c.want(http.StatusOK, "GET", "/v2/edge/manifests/1", "", node...)
 	c.want(http.StatusForbidden, "GET", "/v2/secret/manifests/1", "", node...)
 	c.want(http.StatusForbidden, "POST", uploads, "", node...)

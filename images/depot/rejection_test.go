@@ -24,7 +24,8 @@ import (
 // TestPushOfDamagedPart: a blob that is not what its depot says is refused after one attempt, and leaves nothing
 // behind.
 func TestPushOfDamagedPart(t *testing.T) {
-	from, dir := tempDir(t), tempDir(t)
+	from := tempDir(t)
+	dir := tempDir(t)
 	r := depottest.Publish(t, "oci:"+from, imagestest.Release("edge", "1"), releasetest.Key(t))
 	path := filepath.Join(from, "blobs", "sha256", r.Manifest.Parts[images.KindUKI].Digest.Hex())
 	data := mustRead(t, path)

@@ -123,7 +123,8 @@ func (s *remote) client(ctx context.Context, repository, action string) (*http.C
 	auth := authn.Anonymous
 	if s.keychain != nil {
 		var err error
-		if auth, err = authn.Resolve(ctx, s.keychain, s.registry); err != nil {
+		auth, err = authn.Resolve(ctx, s.keychain, s.registry)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -269,7 +270,8 @@ func (s *remote) tags(ctx context.Context) ([]repoTag, error) {
 	repositories := []string{s.repository}
 	if s.repository == "" {
 		var err error
-		if repositories, err = s.list(ctx, "", "_catalog", "repositories"); err != nil {
+		repositories, err = s.list(ctx, "", "_catalog", "repositories")
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -14,7 +14,8 @@ func TestUploadEndsWithItsRequest(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	request := httptest.NewRequestWithContext(ctx, http.MethodPatch, "/", strings.NewReader("ab"))
-	body, one := (&Registry{}).timedBody(httptest.NewRecorder(), request), make([]byte, 1)
+	body := (&Registry{}).timedBody(httptest.NewRecorder(), request)
+	one := make([]byte, 1)
 	if _, err := body.Read(one); err != nil {
 		t.Fatal(err)
 	}

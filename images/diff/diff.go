@@ -90,12 +90,16 @@ func Compare(a, b Release) *Diff {
 	d.Units = changes(set(a.Document.Units), set(b.Document.Units))
 	if both("components, ports, setuid programs and state", "readable list of contents",
 		func(r Release) bool { return r.Contents != nil }) {
-		d.Components, d.Ports, d.Setuid, d.State = of(components), of(ports), of(setuid), of(state)
+		d.Components = of(components)
+		d.Ports = of(ports)
+		d.Setuid = of(setuid)
+		d.State = of(state)
 		d.Units = changes(set(a.Contents.Units), set(b.Contents.Units)) // without masked units
 	}
 	if both("packages, Go modules and files", "readable SBOM", func(r Release) bool { return r.Inventory != nil }) {
 		d.Packages = Packages(a.Inventory.Packages, b.Inventory.Packages)
-		d.Modules, d.Files = of(modules), files(a, b)
+		d.Modules = of(modules)
+		d.Files = files(a, b)
 	}
 	declares := func(r Release) bool { return r.Document.Declaration != nil }
 	if both("series of components", "declaration of them", declares) {
@@ -151,16 +155,20 @@ func Packages(a, b []sbom.Package) []Change {
 	var versions, sums [2]items
 	sources := items{}
 	for i, packages := range [][]sbom.Package{a, b} {
-		versions[i], sums[i] = items{}, items{}
+		versions[i] = items{}
+		sums[i] = items{}
 		for _, p := range packages {
-			versions[i][p.Name], sources[p.Name] = string(p.Version), p.Source
+			versions[i][p.Name] = string(p.Version)
+			sources[p.Name] = p.Source
 			sums[i][p.Name] = string(p.Version) + " " + p.SHA256
 		}
 	}
 	list := changes(sums[0], sums[1])
 	for i := range list {
 		c := &list[i]
-		c.From, c.To, c.Source = versions[0][c.Name], versions[1][c.Name], sources[c.Name]
+		c.From = versions[0][c.Name]
+		c.To = versions[1][c.Name]
+		c.Source = sources[c.Name]
 		if c.Kind == "changed" {
 			order := debversion.Version(c.To).Compare(debversion.Version(c.From))
 			c.Kind = []string{"downgraded", "rebuilt", "upgraded"}[order+1]
@@ -178,7 +186,8 @@ func files(a, b Release) []Change {
 			if rest, ok := strings.CutPrefix(f.Path, "/usr/lib/modules/"+r.Document.Kernel+"/"); ok {
 				f.Path = Modules + rest
 			}
-			sums[i][f.Path], owners[f.Path] = f.SHA256, f.Package
+			sums[i][f.Path] = f.SHA256
+			owners[f.Path] = f.Package
 		}
 	}
 	list := changes(sums[0], sums[1])

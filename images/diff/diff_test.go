@@ -18,7 +18,8 @@ func release(t *testing.T, version images.Version, components []images.Component
 		Inventory: sbomtest.Inventory(t, append(lines, "deb/debian base-files 13")...),
 	}
 	r.Document.Loader = imagestest.Release("edge", "1").Loader
-	r.Document.Drivers, r.Document.Declaration = []string{"nvme"}, images.Declare(components)
+	r.Document.Drivers = []string{"nvme"}
+	r.Document.Declaration = images.Declare(components)
 	return r
 }
 
@@ -49,7 +50,8 @@ func TestCompare(t *testing.T) {
 		"golang net v2", "golang same v1",
 		"file /usr/bin/up bb up", "file /usr/lib/modules/7/same.ko aa")
 	b.Inventory.Packages[3].SHA256 = "other"
-	b.Document.Kernel, b.Document.Drivers = "7", []string{"ahci"}
+	b.Document.Kernel = "7"
+	b.Document.Drivers = []string{"ahci"}
 	b.Document.CommandLine += " quiet"
 	b.Document.Addons = images.Addons{{Name: "nosmt", Arguments: []string{"nosmt"}}}
 	b.Document.Gates = b.Document.Gates[:1]
@@ -88,8 +90,10 @@ changed /usr/bin/up aa bb up`
 }
 
 func TestOrderOfArguments(t *testing.T) {
-	a, b := release(t, "1", nil), release(t, "2", nil)
-	a.Document.CommandLine, b.Document.CommandLine = "console=a console=b", "console=b console=a"
+	a := release(t, "1", nil)
+	b := release(t, "2", nil)
+	a.Document.CommandLine = "console=a console=b"
+	b.Document.CommandLine = "console=b console=a"
 	if got := diff.Compare(a, b).CommandLine; len(got) != 1 || got[0].Name != "order" {
 		t.Errorf("%+v", got)
 	}
@@ -110,9 +114,12 @@ func TestSteps(t *testing.T) {
 	with := func(version images.Version, component, at string) diff.Release {
 		return release(t, version, []images.Component{{Name: component, Version: at}})
 	}
-	earlier, floor, arm := with("1", "ceph", "18.2.7"), release(t, "2", nil), release(t, "2", nil)
+	earlier := with("1", "ceph", "18.2.7")
+	floor := release(t, "2", nil)
+	arm := release(t, "2", nil)
 	earlier.Document.Declaration = nil
-	floor.Document.Update.RollbackFloor, arm.Document.Architecture = "2", "arm64"
+	floor.Document.Update.RollbackFloor = "2"
+	arm.Document.Architecture = "arm64"
 	for _, c := range []struct {
 		a, b               diff.Release
 		blockers, noReturn string

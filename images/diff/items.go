@@ -77,7 +77,8 @@ func ports(r Release) items {
 func setuid(r Release) items {
 	all := items{}
 	for _, s := range r.Contents.Setuid {
-		if all[s.Path] = s.Mode; s.Cap {
+		all[s.Path] = s.Mode
+		if s.Cap {
 			all[s.Path] += " with capabilities"
 		}
 	}

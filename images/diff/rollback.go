@@ -31,7 +31,8 @@ func (d *Diff) checkSeries(from, to *images.Declaration, b Release) {
 
 // checkDocuments reports what the architectures, rollback floors, levels and features of two releases prevent.
 func (d *Diff) checkDocuments(a, b Release) {
-	from, to := a.Document, b.Document
+	from := a.Document
+	to := b.Document
 	if from.Architecture != to.Architecture {
 		d.Blockers = append(d.Blockers, fmt.Sprintf("%s is for %s, not %s", b, to.Architecture, from.Architecture))
 	}

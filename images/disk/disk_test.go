@@ -103,7 +103,8 @@ func TestWriteThenRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if want.FromBackup = true; !reflect.DeepEqual(got, want) {
+		want.FromBackup = true
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("sector %d: read from backup\n%+v\nwant\n%+v", sector, got, want)
 		}
 	}
@@ -174,7 +175,8 @@ func TestCrash(t *testing.T) {
 	epoch := []write{}
 	for _, w := range m.writes {
 		if w.flush {
-			epochs, epoch = append(epochs, epoch), nil
+			epochs = append(epochs, epoch)
+			epoch = nil
 			continue
 		}
 		epoch = append(epoch, w)
@@ -183,7 +185,9 @@ func TestCrash(t *testing.T) {
 		t.Fatal("writes after the last flush")
 	}
 	random := rand.New(rand.NewPCG(1, 2))
-	states, olds, news := 0, 0, 0
+	states := 0
+	olds := 0
+	news := 0
 	for _, epoch := range epochs {
 		for trial := range len(epoch) + 400 {
 			crashed := durable.clone()

@@ -38,7 +38,9 @@ const (
 // "variable data").
 func Types(architecture string) map[string]GUID {
 	a := images.ArchitectureOf(architecture)
-	esp, root, verity := mustGUID("c12a7328-f81f-11d2-ba4b-00a0c93ec93b"), mustGUID(a.RootType), mustGUID(a.VerityType)
+	esp := mustGUID("c12a7328-f81f-11d2-ba4b-00a0c93ec93b")
+	root := mustGUID(a.RootType)
+	verity := mustGUID(a.VerityType)
 	return map[string]GUID{
 		ESPA: esp, ESPB: esp, RootA: root, RootB: root, VerityA: verity, VerityB: verity,
 		State: mustGUID("4d21b016-b534-45c2-a9fb-5c16e091fd2d"),
@@ -151,6 +153,7 @@ func deriveGUID(seed []byte, purpose string) GUID {
 	h.Write(seed)
 	h.Write([]byte(purpose))
 	b := [16]byte(h.Sum(nil))
-	b[6], b[8] = b[6]&0x0f|0x80, b[8]&0x3f|0x80
+	b[6] = b[6]&0x0f | 0x80
+	b[8] = b[8]&0x3f | 0x80
 	return swap(b)
 }

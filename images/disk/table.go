@@ -220,7 +220,8 @@ func (t *Table) encode(size int64) (entries, primary, backup []byte, err error) 
 	}
 	arraySectors := entriesSize / sector
 	last := size/sector - 1
-	first, end := 2+arraySectors, last-arraySectors-1
+	first := 2 + arraySectors
+	end := last - arraySectors - 1
 	if first > end {
 		return nil, nil, nil, fmt.Errorf("a disk of %d bytes is too small for a partition table", size)
 	}
@@ -230,7 +231,8 @@ func (t *Table) encode(size int64) (entries, primary, backup []byte, err error) 
 		FirstLBA: uint64(first), LastLBA: uint64(end), Disk: t.Disk, EntriesLBA: 2, Entries: entryCount,
 		EntrySize: entrySize,
 	}
-	if entries, err = t.encodeEntries(); err != nil {
+	entries, err = t.encodeEntries()
+	if err != nil {
 		return nil, nil, nil, err
 	}
 	check := Table{SectorSize: t.SectorSize}
@@ -239,7 +241,8 @@ func (t *Table) encode(size int64) (entries, primary, backup []byte, err error) 
 	}
 	h.EntriesCRC = crc32.ChecksumIEEE(entries)
 	primary = encodeHeader(h, sector)
-	h.MyLBA, h.OtherLBA, h.EntriesLBA = h.OtherLBA, h.MyLBA, uint64(end+1)
+	h.MyLBA, h.OtherLBA = h.OtherLBA, h.MyLBA
+	h.EntriesLBA = uint64(end + 1)
 	return entries, primary, encodeHeader(h, sector), nil
 }
 

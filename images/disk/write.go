@@ -77,6 +77,7 @@ func ProtectiveMBR(sectors int64) []byte {
 	copy(e, []byte{0, 0, 2, 0, 0xee, 0xff, 0xff, 0xff})
 	binary.LittleEndian.PutUint32(e[8:], 1)
 	binary.LittleEndian.PutUint32(e[12:], uint32(min(sectors-1, 0xffffffff)))
-	b[510], b[511] = 0x55, 0xaa
+	b[510] = 0x55
+	b[511] = 0xaa
 	return b
 }

@@ -142,7 +142,8 @@ func TestCreateDoesNotFollowSymlink(t *testing.T) {
 
 func TestMove(t *testing.T) {
 	path := t.TempDir()
-	from, to := filepath.Join(path, "a"), filepath.Join(path, "b")
+	from := filepath.Join(path, "a")
+	to := filepath.Join(path, "b")
 	if err := errors.Join(os.WriteFile(from, []byte("new"), 0o600), os.WriteFile(to, []byte("old"), 0o600),
 		durable.Move(from, to)); err != nil {
 		t.Fatal(err)

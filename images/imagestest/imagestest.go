@@ -25,8 +25,10 @@ func Release(name string, version images.Version) *images.Release {
 
 		Declaration: images.Declare(nil),
 	}
-	r.UKI, r.Root = part(r, images.KindUKI), part(r, images.KindRoot)
-	r.Verity, r.Loader = part(r, images.KindVerity), part(r, images.KindLoader)
+	r.UKI = part(r, images.KindUKI)
+	r.Root = part(r, images.KindRoot)
+	r.Verity = part(r, images.KindVerity)
+	r.Loader = part(r, images.KindLoader)
 	return r
 }
 

@@ -41,12 +41,14 @@ func (s *Set) Update(use string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	variable, signer := efivar.PK, s.keys[PK]
+	variable := efivar.PK
+	signer := s.keys[PK]
 	switch use {
 	case KEK:
 		variable = efivar.KEK
 	case DB:
-		variable, signer = efivar.Db, s.keys[KEK]
+		variable = efivar.Db
+		signer = s.keys[KEK]
 	}
 	return signUpdate(variable, database, signer)
 }

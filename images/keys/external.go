@@ -70,7 +70,8 @@ func discover(use, command string) (*external, error) {
 	if block, _ := pem.Decode(der); block != nil {
 		der = block.Bytes
 	}
-	if e.public, err = x509.ParsePKIXPublicKey(der); err != nil {
+	e.public, err = x509.ParsePKIXPublicKey(der)
+	if err != nil {
 		return nil, fmt.Errorf("cannot get the public %s key: the signing command must print it in PEM or DER", use)
 	}
 	if err := checkType(use, e.public); err != nil {
@@ -97,12 +98,15 @@ func (e *external) Sign(_ io.Reader, digest []byte, options crypto.SignerOpts) (
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign with the %s key: %w", e.use, err)
 	}
-	valid, format := false, ""
+	valid := false
+	format := ""
 	switch key := e.public.(type) {
 	case *rsa.PublicKey:
-		valid, format = rsa.VerifyPKCS1v15(key, crypto.SHA256, digest, signature) == nil, "binary RSA PKCS #1 v1.5"
+		valid = rsa.VerifyPKCS1v15(key, crypto.SHA256, digest, signature) == nil
+		format = "binary RSA PKCS #1 v1.5"
 	case *ecdsa.PublicKey:
-		valid, format = ecdsa.VerifyASN1(key, digest, signature), "ECDSA in DER"
+		valid = ecdsa.VerifyASN1(key, digest, signature)
+		format = "ECDSA in DER"
 	}
 	if !valid {
 		return nil, fmt.Errorf("cannot sign with the %s key: the signing command returned a wrong signature of %d "+
@@ -125,7 +129,10 @@ func (e *external) run(operation string, input []byte) ([]byte, error) {
 	script := fmt.Sprintf("set -- %s\nexec env \"$@\" %s %s", e.command, operation, e.use)
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", script)
 	var stdout, stderr tail
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(input), &stdout, &stderr, time.Second
+	cmd.Stdin = bytes.NewReader(input)
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
+	cmd.WaitDelay = time.Second
 	switch err := cmd.Run(); {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay): // it may have started a daemon
 		return stdout, nil

@@ -59,7 +59,8 @@ func generate(use, owner, command string) (_ []file, err error) {
 	private := file{use + commandSuffix, []byte(command + "\n"), 0o600}
 	if command == "" {
 		private.name = use + keySuffix
-		if private.data, err = marshalPrivate(signer); err != nil {
+		private.data, err = marshalPrivate(signer)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -106,8 +107,11 @@ func loadWithPrivate(dir, use string, signer crypto.Signer) (p pair, err error) 
 	}
 	if !hasCertificate(use) {
 		p.der, err = x509.MarshalPKIXPublicKey(signer.Public())
-	} else if p, err = loadPublic(dir, use); err == nil && !signer.Public().(*rsa.PublicKey).Equal(p.cert.PublicKey) {
-		err = fmt.Errorf("cannot use %s.crt: it does not match %[1]s.key", base)
+	} else {
+		p, err = loadPublic(dir, use)
+		if err == nil && !signer.Public().(*rsa.PublicKey).Equal(p.cert.PublicKey) {
+			err = fmt.Errorf("cannot use %s.crt: it does not match %[1]s.key", base)
+		}
 	}
 	p.signer = signer
 	return p, err
@@ -121,12 +125,14 @@ func loadPublic(dir, use string) (p pair, err error) {
 		return p, err
 	}
 	var public crypto.PublicKey
-	switch p.der, err = decode(text, block); {
+	p.der, err = decode(text, block)
+	switch {
 	case err != nil:
 	case !hasCertificate(use):
 		public, err = x509.ParsePKIXPublicKey(p.der)
 	default:
-		if p.cert, err = x509.ParseCertificate(p.der); err == nil {
+		p.cert, err = x509.ParseCertificate(p.der)
+		if err == nil {
 			public = p.cert.PublicKey
 		}
 	}

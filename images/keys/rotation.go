@@ -116,7 +116,8 @@ func (s *Set) Start(uses []string, command string) error {
 		if sameKey(p, s.keys[use]) {
 			return fmt.Errorf("cannot rotate the %s key: the signing command has the current one; generate another", use)
 		}
-		r.Old[use], r.New[use] = s.keys[use].der, p.der
+		r.Old[use] = s.keys[use].der
+		r.New[use] = p.der
 	}
 	return s.begin(r)
 }
@@ -148,7 +149,8 @@ func (s *Set) TakeOver(dir string) error {
 		if sameKey(p, s.keys[use]) {
 			return fmt.Errorf("cannot replace the keys in %s: its %s key is your own", dir, use)
 		}
-		r.Old[use], r.New[use] = p.der, s.keys[use].der
+		r.Old[use] = p.der
+		r.New[use] = s.keys[use].der
 	}
 	return s.begin(r)
 }

@@ -29,7 +29,8 @@ func TestRotation(t *testing.T) {
 	dir, first := newSet(t)
 	t.Chdir(dir)
 	set := func() *keys.Set { return open(t, dir) }
-	old, all := first.Signers(), []string{keys.Release, keys.DB, keys.Policy}
+	old := first.Signers()
+	all := []string{keys.Release, keys.DB, keys.Policy}
 	refused(t, set().Advance(), "no rotation")
 	refused(t, set().Start([]string{keys.KEK}, ""), "want release, db or policy")
 	must(t, os.Remove("PK.key"), os.Rename("KEK.key", "offline"))
@@ -50,7 +51,9 @@ func TestRotation(t *testing.T) {
 	must(t, err, shell("mv next saved"))
 	refused(t, set().Advance(), "missing or damaged")
 	must(t, shell("cp -a saved next"), set().Advance())
-	want.Release, want.SecureBoot, want.Policy = release, db, string(policy)
+	want.Release = release
+	want.SecureBoot = db
+	want.Policy = string(policy)
 	equal(t, set().Signers(), want)
 	refused(t, set().Abort(), "finish it")
 	must(t, shell("mv saved next; cp retired/*/db.crt retired/*/release.key .")) // as after an interrupted switch

@@ -137,7 +137,8 @@ func Open(dir string) (*Set, error) {
 	if !isGUID(s.owner) {
 		return nil, fmt.Errorf("cannot open key set %s: %s is not a GUID", dir, ownerFile)
 	}
-	if s.rotation, err = readRotation(dir); err != nil {
+	s.rotation, err = readRotation(dir)
+	if err != nil {
 		return nil, err
 	}
 	uses := []string{PK, KEK, DB, Release}
@@ -145,7 +146,8 @@ func Open(dir string) (*Set, error) {
 		uses = append(uses, Policy)
 	}
 	for _, use := range uses {
-		if s.keys[use], err = load(s.dirOf(use), use); err != nil {
+		s.keys[use], err = load(s.dirOf(use), use)
+		if err != nil {
 			return nil, fmt.Errorf("cannot open key set: %w", err)
 		}
 	}
@@ -307,7 +309,8 @@ func newGUID() (string, error) {
 	if _, err := rand.Read(b[:]); err != nil {
 		return "", fmt.Errorf("cannot generate owner GUID: %w", err)
 	}
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	b[6] = b[6]&0x0f | 0x40
+	b[8] = b[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", b[0:4], b[4:6], b[6:8], b[8:10], b[10:]), nil
 }
 

@@ -85,7 +85,8 @@ func TestWriteFile(t *testing.T) {
 
 func TestLinksAndDirectories(t *testing.T) {
 	targets := map[string]string{"key": "key", "old": "report 1"}
-	dir, links := directory(t, targets), t.TempDir()
+	dir := directory(t, targets)
+	links := t.TempDir()
 	for _, target := range []string{"key", ".", "old"} {
 		link := filepath.Join(links, "to-"+target)
 		if err := os.Symlink(filepath.Join(dir, target), link); err != nil {
@@ -100,7 +101,8 @@ func TestLinksAndDirectories(t *testing.T) {
 
 func TestFailedWrite(t *testing.T) {
 	before := map[string]string{"out": "report 1"}
-	dir, failure := directory(t, before), errors.New("the connection is lost")
+	dir := directory(t, before)
+	failure := errors.New("the connection is lost")
 	err := report().Write(filepath.Join(dir, "out"), 0o600, func(file *os.File) error {
 		_, err := file.WriteString("rep")
 		return errors.Join(err, failure)
@@ -135,7 +137,8 @@ func TestWriteDir(t *testing.T) {
 		"a key, and an empty index": {map[string]string{"index": "", "key": "old"}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, after := directory(t, test.before), test.before
+			dir := directory(t, test.before)
+			after := test.before
 			if err := report().WriteDir(dir, files); isRefusal(err) != test.refused {
 				t.Errorf("got %v", err)
 			}

@@ -73,7 +73,8 @@ func BuildSignatures(signatures []Signature) (*Attachment, error) {
 	m.Config = Descriptor{MediaType: mediaTypeImageConfig, Digest: images.DigestOf(configData),
 		Size: int64(len(configData))}
 	a.Blobs[m.Config.Digest] = configData
-	if a.Manifest, err = encode(m); err != nil {
+	a.Manifest, err = encode(m)
+	if err != nil {
 		return nil, fmt.Errorf("cannot build signature attachment: %w", err)
 	}
 	return a, nil

@@ -78,10 +78,12 @@ func parseDelta(data []byte) (*Delta, error) {
 		return nil, fmt.Errorf("want a subject and at least two layers")
 	}
 	d := &Delta{Target: *m.Subject, Config: m.Config, Patches: map[images.Kind][]Descriptor{}}
-	if d.Base, err = images.ParseDigest(m.Annotations[annotationBase]); err != nil {
+	d.Base, err = images.ParseDigest(m.Annotations[annotationBase])
+	if err != nil {
 		return nil, err
 	}
-	if d.BaseVersion, err = images.ParseVersion(m.Annotations[annotationBaseVersion]); err != nil {
+	d.BaseVersion, err = images.ParseVersion(m.Annotations[annotationBaseVersion])
+	if err != nil {
 		return nil, err
 	}
 	if err := m.Config.validate(mediaTypeDeltaConfig, images.MaxDocument); err != nil {

@@ -53,7 +53,8 @@ func FuzzParseDelta(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if data, err = d.Encode(); err == nil {
+		data, err = d.Encode()
+		if err == nil {
 			_, err = release.ParseDelta(data)
 		}
 		if err != nil {

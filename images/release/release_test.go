@@ -22,7 +22,8 @@ import (
 )
 
 func TestVerifyAccepts(t *testing.T) {
-	key, other := releasetest.Key(t), releasetest.Key(t)
+	key := releasetest.Key(t)
+	other := releasetest.Key(t)
 	r := imagestest.Release("edge", "2")
 	both := releasetest.Bundle(t, r, other, key)
 	digest := images.DigestOf(both.Manifest)
@@ -52,7 +53,8 @@ func TestVerifyAccepts(t *testing.T) {
 }
 
 func TestVerifyRefuses(t *testing.T) {
-	key, other := releasetest.Key(t), releasetest.Key(t)
+	key := releasetest.Key(t)
+	other := releasetest.Key(t)
 	good := releasetest.Bundle(t, imagestest.Release("edge", "2"), key)
 	next := releasetest.Bundle(t, imagestest.Release("edge", "3"), key)
 	renamed := releasetest.Bundle(t, imagestest.Release("core", "2"), key)
@@ -88,7 +90,10 @@ func TestVerifyRefuses(t *testing.T) {
 		{"manifest flipped", changed(func(b *release.Bundle) { b.Manifest[20] ^= 1 }), policy, release.ErrTampered},
 		{
 			"manifest of another version",
-			changed(func(b *release.Bundle) { b.Manifest, b.Document = next.Manifest, next.Document }), policy,
+			changed(func(b *release.Bundle) {
+				b.Manifest = next.Manifest
+				b.Document = next.Document
+			}), policy,
 			release.ErrTampered,
 		},
 		{"document flipped", changed(func(b *release.Bundle) { b.Document[20] ^= 1 }), policy, release.ErrTampered},
@@ -125,7 +130,10 @@ func TestVerifyRefuses(t *testing.T) {
 		},
 		{"below floor", good, with(func(p *release.Policy) { p.Floor = "2.0.1" }), release.ErrFloor},
 		{
-			"below floor, forced", good, with(func(p *release.Policy) { p.Floor, p.Force = "2.0.1", true }),
+			"below floor, forced", good, with(func(p *release.Policy) {
+				p.Floor = "2.0.1"
+				p.Force = true
+			}),
 			release.ErrFloor,
 		},
 		{
@@ -134,7 +142,10 @@ func TestVerifyRefuses(t *testing.T) {
 		},
 		{
 			"refused, forced", good,
-			with(func(p *release.Policy) { p.Refused, p.Force = []images.Digest{digest}, true }), release.ErrRefused,
+			with(func(p *release.Policy) {
+				p.Refused = []images.Digest{digest}
+				p.Force = true
+			}), release.ErrRefused,
 		},
 	}
 	verdicts := []error{release.ErrUnsigned, release.ErrWrongKey, release.ErrTampered, release.ErrIdentity,
@@ -249,7 +260,8 @@ func TestSignRefuses(t *testing.T) {
 }
 
 func TestParseKeys(t *testing.T) {
-	a, b := releasetest.Key(t), releasetest.Key(t)
+	a := releasetest.Key(t)
+	b := releasetest.Key(t)
 	file := slices.Concat(releasetest.PEM(t, &a.PublicKey), []byte("a comment\n"), releasetest.PEM(t, &b.PublicKey))
 	keys, err := release.ParseKeys(file)
 	if err != nil || len(keys) != 2 || !keys[0].Equal(&a.PublicKey) || !keys[1].Equal(&b.PublicKey) {

@@ -63,7 +63,8 @@ func Sign(signer crypto.Signer, name string, manifest images.Digest) (Signature,
 	p.Critical.Identity.DockerReference = Reference(name)
 	p.Critical.Image.DockerManifestDigest = manifest
 	p.Critical.Type = payloadType
-	p.Optional.Creator, p.Optional.Key = "roost", KeyID(key)
+	p.Optional.Creator = "roost"
+	p.Optional.Key = KeyID(key)
 	data, err := encode(p)
 	if err != nil {
 		return Signature{}, fmt.Errorf("cannot sign release %s: %w", name, err)
@@ -133,6 +134,7 @@ func SplitKeys(data []byte) [][]byte {
 		if block == nil {
 			return blocks
 		}
-		blocks, data = append(blocks, pem.EncodeToMemory(block)), rest
+		blocks = append(blocks, pem.EncodeToMemory(block))
+		data = rest
 	}
 }

@@ -99,7 +99,8 @@ func verifySignatures(manifest images.Digest, signatures []Signature, p Policy) 
 			return key, reference, nil
 		}
 		if r > rank {
-			closest, rank = err, r
+			closest = err
+			rank = r
 		}
 	}
 	return nil, "", closest
@@ -141,7 +142,8 @@ func verifySignature(
 
 // admit applies the remaining rules of the policy to an authenticated release.
 func (p Policy) admit(v *Verified) error {
-	r, digest := v.Release, v.Manifest.Digest
+	r := v.Release
+	digest := v.Manifest.Digest
 	if p.Architecture != "" && r.Architecture != p.Architecture {
 		return fmt.Errorf("%w: %s, this machine is %s", ErrArchitecture, r.Architecture, p.Architecture)
 	}

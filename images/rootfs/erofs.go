@@ -147,13 +147,15 @@ func allocate(inodes []*inode) (*layout, error) {
 		}
 		block := blocks
 		if available > unitsPerBlock {
-			available, blocks = unitsPerBlock, blocks+1
+			available = unitsPerBlock
+			blocks = blocks + 1
 			if i == 0 {
 				available -= rootUnit
 			}
 		} else {
 			last := len(free[available]) - 1
-			block, free[available] = free[available][last], free[available][:last]
+			block = free[available][last]
+			free[available] = free[available][:last]
 		}
 		n.nid = block*unitsPerBlock + int64(unitsPerBlock-available)
 		free[available-need] = append(free[available-need], block)
@@ -161,7 +163,8 @@ func allocate(inodes []*inode) (*layout, error) {
 		n.number = i + 1
 		if key := n.entry.Content; key != "" && n.full > 0 && n.entry.Mode&TypeMask == TypeRegular {
 			key = fmt.Sprint(n.full, n.tail > 0, key)
-			if n.same = shared[key]; n.same != nil {
+			n.same = shared[key]
+			if n.same != nil {
 				n.start = n.same.start
 				continue
 			}

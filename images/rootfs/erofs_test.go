@@ -41,7 +41,8 @@ func zoo() []rootfs.Entry {
 		directory("a/b/c"), directory("a.b")}
 	for i, n := range []int{0, 1, 63, 64, 4031, 4032, 4033, 4095, 4096, 4097, 8191, 8192, 12345, 1<<20 + 17, 5 << 20} {
 		e := file(fmt.Sprintf("size-%d", n), noise(byte(i), n))
-		e.UID, e.GID = uint32(i*1000), uint32(70000+i)
+		e.UID = uint32(i * 1000)
+		e.GID = uint32(70000 + i)
 		entries = append(entries, e)
 	}
 	for i := range 700 { // several blocks of directory entries
@@ -267,7 +268,8 @@ func TestRandomTrees(t *testing.T) {
 			name := filepath.Join(directories[random.IntN(len(directories))],
 				fmt.Sprintf("%d-%s", i, strings.Repeat("x", random.IntN(200))))
 			if random.IntN(5) == 0 && strings.Count(name, "/") < 6 {
-				entries, directories = append(entries, directory(name)), append(directories, name)
+				entries = append(entries, directory(name))
+				directories = append(directories, name)
 				continue
 			}
 			e := file(name, noise(byte(i), random.IntN(3)*random.IntN(9000)))

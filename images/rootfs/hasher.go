@@ -56,8 +56,10 @@ func (h *Hasher) buffer() []byte {
 
 // dispatch hashes the pending chunk in a goroutine. Its digests fill exactly one leaf block.
 func (h *Hasher) dispatch() {
-	chunk, leaf := h.pending, new([blockSize]byte)
-	h.pending, h.leaves = nil, append(h.leaves, leaf)
+	chunk := h.pending
+	leaf := new([blockSize]byte)
+	h.pending = nil
+	h.leaves = append(h.leaves, leaf)
 	h.slots <- struct{}{}
 	h.work.Go(func() {
 		hashBlocks(newBlockHash(h.salt), chunk, leaf[:])
@@ -106,7 +108,8 @@ func NewTree(salt []byte, uuid [16]byte, leaves []byte) (*Tree, error) {
 	if len(salt) > maxSalt {
 		return nil, errors.New("cannot hash root image: salt is longer than 256 bytes")
 	}
-	level, b := append(leaves, make([]byte, -len(leaves)&(blockSize-1))...), newBlockHash(salt)
+	level := append(leaves, make([]byte, -len(leaves)&(blockSize-1))...)
+	b := newBlockHash(salt)
 	for {
 		t.levels = append(t.levels, level)
 		if len(level) == blockSize {

@@ -124,19 +124,22 @@ func attach(byPath map[string]*inode, name string, n *inode) error {
 func newInode(e *Entry) (*inode, error) {
 	n := &inode{entry: e}
 	var err error
-	if n.xattrs, err = encodeXattrs(e.Xattrs); err != nil {
+	n.xattrs, err = encodeXattrs(e.Xattrs)
+	if err != nil {
 		return nil, err
 	}
 	switch e.Mode & TypeMask {
 	case TypeRegular:
-		if n.size = e.Size; n.size < 0 {
+		n.size = e.Size
+		if n.size < 0 {
 			return nil, fmt.Errorf("size %d", n.size)
 		}
 	case TypeSymlink:
 		if e.Target == "" || len(e.Target) > blockSize-1 {
 			return nil, fmt.Errorf("target of %d bytes", len(e.Target))
 		}
-		n.fixed, n.size = []byte(e.Target), int64(len(e.Target))
+		n.fixed = []byte(e.Target)
+		n.size = int64(len(e.Target))
 	case TypeDirectory, TypeChar, TypeBlock, TypeFIFO, TypeSocket:
 	default:
 		return nil, fmt.Errorf("mode %#o has no type", e.Mode)
@@ -149,9 +152,11 @@ func (n *inode) split(limit int) {
 	if n.children != nil {
 		n.size = n.directorySize()
 	}
-	n.full, n.tail = n.size/blockSize, int(n.size%blockSize)
+	n.full = n.size / blockSize
+	n.tail = int(n.size % blockSize)
 	if n.tail > 0 && inodeSize+len(n.xattrs)+n.tail > limit {
-		n.full, n.tail = n.full+1, 0
+		n.full = n.full + 1
+		n.tail = 0
 	}
 }
 
@@ -160,11 +165,13 @@ func (n *inode) tailAt() int64 { return n.nid*unit + inodeSize + int64(len(n.xat
 
 // directorySize returns the size of a directory's entries in bytes.
 func (n *inode) directorySize() int64 {
-	size, used := int64(0), 0
+	size := int64(0)
+	used := 0
 	for _, c := range n.children {
 		need := direntSize + len(c.name)
 		if used+need > blockSize {
-			size, used = size+blockSize, 0
+			size = size + blockSize
+			used = 0
 		}
 		used += need
 	}
@@ -175,12 +182,14 @@ func (n *inode) directorySize() int64 {
 func (n *inode) directory() []byte {
 	out := make([]byte, 0, n.size)
 	for rest := n.children; len(rest) > 0; {
-		count, used := 0, 0
+		count := 0
+		used := 0
 		for count < len(rest) && used+direntSize+len(rest[count].name) <= blockSize {
 			used += direntSize + len(rest[count].name)
 			count++
 		}
-		heads, names := make([]byte, 0, used), make([]byte, 0, used)
+		heads := make([]byte, 0, used)
+		names := make([]byte, 0, used)
 		for _, c := range rest[:count] {
 			heads = binary.LittleEndian.AppendUint64(heads, uint64(c.nid))
 			heads = binary.LittleEndian.AppendUint16(heads, uint16(count*direntSize+len(names)))
@@ -188,7 +197,8 @@ func (n *inode) directory() []byte {
 			names = append(names, c.name...)
 		}
 		out = append(append(out, heads...), names...)
-		if rest = rest[count:]; len(rest) > 0 {
+		rest = rest[count:]
+		if len(rest) > 0 {
 			out = append(out, make([]byte, blockSize-used)...)
 		}
 	}

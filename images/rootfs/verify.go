@@ -54,7 +54,8 @@ func Verify(ctx context.Context, data, verity io.ReaderAt, rootHash string) erro
 func verifyTree(ctx context.Context, s Superblock, verity io.ReaderAt, root [digestSize]byte) ([]byte, error) {
 	levels := s.levels()
 	want := root[:]
-	hash, block := newBlockHash(s.Salt), make([]byte, blockSize)
+	hash := newBlockHash(s.Salt)
+	block := make([]byte, blockSize)
 	for level := len(levels) - 1; level > 0; level-- {
 		start := s.start(level)
 		below := make([]byte, 0, levels[level]*blockSize)

@@ -59,7 +59,8 @@ func TestSameAsVeritysetup(t *testing.T) {
 		image := noise(byte(blocks), blocks*block)
 		tree, got := hashed(t, image)
 		dir := t.TempDir()
-		data, want := filepath.Join(dir, "data"), filepath.Join(dir, "verity")
+		data := filepath.Join(dir, "data")
+		want := filepath.Join(dir, "verity")
 		writeFile(t, data, image)
 		out := run(t, "veritysetup", "format", "--salt", hex.EncodeToString(salt), "--uuid",
 			"01234567-89ab-cdef-0123-456789abcdef", data, want)

@@ -80,7 +80,8 @@ func (p *spdxPackage) installed() Package {
 	}
 	if rest, ok := strings.CutPrefix(p.SourceInfo, "built from source package: "); ok { // frozen: in releases
 		name, version, _ := strings.Cut(rest, " ")
-		out.Source, out.SourceVersion = name, debversion.Version(version)
+		out.Source = name
+		out.SourceVersion = debversion.Version(version)
 	}
 	return out
 }
@@ -113,7 +114,8 @@ func Parse(data []byte) (*Inventory, error) {
 	if err := json.Unmarshal(data, &doc); err != nil {
 		return nil, fmt.Errorf("cannot parse the SBOM: %w", err)
 	}
-	in, names := &Inventory{}, map[string]string{}
+	in := &Inventory{}
+	names := map[string]string{}
 	for _, p := range doc.Packages {
 		if len(p.ExternalRefs) == 0 { // the image itself, or its recipe
 			continue
@@ -122,7 +124,8 @@ func Parse(data []byte) (*Inventory, error) {
 			in.Modules = append(in.Modules, Module{p.Name, p.VersionInfo})
 			continue
 		}
-		in.Packages, names[p.SPDXID] = append(in.Packages, p.installed()), p.Name
+		in.Packages = append(in.Packages, p.installed())
+		names[p.SPDXID] = p.Name
 	}
 	if len(in.Packages) == 0 {
 		return nil, errNoPackages

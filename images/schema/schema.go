@@ -172,7 +172,8 @@ func indirect(t reflect.Type) reflect.Type {
 func Document(t reflect.Type, title string, options Options) (*Schema, error) {
 	g := New(options)
 	s := g.Object(t)
-	s.Schema, s.Title = "https://json-schema.org/draft/2020-12/schema", title
+	s.Schema = "https://json-schema.org/draft/2020-12/schema"
+	s.Title = title
 	if len(g.definitions) > 0 {
 		s.Defs = g.definitions
 	}

@@ -15,7 +15,8 @@ import (
 // applyTags sets the keywords that the struct tags of a field declare.
 func applyTags(s *Schema, tag reflect.StructTag) error {
 	s.Title = cmp.Or(tag.Get("title"), s.Title)
-	s.ReadOnly, s.WriteOnly = tag.Get("readOnly") == "true", tag.Get("writeOnly") == "true"
+	s.ReadOnly = tag.Get("readOnly") == "true"
+	s.WriteOnly = tag.Get("writeOnly") == "true"
 	if text, ok := tag.Lookup("default"); ok {
 		value, err := parseValue(s, text)
 		if err == nil {
@@ -36,7 +37,8 @@ func applyTags(s *Schema, tag reflect.StructTag) error {
 }
 
 func applyConstraints(s *Schema, tag reflect.StructTag) error {
-	s.Pattern, s.Format = cmp.Or(tag.Get("pattern"), s.Pattern), cmp.Or(tag.Get("format"), s.Format)
+	s.Pattern = cmp.Or(tag.Get("pattern"), s.Pattern)
+	s.Format = cmp.Or(tag.Get("format"), s.Format)
 	switch list := tag.Get("enum"); list {
 	case "":
 	case "-":

@@ -5,10 +5,12 @@ import "strings"
 
 // Nearest returns the known word that is closest to word, or "" if none is close enough.
 func Nearest(word string, known []string) string {
-	best, bound := "", max(1, len(word)/3)+1
+	best := ""
+	bound := max(1, len(word)/3) + 1
 	for _, k := range known {
 		if d := distance(strings.ToLower(word), strings.ToLower(k)); d < bound {
-			best, bound = k, d
+			best = k
+			bound = d
 		}
 	}
 	return best
@@ -25,7 +27,9 @@ func distance(a, b string) int {
 		row[j] = j
 	}
 	for i := 1; i <= len(a); i++ {
-		before, above, row = above, row, make([]int, len(b)+1)
+		before = above
+		above = row
+		row = make([]int, len(b)+1)
 		row[0] = i
 		for j := 1; j <= len(b); j++ {
 			cost := 1

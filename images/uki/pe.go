@@ -76,7 +76,8 @@ func parseHeader(size int64, read func(n int) ([]byte, error)) (*header, error) 
 	}
 	le := binary.LittleEndian
 	h := &header{coff: coff, opt: coff + coffSize}
-	count, optional := int(le.Uint16(raw[coff+6:])), int(le.Uint16(raw[coff+20:]))
+	count := int(le.Uint16(raw[coff+6:]))
+	optional := int(le.Uint16(raw[coff+20:]))
 	machine := le.Uint16(raw[coff+4:])
 	directories := int(le.Uint32(raw[h.opt+optDirectories:]))
 	switch {
@@ -96,7 +97,8 @@ func parseHeader(size int64, read func(n int) ([]byte, error)) (*header, error) 
 	if headers < h.table+count*sectionSize || headers > 1<<16 || int64(headers) > size {
 		return nil, fmt.Errorf("size of headers %d", headers)
 	}
-	if h.raw, err = read(headers); err != nil {
+	h.raw, err = read(headers)
+	if err != nil {
 		return nil, err
 	}
 	return h, h.parseSections(count, size)
@@ -155,16 +157,18 @@ func Layout(pe []byte) (Offsets, error) {
 		end = max(end, int(s.Offset+s.Size))
 	}
 	p := Offsets{Checksum: h.opt + optChecksum, Directory: h.opt + optSize + 8*certDirectory}
-	at, size := int64(binary.LittleEndian.Uint32(pe[p.Directory:])),
-		int64(binary.LittleEndian.Uint32(pe[p.Directory+4:]))
+	at := int64(binary.LittleEndian.Uint32(pe[p.Directory:]))
+	size := int64(binary.LittleEndian.Uint32(pe[p.Directory+4:]))
 	if size == 0 {
-		p.End, p.Certificates = len(pe), len(pe)
+		p.End = len(pe)
+		p.Certificates = len(pe)
 		return p, nil
 	}
 	if at < int64(end) || at%8 != 0 || at+size != int64(len(pe)) {
 		return Offsets{}, fmt.Errorf("signatures at %d with %d bytes in a file of %d whose sections end at %d",
 			at, size, len(pe), end)
 	}
-	p.End, p.Certificates = int(at), int(at)
+	p.End = int(at)
+	p.Certificates = int(at)
 	return p, nil
 }

@@ -45,7 +45,8 @@ func TestPolicyMatchesSystemdMeasure(t *testing.T) {
 	help, err := exec.Command(measure, "--help").Output()
 	check(t, err)
 	calculate := exec.Command(measure, "calculate", "--bank=sha256", "--phase=enter-initrd")
-	calculate.Dir, calculate.Stderr = t.TempDir(), t.Output()
+	calculate.Dir = t.TempDir()
+	calculate.Stderr = t.Output()
 	content := func(s *pe.Section) []byte { return image[s.Offset:][:s.VirtualSize] }
 	for _, s := range f.Sections {
 		if option := "--" + s.Name[1:] + "="; bytes.Contains(help, []byte(option)) {
@@ -58,7 +59,8 @@ func TestPolicyMatchesSystemdMeasure(t *testing.T) {
 	var pcr []byte
 	_, err = fmt.Sscanf(string(out), "11:sha256=%x", &pcr)
 	check(t, err)
-	got, want := content(f.Section(sectionPolicy)), fmt.Appendf(nil, `"pol":"%x"`, policyDigest([32]byte(pcr)))
+	got := content(f.Section(sectionPolicy))
+	want := fmt.Appendf(nil, `"pol":"%x"`, policyDigest([32]byte(pcr)))
 	if !bytes.Contains(got, want) {
 		t.Errorf(".pcrsig is %s, want %s", got, want)
 	}

@@ -16,7 +16,8 @@ type SBATLevel string
 // Level returns the level that the shim stores in the firmware when it first runs. That cannot be undone.
 func (s *Shim) Level() (SBATLevel, error) {
 	// The section has a format version, and then the offsets of the automatic and the latest level (sbat_var.S).
-	data, le := readSection(s.Program, ".sbatlevel"), binary.LittleEndian
+	data := readSection(s.Program, ".sbatlevel")
+	le := binary.LittleEndian
 	if len(data) < 12 || le.Uint32(data) != 0 || int64(le.Uint32(data[4:])) >= int64(len(data)-4) {
 		return "", errors.New("cannot read the SBAT level of shim: its format is unknown")
 	}

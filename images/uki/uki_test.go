@@ -24,7 +24,8 @@ func parts(t testing.TB) uki.Parts {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kernel, initrd := make([]byte, 100_003), make([]byte, 777)
+	kernel := make([]byte, 100_003)
+	initrd := make([]byte, 777)
 	rand.NewChaCha8([32]byte{1}).Read(kernel)
 	rand.NewChaCha8([32]byte{2}).Read(initrd)
 	return uki.Parts{
@@ -64,12 +65,14 @@ func TestAssemble(t *testing.T) {
 	want := map[string]string{".osrel": p.OSRelease, ".cmdline": p.CommandLine, ".initrd": string(p.Initrd),
 		".uname": p.Uname, ".linux": string(p.Kernel)}
 	var names []string
-	memory, file := uint32(0), uint32(0)
+	memory := uint32(0)
+	file := uint32(0)
 	for _, s := range f.Sections {
 		if s.VirtualAddress < memory || s.Offset < file {
 			t.Errorf("section %s overlaps the one before", s.Name)
 		}
-		memory, file = s.VirtualAddress+s.VirtualSize, s.Offset+s.Size
+		memory = s.VirtualAddress + s.VirtualSize
+		file = s.Offset + s.Size
 		data, err := s.Data()
 		if err != nil {
 			t.Fatal(err)

@@ -89,7 +89,8 @@ func (x *Reader) blockHeader(first byte) error {
 		return errCorrupt
 	}
 	x.block = block{header: int64(len(head)), compressed: -1, expected: -1}
-	flags, fields := body[1], body[2:]
+	flags := body[1]
+	fields := body[2:]
 	ok := flags&0x3c == 0
 	if flags&0x40 != 0 {
 		x.block.compressed, fields, ok = takeNumber(fields, ok)
@@ -122,8 +123,14 @@ func (x *Reader) startBlock(dict byte) error {
 	if size > x.maxDict {
 		return fmt.Errorf("it needs a dictionary of %d bytes, more than the limit of %d", size, x.maxDict)
 	}
-	x.inBlock, x.read, x.needDict, x.needProperties = true, 0, true, true
-	x.lzma.dict, x.start, x.given, x.end = int(size), 0, 0, 0
+	x.inBlock = true
+	x.read = 0
+	x.needDict = true
+	x.needProperties = true
+	x.lzma.dict = int(size)
+	x.start = 0
+	x.given = 0
+	x.end = 0
 	x.check = newCheck(x.checkType)
 	return nil
 }

@@ -49,17 +49,22 @@ func (l *lzma) setProperties(b byte) bool {
 	if b >= 9*5*5 {
 		return false
 	}
-	lc, lp, pb := uint32(b%9), uint32(b/9%5), uint32(b/45)
+	lc := uint32(b % 9)
+	lp := uint32(b / 9 % 5)
+	pb := uint32(b / 45)
 	if lc+lp > 4 {
 		return false
 	}
-	l.lc, l.literalMask, l.posMask = lc, 1<<lp-1, 1<<pb-1
+	l.lc = lc
+	l.literalMask = 1<<lp - 1
+	l.posMask = 1<<pb - 1
 	return true
 }
 
 // reset resets the state and all probabilities.
 func (l *lzma) reset() {
-	l.state, l.rep = 0, [4]uint32{}
+	l.state = 0
+	l.rep = [4]uint32{}
 	for i := range l.isMatch {
 		fill(l.isMatch[i][:])
 		fill(l.isRep0Long[i][:])
@@ -79,7 +84,8 @@ func (l *lzma) reset() {
 }
 
 func (p *lengthProbs) reset() {
-	p.choice, p.choice2 = probInit, probInit
+	p.choice = probInit
+	p.choice2 = probInit
 	for i := range p.low {
 		fill(p.low[i][:])
 		fill(p.mid[i][:])
@@ -109,13 +115,15 @@ func (l *lzma) decode(in *input, size int, window []byte, start, from, to int, t
 		state := l.state % states
 		posState := (base + uint32(i)) & l.posMask % posStates
 		var bit uint32
-		if c, bit = c.bit(in, &l.isMatch[state][posState]); bit == 0 {
+		c, bit = c.bit(in, &l.isMatch[state][posState])
+		if bit == 0 {
 			c, window[i] = l.literal(c, in, window, start, i, base+uint32(i))
 			i++
 			continue
 		}
 		var length uint32
-		if c, bit = c.bit(in, &l.isRep[state]); bit == 0 {
+		c, bit = c.bit(in, &l.isRep[state])
+		if bit == 0 {
 			c, length = l.match(c, in, state, posState)
 		} else {
 			c, length = l.repeat(c, in, state, posState)
@@ -140,10 +148,12 @@ const slack = 8
 func copyMatch(window []byte, at, distance, length int) int {
 	end := at + length
 	if distance >= 8 && length <= 32 {
-		to, from := window[at:end+slack], window[at-distance:end-distance+slack]
+		to := window[at : end+slack]
+		from := window[at-distance : end-distance+slack]
 		for len(to) > slack {
 			binary.LittleEndian.PutUint64(to, binary.LittleEndian.Uint64(from))
-			to, from = to[8:], from[8:]
+			to = to[8:]
+			from = from[8:]
 		}
 		return end
 	}
@@ -180,7 +190,8 @@ func (l *lzma) literal(c coder, in *input, window []byte, start, i int, position
 
 // match decodes length and distance of a new match.
 func (l *lzma) match(c coder, in *input, state, posState uint32) (coder, uint32) {
-	if l.state = 7; state >= literalStates {
+	l.state = 7
+	if state >= literalStates {
 		l.state = 10
 	}
 	c, length := l.matchLen.decode(c, in, posState)
@@ -211,20 +222,28 @@ func (l *lzma) repeat(c coder, in *input, state, posState uint32) (coder, uint32
 		long = 11
 	}
 	var bit uint32
-	if c, bit = c.bit(in, &l.isRepG0[state]); bit == 0 {
-		if c, bit = c.bit(in, &l.isRep0Long[state][posState]); bit == 0 {
+	c, bit = c.bit(in, &l.isRepG0[state])
+	if bit == 0 {
+		c, bit = c.bit(in, &l.isRep0Long[state][posState])
+		if bit == 0 {
 			l.state = long + 1
 			if long == 11 {
 				l.state = 11
 			}
 			return c, 1
 		}
-	} else if c, bit = c.bit(in, &l.isRepG1[state]); bit == 0 {
-		l.rep[0], l.rep[1] = l.rep[1], l.rep[0]
-	} else if c, bit = c.bit(in, &l.isRepG2[state]); bit == 0 {
-		l.rep = [4]uint32{l.rep[2], l.rep[0], l.rep[1], l.rep[3]}
 	} else {
-		l.rep = [4]uint32{l.rep[3], l.rep[0], l.rep[1], l.rep[2]}
+		c, bit = c.bit(in, &l.isRepG1[state])
+		if bit == 0 {
+			l.rep[0], l.rep[1] = l.rep[1], l.rep[0]
+		} else {
+			c, bit = c.bit(in, &l.isRepG2[state])
+			if bit == 0 {
+				l.rep = [4]uint32{l.rep[2], l.rep[0], l.rep[1], l.rep[3]}
+			} else {
+				l.rep = [4]uint32{l.rep[3], l.rep[0], l.rep[1], l.rep[2]}
+			}
+		}
 	}
 	l.state = long
 	return l.repLen.decode(c, in, posState)
@@ -232,11 +251,13 @@ func (l *lzma) repeat(c coder, in *input, state, posState uint32) (coder, uint32
 
 func (p *lengthProbs) decode(c coder, in *input, posState uint32) (coder, uint32) {
 	var bit, n uint32
-	if c, bit = c.bit(in, &p.choice); bit == 0 {
+	c, bit = c.bit(in, &p.choice)
+	if bit == 0 {
 		c, n = c.tree(in, p.low[posState][:], 3)
 		return c, n + minMatch
 	}
-	if c, bit = c.bit(in, &p.choice2); bit == 0 {
+	c, bit = c.bit(in, &p.choice2)
+	if bit == 0 {
 		c, n = c.tree(in, p.mid[posState][:], 3)
 		return c, n + minMatch + 8
 	}

@@ -61,7 +61,9 @@ func (c coder) bit(in *input, p *prob) (coder, uint32) {
 // tree decodes a symbol of n bits, the highest first. probs has 1<<n elements.
 func (c coder) tree(in *input, probs []prob, n int) (coder, uint32) {
 	symbol := uint32(1)
-	width, code, at := c.width, c.code, c.at
+	width := c.width
+	code := c.code
+	at := c.at
 	probs = probs[:1<<n]
 	for range n {
 		p := &probs[symbol]
@@ -89,7 +91,8 @@ func (c coder) tree(in *input, probs []prob, n int) (coder, uint32) {
 
 // reverseTree decodes a number of n bits, the lowest first.
 func (c coder) reverseTree(in *input, probs []prob, n int) (coder, uint32) {
-	symbol, number := uint32(1), uint32(0)
+	symbol := uint32(1)
+	number := uint32(0)
 	var bit uint32
 	for i := range n {
 		c, bit = c.bit(in, &probs[symbol])
@@ -122,10 +125,13 @@ func (c coder) direct(in *input, n int) (coder, uint32) {
 // successors are loaded in advance.
 func (c coder) literal(in *input, probs *[0x300]prob) (coder, byte) {
 	symbol := uint32(1)
-	width, code, at := c.width, c.code, c.at
+	width := c.width
+	code := c.code
+	at := c.at
 	v := int32(probs[1])
 	for symbol < 0x100 {
-		after0, after1 := int32(probs[symbol<<1&0xff]), int32(probs[(symbol<<1+1)&0xff])
+		after0 := int32(probs[symbol<<1&0xff])
+		after1 := int32(probs[(symbol<<1+1)&0xff])
 		bound := (width >> probBits) * uint32(v)
 		rest := int64(code) - int64(bound)
 		zero := uint32(rest >> 63) // all ones when the bit is 0
@@ -147,8 +153,12 @@ func (c coder) literal(in *input, probs *[0x300]prob) (coder, byte) {
 // matchedLiteral decodes a byte that follows a match and therefore differs from predicted, the byte that would have
 // continued it. While bits agree with those of predicted, its upper halves of probs apply.
 func (c coder) matchedLiteral(in *input, probs *[0x300]prob, predicted byte) (coder, byte) {
-	symbol, offset, expect := uint32(1), uint32(0x100), uint32(predicted)
-	width, code, at := c.width, c.code, c.at
+	symbol := uint32(1)
+	offset := uint32(0x100)
+	expect := uint32(predicted)
+	width := c.width
+	code := c.code
+	at := c.at
 	for symbol < 0x100 {
 		expect <<= 1
 		match := expect & offset

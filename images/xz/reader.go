@@ -108,7 +108,8 @@ func (x *Reader) WriteTo(w io.Writer) (written int64, err error) {
 // more decodes the next chunk, or skips the metadata between chunks.
 func (x *Reader) more() error {
 	if x.err == nil {
-		if x.err = x.advance(); x.err != nil && x.err != io.EOF {
+		x.err = x.advance()
+		if x.err != nil && x.err != io.EOF {
 			x.err = fmt.Errorf("cannot read xz: %w", x.err)
 		}
 	}
@@ -160,7 +161,10 @@ func (x *Reader) chunk() error {
 		return errCorrupt
 	}
 	if control == 1 || control >= 0xe0 {
-		x.needDict, x.needProperties, x.start, x.total = false, true, x.end, 0
+		x.needDict = false
+		x.needProperties = true
+		x.start = x.end
+		x.total = 0
 	} else if x.needDict {
 		return errCorrupt
 	}
@@ -243,7 +247,8 @@ func (x *Reader) reserve(size int) {
 	if need > largest {
 		from := max(x.start, x.end-x.lzma.dict)
 		x.end = copy(x.window, x.window[from:x.end])
-		x.start, x.given = max(x.start-from, 0), x.end
+		x.start = max(x.start-from, 0)
+		x.given = x.end
 		need = x.end + size + slack
 		if need <= len(x.window) {
 			return

@@ -149,7 +149,8 @@ func TestReaderInterfaces(t *testing.T) {
 }
 
 func TestReaderStreams(t *testing.T) {
-	a, b := pack(t, writer.WriterConfig{}, []byte("first ")), pack(t, writer.WriterConfig{CheckSum: writer.SHA256},
+	a := pack(t, writer.WriterConfig{}, []byte("first "))
+	b := pack(t, writer.WriterConfig{CheckSum: writer.SHA256},
 		[]byte("second"))
 	zeros := make([]byte, 8)
 	for name, packed := range map[string][]byte{

@@ -43,7 +43,8 @@ func Locate(text []byte, err error) Syntax {
 		"did not find expected comment or line break":
 		s.Hint = "if a value begins with one of ! & * | >, quote it"
 	case "found undefined tag handle":
-		s.Line, s.Hint = firstFailingLine(text, err), "if a value begins with !, quote it"
+		s.Line = firstFailingLine(text, err)
+		s.Hint = "if a value begins with !, quote it"
 	case "did not find expected key", "did not find expected '-' indicator":
 		s.Line = max(s.Line, firstFailingLine(text, err))
 		s.Hint = "check the indentation and quotes of this line and the one before it"

@@ -128,7 +128,8 @@ func (x *exchange) discover(wait time.Duration) (offer *dhcpv4.DHCPv4, boot stri
 		hasAddress := p.YourIPAddr != nil && !p.YourIPAddr.IsUnspecified()
 		switch {
 		case hasAddress && base != "":
-			offer, boot = p, base
+			offer = p
+			boot = base
 			return true
 		case hasAddress && offer == nil:
 			offer = p

@@ -66,10 +66,12 @@ func (m *message) client(iface string) Client {
 	c := Client{Interface: iface, Relay: m.giaddr, MAC: net.HardwareAddr(append([]byte(nil), m.hardware...)),
 		Class: m.class()}
 	if arch := m.options[optionArchitecture]; len(arch) >= 2 {
-		c.Arch, c.HasArch = iana.Arch(binary.BigEndian.Uint16(arch)), true
+		c.Arch = iana.Arch(binary.BigEndian.Uint16(arch))
+		c.HasArch = true
 	} else if _, rest, ok := strings.Cut(c.Class, ":Arch:"); ok && len(rest) >= 5 {
 		if n, err := strconv.ParseUint(rest[:5], 10, 16); err == nil {
-			c.Arch, c.HasArch = iana.Arch(n), true
+			c.Arch = iana.Arch(n)
+			c.HasArch = true
 		}
 	}
 	if id := m.options[optionUUID]; len(id) == 17 && id[0] == 0 {

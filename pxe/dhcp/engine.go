@@ -259,7 +259,8 @@ func (x *exchange) own() {
 	if over := address(x.m.relay(relayServer)); over.IsValid() {
 		x.server = over
 	}
-	if x.subnet = x.choose(); x.subnet == nil {
+	x.subnet = x.choose()
+	if x.subnet == nil {
 		return // relayed from an unknown network
 	}
 	if !x.served() {
@@ -392,9 +393,12 @@ func (x *exchange) request() {
 	x.leaseOptions(w)
 	x.networkOptions(w)
 	x.bootOptions(w)
-	reply, leases := Reply{Payload: x.finish(w), To: x.destination(x.m.ciaddr, false)}, x.config.Leases
+	reply := Reply{Payload: x.finish(w), To: x.destination(x.m.ciaddr, false)}
+	leases := x.config.Leases
 	bound := lease.Lease{Address: want, Key: x.key, Until: x.now.Add(x.length()), Host: x.m.host()}
-	client, config, send := x.client, x.config, x.send
+	client := x.client
+	config := x.config
+	send := x.send
 	err := leases.Bind(x.now, x.subnet.Range, bound, func(err error) {
 		if err != nil {
 			return // the store logs the error, and the client retries
@@ -489,8 +493,10 @@ func (x *exchange) reply(kind byte, yiaddr, ciaddr netip.Addr) *writer {
 	w.limit -= len(x.m.options[optionRelay]) + 2 + 1
 	b := w.b
 	copy(b, x.m.data[:12]) // op, htype, hlen, hops, xid, secs, flags
-	b[0], b[3] = 2, 0
-	b[8], b[9] = 0, 0
+	b[0] = 2
+	b[3] = 0
+	b[8] = 0
+	b[9] = 0
 	copy(b[24:44], x.m.data[24:44]) // giaddr, chaddr
 	put(b[12:], ciaddr)
 	put(b[16:], yiaddr)

@@ -28,7 +28,9 @@ type exchange6 struct {
 // duid identifies the server. It depends only on the subnet, so the next controller answers RENEW after a failover.
 func (e *Engine) duid() *dhcpv6.DUIDUUID {
 	sum := sha256.Sum256([]byte("roost " + e.config.Subnets[0].Prefix.String()))
-	sum[6], sum[8] = sum[6]&0x0f|0x80, sum[8]&0x3f|0x80 // version 8 (RFC 9562)
+	// Version 8 (RFC 9562).
+	sum[6] = sum[6]&0x0f | 0x80
+	sum[8] = sum[8]&0x3f | 0x80
 	return &dhcpv6.DUIDUUID{UUID: [16]byte(sum[:16])}
 }
 
@@ -81,7 +83,8 @@ func client6(m *dhcpv6.Message, mac net.HardwareAddr, iface string) Client {
 		c.Class = string(classes[0])
 	}
 	if types := m.Options.ArchTypes(); len(types) > 0 {
-		c.Arch, c.HasArch = types[0], true
+		c.Arch = types[0]
+		c.HasArch = true
 	}
 	if id, ok := m.Options.ClientID().(*dhcpv6.DUIDUUID); ok {
 		c.UUID = formatUUID(id.UUID[:])

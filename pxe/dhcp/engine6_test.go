@@ -37,7 +37,8 @@ func message6(t testing.TB, e *Engine, kind dhcpv6.MessageType, more ...dhcpv6.M
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m.MessageType = kind; kind != dhcpv6.MessageTypeSolicit && kind != dhcpv6.MessageTypeRebind {
+	m.MessageType = kind
+	if kind != dhcpv6.MessageTypeSolicit && kind != dhcpv6.MessageTypeRebind {
 		m.AddOption(dhcpv6.OptServerID(e.duid())) // after any that more has set
 	}
 	return m
@@ -45,7 +46,8 @@ func message6(t testing.TB, e *Engine, kind dhcpv6.MessageType, more ...dhcpv6.M
 
 // ask6 returns the reply to a machine, which is empty if there is none. By default, all machines have the same DUID.
 func ask6(t testing.TB, e *Engine, machine byte, kind dhcpv6.MessageType, more ...dhcpv6.Modifier) *dhcpv6.Message {
-	reply, from := &dhcpv6.Message{}, net.HardwareAddr{0x52, 0x54, 0, 0, 0, machine}
+	reply := &dhcpv6.Message{}
+	from := net.HardwareAddr{0x52, 0x54, 0, 0, 0, machine}
 	err := e.answer6(start, message6(t, e, kind, more...), from, func(m *dhcpv6.Message) { *reply = *m })
 	if err != nil {
 		t.Fatal(err)
@@ -142,7 +144,8 @@ func TestFailover6(t *testing.T) {
 		bound := ask6(t, old, 1, dhcpv6.MessageTypeRequest)
 		synctest.Wait()
 		next := newEngine6(t, &sharedRecords{leases: records.leases})
-		next.config.Server, records.err = netip.MustParseAddr("fd00::2"), errors.New("fenced")
+		next.config.Server = netip.MustParseAddr("fd00::2")
+		records.err = errors.New("fenced")
 		go next.config.Leases.Run(t.Context())
 
 		own := address6(bound)

@@ -647,7 +647,8 @@ func FuzzAnswer(f *testing.F) {
 				dhcpv4.WithClientIP(four("10.77.0.100"))).ToBytes(), true)
 		}
 	}
-	own, proxy := newWire(f, Own), newWire(f, Proxy)
+	own := newWire(f, Own)
+	proxy := newWire(f, Proxy)
 	f.Fuzz(func(t *testing.T, data []byte, binl bool) {
 		for _, w := range []*wire{own, proxy} {
 			w.steps = w.steps[:0]

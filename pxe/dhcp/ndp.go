@@ -28,7 +28,8 @@ func (s *Server6) advertisePrefix(to netip.Addr, mac net.HardwareAddr) {
 	if to.IsUnspecified() {
 		to = netip.IPv6LinkLocalAllNodes()
 	}
-	from, prefix := [16]byte{0xfe, 0x80}, s.engine.config.Subnets[0].Prefix
+	from := [16]byte{0xfe, 0x80}
+	prefix := s.engine.config.Subnets[0].Prefix
 	copy(from[8:], s.engine.duid().UUID[8:])
 	body, err := ndp.MarshalMessageChecksum(&ndp.RouterAdvertisement{
 		ManagedConfiguration: true,

@@ -77,7 +77,8 @@ func (s *Server) read(conn *ipv4.PacketConn, outbox chan<- Reply) error {
 	}
 	messages := make([]ipv4.Message, batch)
 	for i := range messages {
-		messages[i].Buffers, messages[i].OOB = [][]byte{make([]byte, 1500)}, ipv4.NewControlMessage(ipv4.FlagDst)
+		messages[i].Buffers = [][]byte{make([]byte, 1500)}
+		messages[i].OOB = ipv4.NewControlMessage(ipv4.FlagDst)
 	}
 	send := func(r Reply) {
 		select {

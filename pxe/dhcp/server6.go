@@ -128,7 +128,8 @@ func parse6(b []byte) (from, to netip.Addr, m *dhcpv6.Message, err error) {
 	if len(b) < headers {
 		return from, to, nil, errors.New("packet is truncated")
 	}
-	from, to = netip.AddrFrom16([16]byte(b[8:])), netip.AddrFrom16([16]byte(b[24:]))
+	from = netip.AddrFrom16([16]byte(b[8:]))
+	to = netip.AddrFrom16([16]byte(b[24:]))
 	end := ipv6.HeaderLen + int(binary.BigEndian.Uint16(b[4:]))
 	switch {
 	case end < headers || end > len(b):

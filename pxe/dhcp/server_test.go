@@ -17,7 +17,8 @@ import (
 // TestRenewalAndMove sends the renewal of a machine from behind a relay through sockets: to the server, as by a router,
 // and by broadcast, as from a machine that was plugged in here with its old address.
 func TestRenewalAndMove(t *testing.T) {
-	own, behind := netip.MustParseAddr("127.0.0.1"), netip.MustParseAddr("127.2.0.100")
+	own := netip.MustParseAddr("127.0.0.1")
+	behind := netip.MustParseAddr("127.2.0.100")
 	leases, err := lease.Open(lease.Config{Ranges: []lease.Range{{}, {First: behind, Last: behind}}})
 	if err != nil {
 		t.Fatal(err)

@@ -8,7 +8,8 @@ import (
 
 // TestLeaseFromTheFuture grants the only address under a clock that is ten years ahead, and corrects the clock.
 func TestLeaseFromTheFuture(t *testing.T) {
-	address, now := netip.MustParseAddr("192.0.2.10"), time.Now()
+	address := netip.MustParseAddr("192.0.2.10")
+	now := time.Now()
 	s, err := Open(Config{Ranges: []Range{{First: address, Last: address}}, Longest: time.Hour})
 	if err != nil {
 		t.Fatal(err)

@@ -34,7 +34,8 @@ func (j *journal) Load(context.Context) ([]Lease, error) {
 		return nil, err
 	}
 	j.broken = true
-	leases, bad := make([]Lease, 0, len(lines)), 0
+	leases := make([]Lease, 0, len(lines))
+	bad := 0
 	for _, line := range lines {
 		l, err := parseRecord(line)
 		if err != nil {
@@ -153,7 +154,10 @@ func (j *journal) rewrite(snapshot []byte) error {
 	}
 	// The removals need no sync: a file that reappears has older records and is read first.
 	err = j.Close()
-	j.file, j.size, j.live, j.broken = file, int64(len(snapshot)), int64(len(snapshot)), false
+	j.file = file
+	j.size = int64(len(snapshot))
+	j.live = int64(len(snapshot))
+	j.broken = false
 	return err
 }
 

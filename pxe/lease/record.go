@@ -63,7 +63,10 @@ func appendRecord(b []byte, l *Lease) []byte {
 	b = strconv.AppendQuoteToASCII(b, l.Host)
 	var sum [4]byte
 	crc := checksum(b[start+9:])
-	sum[0], sum[1], sum[2], sum[3] = byte(crc>>24), byte(crc>>16), byte(crc>>8), byte(crc)
+	sum[0] = byte(crc >> 24)
+	sum[1] = byte(crc >> 16)
+	sum[2] = byte(crc >> 8)
+	sum[3] = byte(crc)
 	hex.Encode(b[start:], sum[:])
 	return append(b, '\n')
 }
@@ -82,7 +85,8 @@ func parseRecord(line []byte) (Lease, error) {
 	if l.State != Bound && l.State != Released && l.State != Declined {
 		return Lease{}, fmt.Errorf("cannot parse lease record: state %q is unknown", l.State)
 	}
-	if l.Address, err = netip.ParseAddr(string(fields[2])); err != nil || l.Address.Zone() != "" {
+	l.Address, err = netip.ParseAddr(string(fields[2]))
+	if err != nil || l.Address.Zone() != "" {
 		return Lease{}, fmt.Errorf("cannot parse lease record: %q is not an IP address", fields[2])
 	}
 	key, err := hex.DecodeString(string(fields[3]))
@@ -95,7 +99,8 @@ func parseRecord(line []byte) (Lease, error) {
 		return Lease{}, fmt.Errorf("cannot parse lease record: end %q is not a number", fields[4])
 	}
 	l.Until = time.Unix(seconds, 0)
-	if l.Host, err = strconv.Unquote(string(fields[5])); err != nil {
+	l.Host, err = strconv.Unquote(string(fields[5]))
+	if err != nil {
 		return Lease{}, fmt.Errorf("cannot parse lease record: host name is not quoted")
 	}
 	return l, nil

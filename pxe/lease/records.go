@@ -23,7 +23,8 @@ const recordsTimeout = 4 * time.Second
 
 // newest removes leases that a later one in the list supersedes.
 func newest(leases []Lease) []Lease {
-	seen, out := map[netip.Addr]bool{}, leases[:0:0]
+	seen := map[netip.Addr]bool{}
+	out := leases[:0:0]
 	for _, l := range slices.Backward(leases) {
 		if !seen[l.Address] {
 			seen[l.Address] = true
@@ -45,7 +46,8 @@ func migrate(ctx context.Context, log *journal, to Records, now time.Time) error
 	if err != nil {
 		return err
 	}
-	until, live := map[netip.Addr]time.Time{}, false
+	until := map[netip.Addr]time.Time{}
+	live := false
 	for _, l := range have {
 		until[l.Address] = l.Until
 	}

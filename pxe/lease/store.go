@@ -325,8 +325,10 @@ func (s *Store) Run(ctx context.Context) error {
 // flush saves the changes and runs the waiting callbacks. Failed changes are retried with the next change.
 func (s *Store) flush() error {
 	s.mu.Lock()
-	changed, waiting := s.changed, s.waiting
-	s.changed, s.waiting = nil, nil
+	changed := s.changed
+	waiting := s.waiting
+	s.changed = nil
+	s.waiting = nil
 	s.mu.Unlock()
 	if len(changed) == 0 {
 		return nil

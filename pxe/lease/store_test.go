@@ -60,7 +60,8 @@ func bind(t *testing.T, s *Store, now time.Time, a netip.Addr, k Key, d time.Dur
 }
 
 func TestAddressesStayWithTheirMachine(t *testing.T) {
-	s, now := small(t, nil), start
+	s := small(t, nil)
+	now := start
 	first, ok := s.Offer(now, 0, key(1), netip.Addr{})
 	if !ok {
 		t.Fatal("no offer from an empty range")
@@ -84,7 +85,8 @@ func TestAddressesStayWithTheirMachine(t *testing.T) {
 }
 
 func TestRangeIsExhaustedAndRecovers(t *testing.T) {
-	s, now := small(t, nil), start
+	s := small(t, nil)
+	now := start
 	// 10.77.0.11 is reserved: three addresses are left for others.
 	seen := map[netip.Addr]bool{}
 	for n := range 3 {
@@ -114,7 +116,8 @@ func TestRangeIsExhaustedAndRecovers(t *testing.T) {
 }
 
 func TestReservations(t *testing.T) {
-	s, now := small(t, nil), start
+	s := small(t, nil)
+	now := start
 	for _, c := range []struct {
 		key  Key
 		want string
@@ -142,7 +145,8 @@ func TestReservations(t *testing.T) {
 }
 
 func TestDeclinedAddressRests(t *testing.T) {
-	s, now := small(t, nil), start
+	s := small(t, nil)
+	now := start
 	a, _ := s.Offer(now, 0, key(1), netip.Addr{})
 	if s.Decline(now, 0, a, key(2)) {
 		t.Error("a stranger can put an address in quarantine")
@@ -166,7 +170,8 @@ func TestDeclinedAddressRests(t *testing.T) {
 func TestNeverTwice(t *testing.T) {
 	for seed := range uint64(40) {
 		random := rand.New(rand.NewPCG(seed, 1))
-		s, now := small(t, nil), start
+		s := small(t, nil)
+		now := start
 		type holding struct {
 			key   Key
 			until time.Time
@@ -245,7 +250,8 @@ func TestPowerCut(t *testing.T) {
 			if err := s.Bind(start, 0, Lease{
 				Address: a, Key: k, Until: start.Add(time.Hour), Host: "node",
 			}, func(err error) {
-				if failed = err; err == nil {
+				failed = err
+				if err == nil {
 					acknowledged[a] = k
 				}
 			}); err != nil {
@@ -279,7 +285,8 @@ func TestPowerCut(t *testing.T) {
 // TestMovedMachinesKeepTheirLease restarts the store after machines have changed their address: what they had before
 // must not count as newer than what they have.
 func TestMovedMachinesKeepTheirLease(t *testing.T) {
-	d, moved := durabletest.New(), map[netip.Addr]Key{}
+	d := durabletest.New()
+	moved := map[netip.Addr]Key{}
 	open := func() *Store {
 		s, err := Open(Config{
 			Medium: d.Medium("leases"), Ranges: []Range{{First: address("10.0.0.1"), Last: address("10.0.0.99")}},
@@ -404,7 +411,8 @@ func TestKill(t *testing.T) {
 		if err := child.Start(); err != nil {
 			t.Fatal(err)
 		}
-		lines, goal := 0, 500+random.IntN(1500)
+		lines := 0
+		goal := 500 + random.IntN(1500)
 		for scanner := bufio.NewScanner(out); scanner.Scan(); lines++ {
 			text, k, ok := strings.Cut(scanner.Text(), " ")
 			a, err := netip.ParseAddr(text)
@@ -623,7 +631,8 @@ func BenchmarkBindDurable(b *testing.B) {
 	for b.Loop() {
 		window <- struct{}{}
 		told.Add(1)
-		k, asked := key(n%60_000), time.Now()
+		k := key(n % 60_000)
+		asked := time.Now()
 		n++
 		a, _ := s.Offer(asked, 0, k, netip.Addr{})
 		if err := s.Bind(asked, 0, Lease{Address: a, Key: k, Until: asked.Add(time.Hour)}, func(error) {

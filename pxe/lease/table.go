@@ -158,7 +158,8 @@ func (b *block) set(l Lease) *entry {
 		delete(b.byKey, e.Key)
 	}
 	if old := b.byKey[l.Key]; old != nil && old != e && l.State != Declined {
-		old.State, old.Until = Released, l.Until
+		old.State = Released
+		old.Until = l.Until
 		b.order(old)
 	}
 	e.Lease = l
@@ -178,7 +179,8 @@ func (b *block) unfree(address netip.Addr) {
 	if offset >= b.size || b.position[offset] < 0 {
 		return
 	}
-	hole, last := b.position[offset], b.free[len(b.free)-1]
+	hole := b.position[offset]
+	last := b.free[len(b.free)-1]
 	b.free[hole] = last
 	b.position[last] = hole
 	b.free = b.free[:len(b.free)-1]
@@ -210,7 +212,8 @@ func (h byEnd) Less(i, j int) bool {
 }
 func (h byEnd) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
-	h[i].heapIndex, h[j].heapIndex = i, j
+	h[i].heapIndex = i
+	h[j].heapIndex = j
 }
 func (h *byEnd) Push(x any) {
 	e := x.(*entry)

@@ -56,7 +56,9 @@ func Site(ctx context.Context) (found *Found, err error) {
 	}
 	for range 2 * len(links) {
 		r := <-results
-		if found, err = cmp.Or(found, r.found), cmp.Or(err, r.err); found != nil {
+		found = cmp.Or(found, r.found)
+		err = cmp.Or(err, r.err)
+		if found != nil {
 			err = nil
 			cancel()
 		}

@@ -157,7 +157,8 @@ func (b *Boot) Get(ctx context.Context, address string) ([]byte, error) {
 
 // lease runs DISCOVER, OFFER, REQUEST, ACK.
 func (m *Machine) lease(ctx context.Context, class string, modifiers ...dhcpv4.Modifier) (*dhcpv4.DHCPv4, error) {
-	wait, tries := m.Wait, m.Tries
+	wait := m.Wait
+	tries := m.Tries
 	if wait == 0 {
 		wait = 4 * time.Second
 	}

@@ -121,7 +121,8 @@ func external(b *testing.B, at netip.AddrPort, name string, arguments ...string)
 	ctx, cancel := context.WithCancel(context.Background())
 	command := exec.CommandContext(ctx, path, arguments...)
 	var output strings.Builder
-	command.Stdout, command.Stderr = &output, &output
+	command.Stdout = &output
+	command.Stderr = &output
 	if err := command.Start(); err != nil {
 		b.Fatal(err)
 	}

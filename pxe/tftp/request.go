@@ -77,10 +77,12 @@ func parseRequest(packet []byte) (request, error) {
 	r := request{write: op == opWrite, name: string(name), mode: strings.ToLower(string(mode))}
 	for len(rest) > 0 {
 		var option, value []byte
-		if option, rest, ok = bytes.Cut(rest, []byte{0}); !ok {
+		option, rest, ok = bytes.Cut(rest, []byte{0})
+		if !ok {
 			return request{}, errUnterminated
 		}
-		if value, rest, ok = bytes.Cut(rest, []byte{0}); !ok {
+		value, rest, ok = bytes.Cut(rest, []byte{0})
+		if !ok {
 			return request{}, errUnterminated
 		}
 		r.option(strings.ToLower(string(option)), string(value))

@@ -197,7 +197,8 @@ func (l *listener) leave(peer netip.AddrPort) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.active, peer)
-	if l.perHost[peer.Addr()]--; l.perHost[peer.Addr()] == 0 {
+	l.perHost[peer.Addr()]--
+	if l.perHost[peer.Addr()] == 0 {
 		delete(l.perHost, peer.Addr())
 	}
 }
@@ -207,7 +208,8 @@ func (l *listener) serve(ctx context.Context, peer netip.AddrPort, r request) {
 	report := Transfer{Peer: peer, Name: r.name, Window: max(1, r.window)}
 	file, err := l.config.Find(ctx, peer, r.name)
 	if errors.Is(err, ErrUnknownPeer) {
-		report.Outcome, report.Err = Refused, err
+		report.Outcome = Refused
+		report.Err = err
 		l.config.Observe(report)
 		return
 	}
@@ -219,16 +221,19 @@ func (l *listener) serve(ctx context.Context, peer netip.AddrPort, r request) {
 	case r.write:
 		err = errors.New("files are read-only")
 	case r.mode != "octet":
-		code, err = codeIllegal, errors.New("only mode octet is served")
+		code = codeIllegal
+		err = errors.New("only mode octet is served")
 	}
 	if err != nil {
-		report.Outcome, report.Err = Refused, err
+		report.Outcome = Refused
+		report.Err = err
 		l.config.Observe(report)
 		_, _ = l.conn.WriteToUDPAddrPort(errorPacket(code, err.Error()), peer)
 		return
 	}
 	l.grant(&r)
-	report.Size, report.Window = file.Size, max(1, r.window)
+	report.Size = file.Size
+	report.Window = max(1, r.window)
 	report.Outcome = Started
 	l.config.Observe(report)
 	begun := time.Now()
@@ -242,7 +247,8 @@ func (l *listener) serve(ctx context.Context, peer netip.AddrPort, r request) {
 	case report.Err == nil:
 		report.Outcome = Done
 	case errors.Is(report.Err, errAborted) && report.Sent == 0 && r.wantSize:
-		report.Outcome, report.Err = Probed, nil
+		report.Outcome = Probed
+		report.Err = nil
 	default:
 		report.Outcome = Failed
 	}

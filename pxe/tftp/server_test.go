@@ -236,7 +236,8 @@ func TestForgedSourceGainsNothing(t *testing.T) {
 			if report := r.outcome(t, Done, Failed, Probed); report.Outcome != Failed {
 				t.Errorf("reported %+v", report)
 			}
-			received, buffer := 0, make([]byte, 65536)
+			received := 0
+			buffer := make([]byte, 65536)
 			_ = k.Conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
 			for {
 				n, _, err := k.Conn.ReadFrom(buffer)
@@ -379,7 +380,8 @@ func deliverOver(
 	t testing.TB, content []byte, window int, shim func(net.Conn) net.Conn, k *tftptest.Client,
 ) time.Duration {
 	t.Helper()
-	k.Conn, k.Timeout = listen(t), 2*time.Second
+	k.Conn = listen(t)
+	k.Timeout = 2 * time.Second
 	server := listen(t)
 	address := server.LocalAddr().(*net.UDPAddr)
 	_ = server.Close()

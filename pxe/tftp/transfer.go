@@ -69,7 +69,8 @@ func (t *transfer) negotiate(oack []byte) error {
 				return err
 			}
 			if ack == 0 {
-				t.confirmed, t.srtt = true, time.Since(begun)
+				t.confirmed = true
+				t.srtt = time.Since(begun)
 				t.rttvar = t.srtt / 2
 				return nil
 			}
@@ -82,7 +83,8 @@ func (t *transfer) negotiate(oack []byte) error {
 func (t *transfer) send(file io.Reader) error {
 	t.source = bufio.NewReaderSize(file, 64<<10)
 	t.buffer = make([]byte, t.window*(headerSize+t.block))
-	t.first, t.ackedWindows = 1, fastRetransmitGap
+	t.first = 1
+	t.ackedWindows = fastRetransmitGap
 	for {
 		if err := t.fill(); err != nil {
 			return err
@@ -116,12 +118,14 @@ func (t *transfer) fill() error {
 
 // deliver sends the window until some of it is acknowledged.
 func (t *transfer) deliver() error {
-	begun, wait := time.Now(), t.rto()
+	begun := time.Now()
+	wait := t.rto()
 	for try := 1; ; try++ {
 		if err := t.push(); err != nil {
 			return err
 		}
-		if t.fresh = try == 1; !t.fresh {
+		t.fresh = try == 1
+		if !t.fresh {
 			t.repeats++
 			t.stale += t.blocks // each block that the client already has causes a duplicate ACK
 		}
@@ -134,7 +138,8 @@ func (t *transfer) deliver() error {
 				if !t.confirmed || time.Since(begun) >= maxIdle*t.timeout {
 					return errSilent
 				}
-				again, wait = true, min(2*wait, t.timeout)
+				again = true
+				wait = min(2*wait, t.timeout)
 			case errors.Is(err, syscall.ECONNREFUSED) && t.last:
 				t.advance(t.blocks) // the client closed its port after the last block: its acknowledgement was lost
 				return nil
@@ -184,7 +189,8 @@ func (t *transfer) advance(n int) {
 		t.rttvar += (max(off, -off) - t.rttvar) / 4
 	}
 	t.confirmed = true
-	if t.ackedWindows++; t.ackedWindows >= fastRetransmitGap {
+	t.ackedWindows++
+	if t.ackedWindows >= fastRetransmitGap {
 		t.stale = 0
 	}
 	size := headerSize + t.block

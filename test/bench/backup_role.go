@@ -130,13 +130,15 @@ func (b *backingUp) write(ctx context.Context, d benchDisk, chunks int64, snapsh
 	defer cluster.Close()
 	var seed [32]byte
 	copy(seed[:], snapshot)
-	random, data := mathrand.NewChaCha8(seed), make([]byte, d.filled)
+	random := mathrand.NewChaCha8(seed)
+	data := make([]byte, d.filled)
 	const wordSize = 16
 	words := make([]byte, 256*wordSize)
 	random.Read(words)
 	image := rbd.Writer{Cluster: cluster, Image: d.image()}
 	for i := range chunks {
-		if random.Read(data); i%2 == 1 {
+		random.Read(data)
+		if i%2 == 1 {
 			for j := 0; j < len(data); j += wordSize {
 				copy(data[j:], words[int(data[j])*wordSize:][:wordSize])
 			}
@@ -170,10 +172,15 @@ func (b *backingUp) call(ctx context.Context, request worker.Request) (transfer,
 }
 
 func measureTransfer(repository string, work func(*transfer) error) (t transfer, err error) {
-	stored, traffic, cpu, begun := sizeOfTree(repository), loopbackBytes(), childrenCPU(), time.Now()
+	stored := sizeOfTree(repository)
+	traffic := loopbackBytes()
+	cpu := childrenCPU()
+	begun := time.Now()
 	err = work(&t)
-	t.Took, t.CPU = time.Since(begun), childrenCPU()-cpu
-	t.Traffic, t.Stored = loopbackBytes()-traffic, sizeOfTree(repository)-stored
+	t.Took = time.Since(begun)
+	t.CPU = childrenCPU() - cpu
+	t.Traffic = loopbackBytes() - traffic
+	t.Stored = sizeOfTree(repository) - stored
 	return t, err
 }
 

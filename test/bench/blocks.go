@@ -23,7 +23,8 @@ func adaptiveDownload(dir string) (int64, error) {
 			eachBlock(filepath.Join(dir, "base", string(kind)), func(b []byte) { known[sha256.Sum256(b)] = true }),
 			eachBlock(filepath.Join(dir, "target", string(kind)), func(b []byte) {
 				sum := sha256.Sum256(b)
-				if total += sha256.Size; !known[sum] {
+				total += sha256.Size
+				if !known[sum] {
 					known[sum] = true
 					_, _ = missing.Write(b) // a counter does not fail
 				}

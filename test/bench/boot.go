@@ -33,9 +33,11 @@ func (b *bench) boot(ctx context.Context) ([]Row, error) {
 	}
 	whole := Row{What: "boot: firmware hand-over to roostd, disk, verity", Unit: Seconds}
 	own := system{edge: e, dir: "ours"}
-	peer, userspace := own, "our root image and kernel arguments"
+	peer := own
+	userspace := "our root image and kernel arguments"
 	if b.before != "" {
-		if peer, err = b.earlier(ctx, e); err != nil {
+		peer, err = b.earlier(ctx, e)
+		if err != nil {
 			return nil, fmt.Errorf("cannot use the release in %s: %w", b.before, err)
 		}
 		userspace = "the root image and kernel arguments of an earlier release"
@@ -208,12 +210,14 @@ func (b *bench) writeDisk(path string, s system, initrd []byte) error {
 	var err error
 	var release []byte
 	for name, to := range map[string]*[]byte{"kernel": &parts.Kernel, "osrelease": &release} {
-		if *to, err = os.ReadFile(b.path("ours", name)); err != nil {
+		*to, err = os.ReadFile(b.path("ours", name))
+		if err != nil {
 			return err
 		}
 	}
 	parts.OSRelease = string(release)
-	if parts.Stub, err = os.ReadFile("/usr/lib/systemd/boot/efi/linuxx64.efi.stub"); err != nil {
+	parts.Stub, err = os.ReadFile("/usr/lib/systemd/boot/efi/linuxx64.efi.stub")
+	if err != nil {
 		return fmt.Errorf("%w; make bench installs it (package systemd-boot-efi)", err)
 	}
 	image, err := uki.Assemble(parts)
@@ -222,7 +226,8 @@ func (b *bench) writeDisk(path string, s system, initrd []byte) error {
 	}
 	p := media.Parts{Name: r.Name, Version: r.Version, RootHash: r.RootHash, Created: r.Created,
 		UKI: media.Part{Content: bytes.NewReader(image), Size: int64(len(image))}}
-	if p.Loader, err = os.ReadFile(b.path("ours", string(images.KindLoader))); err != nil {
+	p.Loader, err = os.ReadFile(b.path("ours", string(images.KindLoader)))
+	if err != nil {
 		return err
 	}
 	for kind, to := range map[images.Kind]*media.Part{images.KindRoot: &p.Root, images.KindVerity: &p.Verity} {

@@ -48,7 +48,8 @@ func (b *bench) makeEdge(ctx context.Context) (*edge, error) {
 	}
 	b.say("build of edge, cold: %s", ours)
 	var err error
-	if e.release, e.cold, err = b.roostBuild(ctx, "edge.yaml"); err != nil {
+	e.release, e.cold, err = b.roostBuild(ctx, "edge.yaml")
+	if err != nil {
 		return nil, err
 	}
 	_, err = b.unpackRelease(ctx, b.path("depot"), "ours")
@@ -73,14 +74,16 @@ func (b *bench) prepare(ctx context.Context, e *edge) error {
 		return err
 	}
 	var err error
-	if e.lock, err = b.makeLock(ctx, "edge.yaml", edgeRecipe); err != nil {
+	e.lock, err = b.makeLock(ctx, "edge.yaml", edgeRecipe)
+	if err != nil {
 		return err
 	}
 	// The second lock starts from the first, so that it differs by the leaf alone.
 	if err := copyFile(b.path("recipes", "edge.lock"), b.path("recipes", "leaf.lock")); err != nil {
 		return err
 	}
-	if e.leaf, err = b.makeLock(ctx, "leaf.yaml", leafRecipe); err != nil {
+	e.leaf, err = b.makeLock(ctx, "leaf.yaml", leafRecipe)
+	if err != nil {
 		return err
 	}
 	return b.stockPackages(ctx, e)
@@ -91,7 +94,8 @@ func (b *bench) roost(ctx context.Context, stdout io.Writer, arguments ...string
 	cmd := command(ctx, append([]string{b.path("roost")}, arguments...)...)
 	cmd.Dir = "/"
 	words := &tail{}
-	cmd.Stdout, cmd.Stderr = stdout, words
+	cmd.Stdout = stdout
+	cmd.Stderr = words
 	begun := time.Now()
 	if err := finish(cmd, "roost "+arguments[0]); err != nil {
 		return measured{}, fmt.Errorf("%w%s", err, words)

@@ -38,7 +38,8 @@ func findPhases(lines []consoleLine) (phases, error) {
 	for _, line := range lines {
 		switch {
 		case strings.Contains(line.text, handedOver):
-			begun, initrd = line.at, time.Time{}
+			begun = line.at
+			initrd = time.Time{}
 		case begun.IsZero():
 		case strings.Contains(line.text, roostdSpeaks):
 			p.whole = line.at.Sub(begun)

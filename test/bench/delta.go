@@ -74,7 +74,8 @@ func (b *bench) compareDeltas(ctx context.Context, c deltaCase) (rows []Row, err
 	if err != nil {
 		return nil, err
 	}
-	if own.adaptive, err = adaptiveDownload(b.path("delta")); err != nil {
+	own.adaptive, err = adaptiveDownload(b.path("delta"))
+	if err != nil {
 		return nil, err
 	}
 	return own.rows(c, b.xdelta(ctx, own)), nil
@@ -110,7 +111,8 @@ func (own deltaFigures) rows(c deltaCase, peer deltaFigures) []Row {
 	const who = "xdelta3"
 	share := func(f deltaFigures) float64 { return 100 * float64(f.size) / float64(own.full) }
 	peerShare := peer.make.result(who)
-	peerShare.Value, peerShare.Note = share(peer), "xdelta3 -3 of root image and UKI, plus the compressed hash tree"
+	peerShare.Value = share(peer)
+	peerShare.Note = "xdelta3 -3 of root image and UKI, plus the compressed hash tree"
 	note := fmt.Sprintf("%.1f of %.1f MB; both releases have the same roostd", float64(own.size)/1e6,
 		float64(own.full)/1e6)
 	for _, m := range []*measured{&own.apply, &peer.apply} {
@@ -149,7 +151,8 @@ func measureDelta(ctx context.Context, from, baseName, targetName, dir string) (
 	if err != nil {
 		return f, err
 	}
-	f.root, f.verity = target.Document.Root.Size, target.Manifest.Parts[images.KindVerity].Size
+	f.root = target.Document.Root.Size
+	f.verity = target.Manifest.Parts[images.KindVerity].Size
 	stop := stopwatch()
 	made, err := depot.MakeDelta(ctx, base, target)
 	if err != nil {
@@ -161,7 +164,8 @@ func measureDelta(ctx context.Context, from, baseName, targetName, dir string) (
 		return f, err
 	}
 	patches, err := target.FetchDelta(ctx, base.Manifest.Digest, filepath.Join(dir, "layers"), func(p depot.Progress) {
-		f.size, f.full = p.Total, p.Total+p.Saved
+		f.size = p.Total
+		f.full = p.Total + p.Saved
 	})
 	if err != nil {
 		return f, err
@@ -189,7 +193,8 @@ func stopwatch() func(note string) measured {
 		_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for invalid arguments
 		return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 	}
-	begun, used := time.Now(), cpu()
+	begun := time.Now()
+	used := cpu()
 	return func(note string) measured { return measured{took: time.Since(begun), cpu: cpu() - used, note: note} }
 }
 

@@ -10,7 +10,8 @@ import (
 )
 
 func TestMeasureDelta(t *testing.T) {
-	dir, key := t.TempDir(), releasetest.Key(t)
+	dir := t.TempDir()
+	key := releasetest.Key(t)
 	deltatest.New(t, "1", 1).Publish(t, depottest.Open(t, dir), key)
 	deltatest.New(t, "2", 1).Publish(t, depottest.Open(t, dir), key)
 	own, err := measureDelta(t.Context(), dir, "edge:1", "edge:2", t.TempDir())

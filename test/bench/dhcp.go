@@ -33,8 +33,9 @@ func parsePerfdhcp(out string) (exchange, error) {
 		}
 		return all
 	}
-	rate, drops, received := number(`Rate: ([0-9.]+) 4-way`), number(`drops: ([0-9]+)`),
-		number(`received packets: ([0-9]+)`)
+	rate := number(`Rate: ([0-9.]+) 4-way`)
+	drops := number(`drops: ([0-9]+)`)
+	received := number(`received packets: ([0-9]+)`)
 	if len(rate) != 1 || len(drops) < 2 || len(received) < 2 {
 		return exchange{}, errors.New("perfdhcp's output has no rate, drops and received packets")
 	}
@@ -164,7 +165,8 @@ func (b *bench) keaDHCP(synced bool) contender {
 	})
 	c.note = "memfile with its lease file as it comes: no fsync, so a power cut loses leases that machines hold"
 	if synced {
-		c.who, c.note = keaSynced, "memfile with its lease file below a directory that is written at once (chattr +S)"
+		c.who = keaSynced
+		c.note = "memfile with its lease file below a directory that is written at once (chattr +S)"
 	}
 	return c
 }

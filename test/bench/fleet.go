@@ -37,7 +37,8 @@ func (b *bench) fleet(ctx context.Context) (rows []Row, err error) {
 		b.say("a hub on %s", engine[0])
 		f := &fleetBench{bench: b, engine: engine[0], database: engine[1]}
 		err := f.run(ctx)
-		if rows = append(rows, f.rows...); err != nil {
+		rows = append(rows, f.rows...)
+		if err != nil {
 			return rows, err
 		}
 	}
@@ -74,7 +75,8 @@ func (f *fleetBench) run(ctx context.Context) (err error) {
 	if err := errors.Join(free.Close(), os.RemoveAll(f.bench.path("hub"))); err != nil {
 		return err
 	}
-	if f.Fleet, err = hubtest.New(f.bench.path("hub"), "https://"+f.address); err != nil {
+	f.Fleet, err = hubtest.New(f.bench.path("hub"), "https://"+f.address)
+	if err != nil {
 		return err
 	}
 	defer func() {

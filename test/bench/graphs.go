@@ -56,7 +56,8 @@ func (b *bench) graphs(ctx context.Context) ([]Row, error) {
 
 // randomUsage returns a usage whose graphs do not compress.
 func randomUsage() api.Usage {
-	u, most := api.Usage{}, map[api.Unit]float64{api.Ratio: 1, api.BytesPerSecond: 1e9, api.Celsius: 100}
+	u := api.Usage{}
+	most := map[api.Unit]float64{api.Ratio: 1, api.BytesPerSecond: 1e9, api.Celsius: 100}
 	for _, g := range api.HostGauges() {
 		u[g.Name] = rand.Float64() * most[g.Unit]
 	}
@@ -68,7 +69,9 @@ func recordYear(ctx context.Context, s *store.Store, dir string) (most int64, er
 	const day = 24 * time.Hour
 	stopped, stop := context.WithCancel(ctx)
 	stop()
-	end, ago, size := time.Now(), 365*day, int64(0)
+	end := time.Now()
+	ago := 365 * day
+	size := int64(0)
 	m := usage.New(usage.Config{Store: s, Dir: dir, Now: func() time.Time { return end.Add(-ago) }})
 	for _, period := range []struct{ step, until time.Duration }{
 		{day / 2, 30 * day}, {2 * time.Hour, day}, {time.Minute, 0}, // two samples, so that peaks differ from means
@@ -103,8 +106,10 @@ func recordYear(ctx context.Context, s *store.Store, dir string) (most int64, er
 // hostPage returns the size and the CPU time of a host's page.
 func (c *consoleSite) hostPage() (size int, took time.Duration, err error) {
 	const times = 200
-	handler, path := c.server.Handler(), "/hosts/"+hostID(0)+"/graphs?period=year"
-	if size, err = visit(handler, path, c.secret); err != nil { // it loads the graphs
+	handler := c.server.Handler()
+	path := "/hosts/" + hostID(0) + "/graphs?period=year"
+	size, err = visit(handler, path, c.secret)
+	if err != nil { // it loads the graphs
 		return 0, 0, err
 	}
 	before, err := spent(os.Getpid())
@@ -120,7 +125,8 @@ func controllerURLs() []string { return []string{"https://c1", "https://c2", "ht
 // replicating returns the percentage of a core in which three controllers record, copy over TLS, and save the graphs.
 // Each starts with a copy of dir/0.
 func replicating(ctx context.Context, s *store.Store, dir string) (float64, error) {
-	managers, copies := map[string]*usage.Manager{}, new(atomic.Int64)
+	managers := map[string]*usage.Manager{}
+	copies := new(atomic.Int64)
 	peers := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if managers["https://"+r.Host].Export(w, r.URL.Query().Get("after")) == nil {
 			copies.Add(1)

@@ -63,12 +63,14 @@ func (b *bench) voterUsage(ctx context.Context) (used consumption, err error) {
 		if err != nil {
 			return used, err
 		}
-		if running[side], err = start(ctx, nil, w.in(side, arguments...)...); err != nil {
+		running[side], err = start(ctx, nil, w.in(side, arguments...)...)
+		if err != nil {
 			return used, err
 		}
 		defer running[side].stop()
 	}
-	voter, hosts := running["server"], running["client"]
+	voter := running["server"]
+	hosts := running["client"]
 	ready := func() bool { return strings.Count(hosts.words.all(), pathsUp) == crowdSize }
 	if err := hosts.await(ctx, time.Minute, ready); err != nil {
 		return used, fmt.Errorf("%w; voter: %s", err, voter.words)
@@ -137,7 +139,8 @@ func (r *guarding) simulate(ctx context.Context, c guard.Config, stdout io.Write
 		return err
 	}
 	defer conn.Close()
-	due, ready := time.Now(), false
+	due := time.Now()
+	ready := false
 	boot := due
 	g := &guard.Guard{
 		Workloads: guarded.Registry{Root: r.Root}, Watchdog: noWatchdog{},

@@ -92,7 +92,8 @@ func watchFor(ctx context.Context, pid int, period time.Duration) (used consumpt
 		}
 	}
 	after, err := spent(pid)
-	used.processor, used.over = after-before, time.Since(begun)
+	used.processor = after - before
+	used.over = time.Since(begun)
 	if err == nil && used.over > 2*period {
 		err = fmt.Errorf("the computer stood still: %v took %v", period, used.over.Round(time.Second))
 	}

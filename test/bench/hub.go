@@ -43,7 +43,8 @@ func layHub(ctx context.Context) (*hub, error) {
 		{"-n", bridge, "link", "set", "hub", "up"},
 	}
 	for n, side := range hubSides {
-		space, port := h.space(side), fmt.Sprintf("port%d", n)
+		space := h.space(side)
+		port := fmt.Sprintf("port%d", n)
 		steps = append(steps, [][]string{
 			{"netns", "add", space}, {"-n", space, "link", "set", "lo", "up"},
 			{"-n", bridge, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space},
@@ -196,7 +197,8 @@ func (a *asker) hear() {
 		a.mu.Lock()
 		now := time.Now()
 		if who := string(b[:n]); who != a.who {
-			a.who, a.gap = who, now.Sub(a.last)
+			a.who = who
+			a.gap = now.Sub(a.last)
 			close(a.changed)
 			a.changed = make(chan struct{})
 		}

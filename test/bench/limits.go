@@ -37,7 +37,8 @@ func (b *bench) goTest(ctx context.Context, pkg, test string) (*tail, error) {
 	cmd := command(ctx, "env", "CGO_ENABLED=0", "go", "test", "-trimpath", "-count=1", "-v", "-run", "^"+test+"$", pkg)
 	cmd.Dir = b.source
 	text := &tail{}
-	cmd.Stdout, cmd.Stderr = text, text
+	cmd.Stdout = text
+	cmd.Stderr = text
 	return text, cmd.Run()
 }
 

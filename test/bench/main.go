@@ -142,10 +142,12 @@ func (b *bench) choose(only string) ([]part, error) {
 // measure runs parts one after the other. A part that fails does not keep the next from running.
 func (b *bench) measure(ctx context.Context, dir string, parts []part) error {
 	var err error
-	if b.dir, err = filepath.Abs(dir); err != nil {
+	b.dir, err = filepath.Abs(dir)
+	if err != nil {
 		return err
 	}
-	if b.source, err = filepath.Abs("."); err != nil {
+	b.source, err = filepath.Abs(".")
+	if err != nil {
 		return err
 	}
 	if err := os.MkdirAll(b.dir, 0o755); err != nil {
@@ -160,7 +162,8 @@ func (b *bench) measure(ctx context.Context, dir string, parts []part) error {
 		return fmt.Errorf("cannot work in %s: another bench does", b.dir)
 	}
 	b.table.Host = thisHost()
-	b.built, b.tools = once(b.makeEdge), once(b.makeKit)
+	b.built = once(b.makeEdge)
+	b.tools = once(b.makeKit)
 	var failures []error
 	for _, p := range parts {
 		b.say("part %s", p.name)

@@ -117,7 +117,8 @@ func (b *bench) move(ctx context.Context, by mover) (crashed, moved []time.Durat
 			if !m.orderly {
 				continue
 			}
-			if gap, err = m.leave(ctx, client); err != nil {
+			gap, err = m.leave(ctx, client)
+			if err != nil {
 				return err
 			}
 			moved = append(moved, gap)
@@ -132,14 +133,17 @@ func (b *bench) move(ctx context.Context, by mover) (crashed, moved []time.Durat
 func (b *bench) withMover(ctx context.Context, by mover, f func(*moving, *asker, echoes) error) (err error) {
 	b.say("%s on three machines", by.who)
 	m := &moving{mover: by, running: map[string]*service{}}
-	if m.kit, err = b.tools(ctx); err != nil {
+	m.kit, err = b.tools(ctx)
+	if err != nil {
 		return err
 	}
-	if m.hub, err = layHub(ctx); err != nil {
+	m.hub, err = layHub(ctx)
+	if err != nil {
 		return err
 	}
 	defer m.hub.cut()
-	if m.dir, err = os.MkdirTemp(b.dir, "mover-"); err != nil {
+	m.dir, err = os.MkdirTemp(b.dir, "mover-")
+	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(m.dir)

@@ -151,7 +151,8 @@ func (b *bench) transfer(ctx context.Context, c contender, e errand) (float64, e
 	}
 	best := took
 	for n, begun := 0, time.Now(); n < 1 || n < 5 && time.Since(begun) < 5*time.Second; n++ {
-		if took, err = fetch(ctx, w, e); err != nil {
+		took, err = fetch(ctx, w, e)
+		if err != nil {
 			return 0, err
 		}
 		best = min(best, took)
@@ -178,7 +179,8 @@ func (b *bench) tftpServers(file string) ([]contender, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, pin := ourServer(file, false), ourServer(file, true)
+	own := ourServer(file, false)
+	pin := ourServer(file, true)
 	dnsmasq := b.external("dnsmasq", func(_, _ string) ([]string, error) {
 		return dnsmasqArguments("--enable-tftp", "--tftp-root=/bench"), nil
 	})
@@ -227,7 +229,8 @@ func (b *bench) tftp(ctx context.Context) (rows []Row, err error) {
 			}
 		}
 		row, failure = b.transferring(ctx, row, servers, e)
-		rows, err = append(rows, row), errors.Join(err, failure)
+		rows = append(rows, row)
+		err = errors.Join(err, failure)
 	}
 	return rows, err
 }
@@ -254,7 +257,8 @@ func (b *bench) http(ctx context.Context) (rows []Row, err error) {
 		}
 		row, failure := b.transferring(ctx, row, []contender{own, nginx}, errand{URL: "http://" + serverAddress,
 			Machines: machines, Size: httpSize})
-		rows, err = append(rows, row), errors.Join(err, failure)
+		rows = append(rows, row)
+		err = errors.Join(err, failure)
 	}
 	return rows, err
 }

@@ -98,7 +98,8 @@ func (b *bench) pages(ctx context.Context) ([]Row, error) {
 		return nil, err
 	}
 	defer c.store.Close()
-	handler, secret := c.server.Handler(), c.secret
+	handler := c.server.Handler()
+	secret := c.secret
 	var rows []Row
 	var failures []error
 	for _, path := range []string{"/alarms?from=5000", "/events"} {
@@ -150,7 +151,8 @@ func signIn(ctx context.Context, people *trust.Manager, key images.Digest) (stri
 // visit makes one page, and returns its compressed size.
 func visit(handler http.Handler, path, secret string) (int, error) {
 	r := httptest.NewRequest(http.MethodGet, path, nil)
-	r.RemoteAddr, r.TLS = "127.0.0.1:1", &tls.ConnectionState{}
+	r.RemoteAddr = "127.0.0.1:1"
+	r.TLS = &tls.ConnectionState{}
 	r.Header.Set("Accept-Encoding", "gzip")
 	r.AddCookie(&http.Cookie{Name: consoleCookie, Value: secret})
 	w := httptest.NewRecorder()

@@ -222,10 +222,12 @@ func (b *bench) mmdebstrap(ctx context.Context, k *kit, e *edge) built {
 		arguments(e.lock)...)
 	p.cold.note = "mmdebstrap + mkfs.erofs + veritysetup + ukify"
 	if p.cold.err != nil {
-		p.leaf, p.same = p.cold, p.cold
+		p.leaf = p.cold
+		p.same = p.cold
 		return p
 	}
-	p.root, p.uki = size(b.path("mmdebstrap", "root.erofs")), size(b.path("mmdebstrap", "edge.efi"))
+	p.root = size(b.path("mmdebstrap", "root.erofs"))
+	p.uki = size(b.path("mmdebstrap", "edge.efi"))
 	p.tree = b.compareTree(ctx, k, e, "/bench/mmdebstrap/root")
 	// It keeps nothing between runs: the same work again is what nothing changed costs.
 	p.same = p.cold
@@ -285,17 +287,21 @@ func mkosiParts() map[string]string {
 func (b *bench) mkosi(ctx context.Context, k *kit, e *edge) built {
 	p := built{who: "mkosi"}
 	if err := b.prepareMkosi(e); err != nil {
-		p.cold.err, p.leaf.err, p.same.err = err, err, err
+		p.cold.err = err
+		p.leaf.err = err
+		p.same.err = err
 		return p
 	}
 	const run = "cd /bench/mkosi/conf && exec mkosi \"$@\" build"
 	p.cold = b.timed(ctx, k, "build of edge, cold: mkosi", run, "--force")
 	p.cold.note = "mkosi 25 of Debian 13 with Incremental=yes, which includes writing its cache"
 	if p.cold.err != nil {
-		p.leaf, p.same = p.cold, p.cold
+		p.leaf = p.cold
+		p.same = p.cold
 		return p
 	}
-	p.uki, p.root = size(b.path("mkosi", "out", "edge.efi")), size(b.path("mkosi", "out", "edge.root.raw"))
+	p.uki = size(b.path("mkosi", "out", "edge.efi"))
+	p.root = size(b.path("mkosi", "out", "edge.root.raw"))
 	p.same = b.timed(ctx, k, "build of edge with nothing changed: mkosi", run, "--force")
 	p.same.note = "from its incremental cache"
 	p.leaf = b.timed(ctx, k, "build of edge with one leaf package more: mkosi", run, "--force",

@@ -34,9 +34,11 @@ func (s workloadSite) podStart(ctx context.Context) ([]Row, error) {
 		return nil, err
 	}
 	defer events.Close()
-	watch, times := json.NewDecoder(events), make([]float64, 100)
+	watch := json.NewDecoder(events)
+	times := make([]float64, 100)
 	for i := range times {
-		if times[i], err = pods.timeStart(ctx, watch, fmt.Sprint("pod-", i)); err != nil {
+		times[i], err = pods.timeStart(ctx, watch, fmt.Sprint("pod-", i))
+		if err != nil {
 			return nil, err
 		}
 	}

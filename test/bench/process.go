@@ -108,7 +108,8 @@ type service struct {
 func start(ctx context.Context, out io.Writer, arguments ...string) (*service, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	s := &service{cmd: command(ctx, arguments...), cancel: cancel, words: &tail{}, ended: make(chan struct{})}
-	s.cmd.Stdout, s.cmd.Stderr = s.words, s.words
+	s.cmd.Stdout = s.words
+	s.cmd.Stderr = s.words
 	if out != nil {
 		s.cmd.Stdout = out
 	}

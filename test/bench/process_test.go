@@ -76,7 +76,8 @@ func TestAwait(t *testing.T) {
 		t.Errorf("a service that ended gives %v", err)
 	}
 	s.stop()
-	if s, err = start(t.Context(), nil, "sleep", "600"); err != nil {
+	s, err = start(t.Context(), nil, "sleep", "600")
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer s.stop()
@@ -165,8 +166,8 @@ func TestPartsGoOn(t *testing.T) {
 
 func TestOneBenchPerDirectory(t *testing.T) {
 	dir := t.TempDir()
-	first, second := &bench{words: &strings.Builder{}, begun: time.Now()},
-		&bench{words: &strings.Builder{}, begun: time.Now()}
+	first := &bench{words: &strings.Builder{}, begun: time.Now()}
+	second := &bench{words: &strings.Builder{}, begun: time.Now()}
 	err := first.measure(t.Context(), dir, []part{{"holds", func(ctx context.Context) ([]Row, error) {
 		return nil, second.measure(ctx, dir, nil)
 	}}})

@@ -168,7 +168,8 @@ func (b *bench) measurePrograms(ctx context.Context) (m alarming, err error) {
 	}
 	socket := filepath.Join(s.machine("worker-0"), api.NoticeSocket)
 	b.say("%d alarms, one each second", raisings)
-	if m.seen, err = s.raise(ctx, socket); err != nil {
+	m.seen, err = s.raise(ctx, socket)
+	if err != nil {
 		return m, err
 	}
 	b.say("%d programs that report all the time", reporters)

@@ -61,14 +61,16 @@ func (u *using) run(ctx context.Context, stdout io.Writer) error {
 		return err
 	}
 	defer u.repository.Close(ctx)
-	if u.backups, err = u.repository.List(ctx, ""); err != nil {
+	u.backups, err = u.repository.List(ctx, "")
+	if err != nil {
 		return err
 	}
 	c := cost{Opening: ownCPU()}
 	if err := u.work(ctx, secret); err != nil {
 		return err
 	}
-	c.CPU, c.Memory = ownCPU()-c.Opening, field("/proc/self/status", "VmHWM")<<10
+	c.CPU = ownCPU() - c.Opening
+	c.Memory = field("/proc/self/status", "VmHWM") << 10
 	return json.NewEncoder(stdout).Encode(c)
 }
 
@@ -217,7 +219,8 @@ func addPredecessor(ctx context.Context, w repo.RepositoryWriter, m *snapshot.Ma
 	}
 	b.Sequence--
 	description, _ := json.Marshal(b) // these types always encode
-	m.Description, m.StartTime = string(description), m.StartTime.Add(-24*time.Hour)
+	m.Description = string(description)
+	m.StartTime = m.StartTime.Add(-24 * time.Hour)
 	_, err = snapshot.SaveSnapshot(ctx, w, m)
 	return err
 }

@@ -59,7 +59,8 @@ func (s *scaling) run(ctx context.Context, stdout io.Writer) error {
 		return err
 	}
 	s.secret = rand.Text()
-	if s.root, err = key.PublicKey.Bytes(); err != nil {
+	s.root, err = key.PublicKey.Bytes()
+	if err != nil {
 		return err
 	}
 	if err := s.startServer(ctx); err != nil {
@@ -123,7 +124,8 @@ func (s *scaling) use(ctx context.Context, prefix string, steps ...step) error {
 	for _, step := range steps {
 		client := &using{Prefix: prefix, Root: s.root, Task: step.task, Count: step.count}
 		text, _ := json.Marshal(role{Use: client}) // these types always encode
-		requests, begun := s.link.requests.Load(), time.Now()
+		requests := s.link.requests.Load()
+		begun := time.Now()
 		result, err := output(ctx, "./bench", "-role", string(text))
 		if err != nil {
 			return fmt.Errorf("cannot %s in %s: %w", step.task, prefix, err)
@@ -132,7 +134,8 @@ func (s *scaling) use(ctx context.Context, prefix string, steps ...step) error {
 		if err := json.Unmarshal([]byte(result), c); err != nil {
 			return err
 		}
-		c.Requests, c.Took = s.link.requests.Load()-requests, time.Since(begun)
+		c.Requests = s.link.requests.Load() - requests
+		c.Took = time.Since(begun)
 	}
 	return nil
 }
@@ -166,7 +169,8 @@ func (s *scaling) measurePeer(ctx context.Context, f *scalingFigures) error {
 		return c
 	}
 	failure := cmp.Or(restic("init").Failure, restic("backup files").Failure)
-	f.Verify[1], f.Restore[1] = restic("check --read-data"), restic("restore latest --target restored")
+	f.Verify[1] = restic("check --read-data")
+	f.Restore[1] = restic("restore latest --target restored")
 	f.Verify[1].Failure = cmp.Or(failure, f.Verify[1].Failure)
 	f.Restore[1].Failure = cmp.Or(failure, f.Restore[1].Failure)
 	return nil

@@ -40,7 +40,8 @@ func (c *controlling) run(ctx context.Context, stderr io.Writer) error {
 	u := control.NewUnit(c.Root, log)
 	u.Boot = &linux.Boot{Origin: "disk"}
 	var err error
-	if u.Identity, err = trust.LoadIdentity(linux.ReadOnly(filepath.Join(c.Root, linux.IdentityDir))); err != nil {
+	u.Identity, err = trust.LoadIdentity(linux.ReadOnly(filepath.Join(c.Root, linux.IdentityDir)))
+	if err != nil {
 		return err
 	}
 	for ctx.Err() == nil { // the first one opens its store again when others join
@@ -108,14 +109,16 @@ func (b *bench) foundSite(ctx context.Context, h *hub) (s *site, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.root, err = trust.OpenAuthority([]byte(s.file.Root), key); err != nil {
+	s.root, err = trust.OpenAuthority([]byte(s.file.Root), key)
+	if err != nil {
 		return nil, err
 	}
 	own := client.Context{
 		Site: s.file.Name, URL: s.file.Controller, Root: s.file.Root,
 		Certificate: secrets.OperatorCertificate, Key: string(secrets.OperatorKey),
 	}
-	if s.admin, err = own.Client(func(c *client.Config) { c.Dial = h.dial("client", "") }); err != nil {
+	s.admin, err = own.Client(func(c *client.Config) { c.Dial = h.dial("client", "") })
+	if err != nil {
 		return nil, err
 	}
 	if err := s.publish(ctx); err != nil {
@@ -197,10 +200,12 @@ func (s *site) first() error {
 	for _, o := range s.file.Operators {
 		a.Operators = append(a.Operators, fmt.Sprintf("%s %s %s", o.Key, o.Name, o.Role))
 	}
-	if a.Certificate, err = s.root.Node(key.Node.Public(), a.Host, a.Personality, now); err != nil {
+	a.Certificate, err = s.root.Node(key.Node.Public(), a.Host, a.Personality, now)
+	if err != nil {
 		return err
 	}
-	if a.Authority, err = s.root.Intermediate(key.Authority.Public(), a.Host, now); err != nil {
+	a.Authority, err = s.root.Intermediate(key.Authority.Public(), a.Host, now)
+	if err != nil {
 		return err
 	}
 	return s.install("one", key, a)
@@ -264,7 +269,8 @@ func (s *site) whole(ctx context.Context) (active string, err error) {
 		var all error
 		for _, side := range holders {
 			able, err := s.admin.Handover(ctx, api.Handover{Host: side, Check: true})
-			if all = errors.Join(all, err); err == nil {
+			all = errors.Join(all, err)
+			if err == nil {
 				active = able.From
 			}
 		}

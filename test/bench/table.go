@@ -107,7 +107,8 @@ func (r *Row) best() (Result, bool) {
 			continue
 		}
 		if !found || r.Unit.rises() == (x.Value > best.Value) {
-			best, found = x, true
+			best = x
+			found = true
 		}
 	}
 	return best, found
@@ -194,7 +195,8 @@ type Host struct {
 // add judges rows and takes them in.
 func (t *Table) add(part string, rows ...Row) {
 	for _, r := range rows {
-		r.Part, r.Met = part, r.judge()
+		r.Met = r.judge()
+		r.Part = part
 		t.Rows = append(t.Rows, r)
 	}
 }
@@ -213,7 +215,8 @@ func (t *Table) writeText(w io.Writer) error {
 	n := notes{numbers: map[string]int{}}
 	fmt.Fprintln(lines, "WHAT\tROOST\tPEERS\tTARGET\tMET")
 	for _, r := range t.Rows {
-		own, peers := "", []string{}
+		own := ""
+		peers := []string{}
 		for _, x := range r.Results {
 			cell := n.cell(r, x)
 			if x.Who == ours {

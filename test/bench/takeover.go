@@ -135,11 +135,13 @@ func (b *bench) roostTakeover(ctx context.Context) (out takeovers, err error) {
 			return out, err
 		}
 		if !crash {
-			out.moved, out.paused = append(out.moved, gap), append(out.paused, refused)
+			out.moved = append(out.moved, gap)
+			out.paused = append(out.paused, refused)
 			b.say("handed over: address %v, changes %v", gap.Round(time.Millisecond), refused.Round(time.Millisecond))
 			continue
 		}
-		out.crashed, out.refused = append(out.crashed, gap), append(out.refused, refused)
+		out.crashed = append(out.crashed, gap)
+		out.refused = append(out.refused, refused)
 		b.say("killed: address %v, changes %v", gap.Round(time.Millisecond), refused.Round(time.Millisecond))
 		if err := errors.Join(s.start(ctx, active), echoes.start(ctx, h, active)); err != nil {
 			return out, err
@@ -179,7 +181,8 @@ func (s *site) interrupt(ctx context.Context, act func() error) (longest time.Du
 			last = now
 			go func() { acted <- act() }()
 		default:
-			longest, last = max(longest, now.Sub(last)), now
+			longest = max(longest, now.Sub(last))
+			last = now
 			if before {
 				return longest, nil
 			}
@@ -214,7 +217,8 @@ func (e echoes) start(ctx context.Context, h *hub, side string) error {
 	if err != nil {
 		return err
 	}
-	if e[side], err = start(ctx, nil, h.in(side, arguments...)...); err != nil {
+	e[side], err = start(ctx, nil, h.in(side, arguments...)...)
+	if err != nil {
 		return err
 	}
 	return e[side].await(ctx, time.Minute, func() bool { return strings.Contains(e[side].words.all(), echoReady) })

@@ -45,7 +45,8 @@ func (b *bench) workloads(ctx context.Context) (rows []Row, err error) {
 	}
 	for _, measure := range []func(context.Context) ([]Row, error){s.podStart, s.podNetwork, s.blockDevices} {
 		more, failed := measure(ctx)
-		rows, err = append(rows, more...), errors.Join(err, failed)
+		rows = append(rows, more...)
+		err = errors.Join(err, failed)
 	}
 	return rows, err
 }
@@ -106,7 +107,8 @@ func (s workloadSite) compare(ctx context.Context, function, peer string, rows [
 		side := (round + round/2) % 2 // they take turns at going first
 		out, err := output(ctx, s.script(function+[]string{" own", " peer"}[side])...)
 		fields := strings.Fields(out)
-		if s.say("%s, %s: %s", function, []string{ours, peer}[side], fields); err != nil || len(fields) != len(rows) {
+		s.say("%s, %s: %s", function, []string{ours, peer}[side], fields)
+		if err != nil || len(fields) != len(rows) {
 			return nil, errors.Join(errors.New("cannot read the figures of "+function), err)
 		}
 		for i, text := range fields {
@@ -119,7 +121,8 @@ func (s workloadSite) compare(ctx context.Context, function, peer string, rows [
 	}
 	for i := range rows {
 		for side, who := range []string{ours, peer} {
-			all, unit := slices.Sorted(slices.Values(values[i][side])), rows[i].Unit
+			all := slices.Sorted(slices.Values(values[i][side]))
+			unit := rows[i].Unit
 			rows[i].Results = append(rows[i].Results, Result{
 				Who: who, Value: all[rounds/2],
 				Note: "from " + unit.format(all[0]) + " to " + unit.format(all[rounds-1]),

@@ -79,7 +79,9 @@ func Make(ctx context.Context, target, script string, out io.Writer, args ...str
 	cmd := exec.CommandContext(ctx, "unshare", "--pid", "--kill-child", "--mount-proc",
 		"sh", "-c", script, "build.sh", partial)
 	cmd.Args = append(cmd.Args, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, out, out
+	cmd.Dir = dir
+	cmd.Stdout = out
+	cmd.Stderr = out
 	if err := cmd.Run(); err != nil {
 		return err
 	}

@@ -15,7 +15,8 @@ func Example() {
 - paths: [server/name]
   when: [beside]
   reason: The original still has the name.`))
-	original, restored := definition.Fields{}, definition.Fields{}
+	original := definition.Fields{}
+	restored := definition.Fields{}
 	err = errors.Join(err,
 		original.AddJSON("server", []byte(`{"id": "a1", "name": "web", "created": 1, "tags": ["shop"]}`)),
 		restored.AddJSON("server", []byte(`{"id": "b2", "name": "copy", "created": 2, "tags": []}`)),
@@ -51,7 +52,8 @@ func TestCompare(t *testing.T) {
 		{`{"b": 1}`, `{"b": "1"}`, "beside", false},
 		{`{"b": 9007199254740993}`, `{"b": 9007199254740992}`, "beside", false},
 	} {
-		original, restored := definition.Fields{}, definition.Fields{}
+		original := definition.Fields{}
+		restored := definition.Fields{}
 		err := errors.Join(original.AddJSON("a", []byte(c.original)), restored.AddJSON("a", []byte(c.restored)))
 		if err != nil {
 			t.Fatal(err)

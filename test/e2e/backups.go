@@ -49,7 +49,8 @@ func (s *Site) StartS3(ctx context.Context) error {
 		return err
 	}
 	defer log.Close()
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	if err := s.Lab.Start(cmd); err != nil {
 		return err
 	}
@@ -75,7 +76,8 @@ func (s *Site) ListTarget(ctx context.Context) (list string, err error) {
 		return "", err
 	}
 	for o := range client.ListObjects(ctx, "backups", minio.ListObjectsOptions{Recursive: true}) {
-		list, err = list+fmt.Sprintln(o.Key, o.LastModified), cmp.Or(err, o.Err)
+		list = list + fmt.Sprintln(o.Key, o.LastModified)
+		err = cmp.Or(err, o.Err)
 	}
 	return list, err
 }
@@ -142,7 +144,8 @@ func (s *Site) DestroyAndReinstall(ctx context.Context) (err error) {
 	if err := s.Controller.Remove(); err != nil {
 		return err
 	}
-	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
+	s.Controller, err = s.Lab.Add(s.Controller.Spec)
+	if err != nil {
 		return err
 	}
 	if err := s.SeedFromTarget(ctx, "--old-host-is-off"); err != nil {

@@ -61,7 +61,8 @@ func (s *Site) ReinstallFromDirectory(ctx context.Context) error {
 	if err := s.Controller.Remove(); err != nil {
 		return err
 	}
-	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
+	s.Controller, err = s.Lab.Add(s.Controller.Spec)
+	if err != nil {
 		return err
 	}
 	if err := s.seedController(ctx, advises("roost backup restore --all"),

@@ -34,7 +34,8 @@ func TrustAuthority(ctx context.Context, home, authority string) error {
 // InNamespace starts a browser in a network namespace.
 func InNamespace(name string) chromedp.ExecAllocatorOption {
 	return chromedp.ModifyCmdFunc(func(cmd *exec.Cmd) {
-		cmd.Path, cmd.Args = "/usr/sbin/ip", append([]string{"ip", "netns", "exec", name}, cmd.Args...)
+		cmd.Path = "/usr/sbin/ip"
+		cmd.Args = append([]string{"ip", "netns", "exec", name}, cmd.Args...)
 	})
 }
 

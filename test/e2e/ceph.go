@@ -46,7 +46,8 @@ func (s *Site) StockScript(ctx context.Context, script string) error {
 		return err
 	}
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	if err := s.Run(cmd); err != nil {
 		return fmt.Errorf("%s: %w: %s", script, err, out.String())
 	}

@@ -30,7 +30,8 @@ func (s *Site) Command(ctx context.Context, args ...string) *exec.Cmd {
 func (s *Site) Roost(ctx context.Context, args ...string) error {
 	cmd := s.Command(ctx, args...)
 	var stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = progressWriter{s}, io.MultiWriter(&stderr, progressWriter{s})
+	cmd.Stdout = progressWriter{s}
+	cmd.Stderr = io.MultiWriter(&stderr, progressWriter{s})
 	fmt.Fprintf(s.Out, "      $ roost %s\n", strings.Join(args, " "))
 	if slices.Contains(args, "--wait") { // the command is silent while a host writes its slot
 		defer s.followHosts(ctx)()
@@ -79,7 +80,8 @@ func Tool(ctx context.Context, name string, args ...string) error {
 func (s *Site) Query(ctx context.Context, into any, args ...string) error {
 	cmd := s.Command(ctx, append(args, "-o", "json")...)
 	var out, errs bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := s.Run(cmd); err != nil {
 		return fmt.Errorf("roost %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(errs.String()))
 	}
@@ -146,7 +148,8 @@ func (s *Site) Client(ctx context.Context, script string) (string, error) {
 	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
 	cmd.Dir = s.Path("access")
 	var out, errs strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &errs
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	cmd.WaitDelay = time.Second // a child of the shell may hold the output open
 	if err := s.Run(cmd); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
 		return "", fmt.Errorf("%s: %w: %s%s", script, err, out.String(), errs.String())

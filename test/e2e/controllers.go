@@ -64,7 +64,8 @@ func (s *Site) Active(ctx context.Context) (string, error) {
 
 // LoseActive powers the active controller off, and checks that another takes changes. It returns the names of both.
 func (s *Site) LoseActive(ctx context.Context) (lost, next string, err error) {
-	if lost, err = s.Active(ctx); err != nil {
+	lost, err = s.Active(ctx)
+	if err != nil {
 		return "", "", err
 	}
 	if err := s.MachineOf(lost).PowerOff(); err != nil {
@@ -79,7 +80,8 @@ func (s *Site) LoseActive(ctx context.Context) (lost, next string, err error) {
 		return "", "", err
 	}
 	s.Figure("from the loss of "+lost+" to a change of the site", Since(start))
-	if next, err = s.Active(ctx); err != nil || next == lost || next == "witness-0" {
+	next, err = s.Active(ctx)
+	if err != nil || next == lost || next == "witness-0" {
 		return "", "", fmt.Errorf("%q is active after the loss of %s: %w", next, lost, err)
 	}
 	return lost, next, s.AwaitAlarms(ctx, func(list []api.Alarm) bool { return HasAlarm(list, "quorum-at-risk") })
@@ -105,7 +107,8 @@ func (s *Site) AwaitVoters(ctx context.Context, want int, named ...string) error
 		if err != nil {
 			return err
 		}
-		voters, missing := 0, slices.Clone(named)
+		voters := 0
+		missing := slices.Clone(named)
 		for _, m := range status.Store.Members {
 			if m.State == api.Voter && m.UnreachableSince.IsZero() {
 				voters++

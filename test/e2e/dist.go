@@ -37,7 +37,9 @@ func (s *Site) Dist(version string, variables ...string) string {
 			return err
 		}
 		cmd := exec.CommandContext(ctx, "make", append(args, "KEYS="+s.Fixture.Keys, "DIST="+dir)...)
-		cmd.Dir, cmd.Stdout, cmd.Stderr = s.Fixture.Source, s.Output(), s.Output()
+		cmd.Dir = s.Fixture.Source
+		cmd.Stdout = s.Output()
+		cmd.Stderr = s.Output()
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // go run does not forward signals
 		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGTERM) }
 		if err := cmd.Run(); err != nil {

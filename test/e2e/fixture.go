@@ -50,7 +50,8 @@ func (f *Fixture) Release(ctx context.Context, recipe string, out io.Writer) (r 
 	if text, err := os.ReadFile(done); err == nil {
 		return r, json.Unmarshal(text, &r)
 	}
-	if r, err = f.build(ctx, recipe, out); err != nil {
+	r, err = f.build(ctx, recipe, out)
+	if err != nil {
 		return r, err
 	}
 	text, err := json.Marshal(r)
@@ -113,14 +114,17 @@ func (f *Fixture) build(ctx context.Context, recipe string, out io.Writer) (Rele
 	}
 	name := file
 	if _, err := os.Stat(file); err != nil {
-		file, name = filepath.Join(f.Source, "recipes", recipe+".yaml"), "roost:"+recipe+".yaml"
+		file = filepath.Join(f.Source, "recipes", recipe+".yaml")
+		name = "roost:" + recipe + ".yaml"
 		flags = append(flags, "--version", "1.0.0")
 	}
 	built, err := f.roost(ctx, out, append([]string{"build", name}, flags...)...)
-	if r.Relocked = err != nil && strings.Contains(err.Error(), "the mirror no longer has this version"); r.Relocked {
+	r.Relocked = err != nil && strings.Contains(err.Error(), "the mirror no longer has this version")
+	if r.Relocked {
 		fmt.Fprintf(out, "      NOTE: the mirror has dropped a package that %s locks; locking a temporary copy again\n",
 			recipe)
-		if name, err = f.relock(ctx, file, out); err == nil {
+		name, err = f.relock(ctx, file, out)
+		if err == nil {
 			built, err = f.roost(ctx, out, append([]string{"build", name}, flags...)...)
 		}
 	}
@@ -149,7 +153,8 @@ func (f *Fixture) relock(ctx context.Context, file string, out io.Writer) (strin
 func (f *Fixture) roost(ctx context.Context, out io.Writer, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, f.Roost(), args...)
 	var stderr bytes.Buffer
-	cmd.Dir, cmd.Stderr = f.Source, io.MultiWriter(out, &stderr)
+	cmd.Dir = f.Source
+	cmd.Stderr = io.MultiWriter(out, &stderr)
 	text, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("roost %s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(stderr.Bytes()))
@@ -160,7 +165,8 @@ func (f *Fixture) roost(ctx context.Context, out io.Writer, args ...string) ([]b
 // Compile builds a main package of the module in dir, with the flags of everything else: one cache serves all.
 func Compile(ctx context.Context, dir, pkg, program string) error {
 	cmd := exec.CommandContext(ctx, "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", program, pkg)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("cannot compile %s in %s: %w\n%s", pkg, dir, err, out)
 	}

@@ -14,7 +14,8 @@ import (
 
 // Guest returns the kernel and initrd of a small OpenStack guest: those of the release, with test/guest as init.
 func (s *Site) Guest(ctx context.Context) (kernel, initrd []byte, err error) {
-	if kernel, initrd, err = s.withInit(ctx, "./test/guest"); err == nil {
+	kernel, initrd, err = s.withInit(ctx, "./test/guest")
+	if err == nil {
 		clear(kernel[510:512]) // in a live migration nova takes this signature for a damaged partition table
 	}
 	return kernel, initrd, err
@@ -54,10 +55,12 @@ func (s *Site) withInit(ctx context.Context, pkg string) (kernel, initrd []byte,
 	if err != nil {
 		return nil, nil, err
 	}
-	if kernel, err = io.ReadAll(image.Kernel()); err != nil {
+	kernel, err = io.ReadAll(image.Kernel())
+	if err != nil {
 		return nil, nil, err
 	}
-	if initrd, err = io.ReadAll(image.Initrd()); err != nil {
+	initrd, err = io.ReadAll(image.Initrd())
+	if err != nil {
 		return nil, nil, err
 	}
 	_, initrd, _ = bytes.Cut(initrd, []byte("TRAILER!!!")) // a small guest has no memory to spare for the microcode

@@ -26,7 +26,8 @@ func (s *Site) AwaitHost(ctx context.Context, name string, want func(*api.Host) 
 				h := &hosts[i]
 				s.Progress(stateOf(h))
 				if found == nil && (h.Name == name || slices.Contains(h.MACs, name)) {
-					if last = want(h); last == nil {
+					last = want(h)
+					if last == nil {
 						found = h
 					}
 				}

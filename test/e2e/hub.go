@@ -45,7 +45,8 @@ func (s *Site) JoinHub(ctx context.Context, address string) error {
 // StartHub starts the hub of [Site.JoinHub], which runs until [Site.StopHub] or the end of the test.
 func (s *Site) StartHub() error {
 	s.hub = s.Command(context.Background(), "hub", "serve", s.Path("hub"))
-	s.hub.Stdout, s.hub.Stderr = s.Out, s.Out
+	s.hub.Stdout = s.Out
+	s.hub.Stderr = s.Out
 	if err := s.Lab.Start(s.hub); err != nil {
 		return err
 	}
@@ -62,7 +63,8 @@ func (s *Site) StopHub() error {
 func allMachines(l *lab.Lab) (all []*lab.Machine, err error) {
 	for _, l := range append(l.Sites(), l) {
 		machines, failed := l.Machines()
-		all, err = append(all, machines...), errors.Join(err, failed)
+		all = append(all, machines...)
+		err = errors.Join(err, failed)
 	}
 	return all, err
 }

@@ -19,9 +19,11 @@ func (s *Site) MeasureIdle(label string, controllers ...string) func(context.Con
 			return err
 		}
 		sleep.For(ctx, 15*time.Second) // the managers still react to the previous step
-		before, start := map[string]time.Duration{}, time.Now()
+		before := map[string]time.Duration{}
+		start := time.Now()
 		for _, host := range controllers {
-			if before[host], err = s.daemonCPU(ctx, host); err != nil {
+			before[host], err = s.daemonCPU(ctx, host)
+			if err != nil {
 				return err
 			}
 		}

@@ -21,7 +21,8 @@ func (s *Site) startSeed(ctx context.Context, flags ...string) error {
 	s.seed = s.Command(ctx, "pxe", "serve", "--depot", s.Depot("1"), "--release", s.Digest("1"), "--seed",
 		s.Path("site", "site.yaml"))
 	s.seed.Args = append(s.seed.Args, flags...)
-	s.seed.Stdout, s.seed.Stderr = out, out
+	s.seed.Stdout = out
+	s.seed.Stderr = out
 	s.seed.Cancel = func() error { return s.seed.Process.Signal(os.Interrupt) }
 	return s.Lab.Start(s.seed)
 }

@@ -71,7 +71,8 @@ func (s *Site) remoteKubectl(ctx context.Context, config, input string, args ...
 	cmd := exec.CommandContext(ctx, program, append([]string{"--kubeconfig", config, timeout}, args...)...)
 	cmd.Stdin = strings.NewReader(input)
 	var out strings.Builder
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	if err := s.Run(cmd); err != nil {
 		return "", fmt.Errorf("kubectl %s: %w: %s", strings.Join(args, " "), err, out.String())
 	}

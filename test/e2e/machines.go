@@ -17,11 +17,13 @@ func (s *Site) MakeLab(ctx context.Context) error {
 	}
 	enrolled := &lab.Keys{}
 	for use, list := range map[string]*[]byte{keys.PK: &enrolled.PK, keys.KEK: &enrolled.KEK, keys.DB: &enrolled.DB} {
-		if *list, err = set.SignatureList(use); err != nil {
+		*list, err = set.SignatureList(use)
+		if err != nil {
 			return err
 		}
 	}
-	if s.Lab, err = lab.Up(ctx, lab.Config{Name: s.Name, Dir: s.Path("lab"), SecureBoot: enrolled}); err != nil {
+	s.Lab, err = lab.Up(ctx, lab.Config{Name: s.Name, Dir: s.Path("lab"), SecureBoot: enrolled})
+	if err != nil {
 		return err
 	}
 	s.watched.Store(s.Lab)
@@ -49,7 +51,8 @@ func (s *Site) Add(ctx context.Context, m Machine) (*lab.Machine, error) {
 		if err != nil {
 			return nil, err
 		}
-		if m.Root, err = s.Lab.Unpack(ctx, r); err != nil {
+		m.Root, err = s.Lab.Unpack(ctx, r)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -122,9 +125,11 @@ func (s *Site) MachineOf(host string) *lab.Machine {
 // MakeSingle is the step that makes a site of one host: a container, or a virtual machine if [Site.Virtual] is set.
 func (s *Site) MakeSingle(spec lab.Spec, flags ...string) {
 	s.T.Helper()
-	spec.Name, spec.Kind = "c1", lab.Container
+	spec.Name = "c1"
+	spec.Kind = lab.Container
 	if s.Virtual {
-		spec.Kind, spec.CPUs = lab.VirtualMachine, max(spec.CPUs, 2) // one CPU takes an hour to start the components
+		spec.Kind = lab.VirtualMachine
+		spec.CPUs = max(spec.CPUs, 2) // one CPU takes an hour to start the components
 	}
 	s.MakeSite([]Machine{{Spec: spec, Release: "1"}}, flags...)
 }

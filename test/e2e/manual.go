@@ -50,7 +50,10 @@ func (s *Site) Type(ctx context.Context, dir, script string) (string, error) {
 	cmd := exec.CommandContext(ctx, "bash", "-evc", "sudo() { \"$@\"; }\n"+script) // the test is root
 	out := &yesSayer{keyboard: keyboard}
 	both := io.MultiWriter(out, s.Output())
-	cmd.Dir, cmd.Stdin, cmd.Stdout, cmd.Stderr = dir, stdin, both, both
+	cmd.Dir = dir
+	cmd.Stdin = stdin
+	cmd.Stdout = both
+	cmd.Stderr = both
 	cmd.Env = append(os.Environ(), "PATH="+s.Fixture.Dir+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+s.Path("config"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -75,7 +78,8 @@ func (y *yesSayer) Write(p []byte) (int, error) {
 
 // openTerminal returns both ends of a new pseudoterminal.
 func openTerminal() (master, slave *os.File, err error) {
-	if master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0); err != nil {
+	master, err = os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	if err != nil {
 		return nil, nil, err
 	}
 	number, err := unix.IoctlGetInt(int(master.Fd()), unix.TIOCGPTN)

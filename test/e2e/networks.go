@@ -11,7 +11,8 @@ import (
 func (s *Site) MakeSiteWithTwoNetworks(machines []Machine, flags ...string) {
 	s.T.Helper()
 	for i := range machines {
-		machines[i].ExtraNICs, machines[i].ExtraBridge = 1, lab.SecondBridge
+		machines[i].ExtraNICs = 1
+		machines[i].ExtraBridge = lab.SecondBridge
 	}
 	file, err := filepath.Abs(s.Testdata("networks/two.yaml"))
 	if err != nil {

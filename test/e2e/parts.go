@@ -29,7 +29,8 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = unlock() })
-	state, sources := filepath.Join(dir, "state"), os.Getenv(scenario.SourcesVariable)
+	state := filepath.Join(dir, "state")
+	sources := os.Getenv(scenario.SourcesVariable)
 	discard := func() {
 		if err := os.RemoveAll(dir); err != nil {
 			t.Error(err)
@@ -43,7 +44,8 @@ func RunParts(t *testing.T, name string, machine Machine, prepare func(*Site), p
 				sub.Fatalf("the part %s has saved no state; run make soak NAME=%s/%s", parts[i-1].Name, name, part.Name)
 			}
 			s := newSite(sub, name, dir)
-			s.Virtual, s.timeFactor = true, machine.TimeFactor
+			s.Virtual = true
+			s.timeFactor = machine.TimeFactor
 			s.Figure("time factor under emulation", fmt.Sprint(machine.TimeFactor))
 			prepare(s)
 			if i > 0 {
@@ -78,7 +80,8 @@ func (s *Site) resume(ctx context.Context, machine Machine, state string) (err e
 	if err := s.MakeLab(ctx); err != nil {
 		return err
 	}
-	if s.Controller, err = s.Add(ctx, machine); err != nil {
+	s.Controller, err = s.Add(ctx, machine)
+	if err != nil {
 		return err
 	}
 	if err := s.Controller.Resume(ctx, state); err != nil {

@@ -65,8 +65,11 @@ func comparePorts(text string, ports []images.Port) error {
 		}
 		if p, ok := declaredPort(s, ports); !ok {
 			faults = append(faults, fmt.Errorf("not declared: %s", s.line))
-		} else if open[p] = append(open[p], s); p.Local && !s.local {
-			faults = append(faults, fmt.Errorf("%s is declared to be for the machine only: %s", p, s.line))
+		} else {
+			open[p] = append(open[p], s)
+			if p.Local && !s.local {
+				faults = append(faults, fmt.Errorf("%s is declared to be for the machine only: %s", p, s.line))
+			}
 		}
 	}
 	for p, sockets := range open {
@@ -84,7 +87,8 @@ func declaredPort(s socket, ports []images.Port) (found images.Port, ok bool) {
 	for _, p := range ports {
 		first, last := p.Range()
 		if p.Protocol == s.protocol && first <= s.port && s.port <= last && (!ok || width(p) < width(found)) {
-			found, ok = p, true
+			found = p
+			ok = true
 		}
 	}
 	return found, ok
@@ -96,9 +100,11 @@ func parseSocket(line string) (s socket, err error) {
 	if len(words) < 6 {
 		return s, fmt.Errorf("cannot read socket %q", line)
 	}
-	s.protocol, s.line = words[0], strings.Join(append([]string{words[0], words[4]}, words[6:]...), " ")
+	s.protocol = words[0]
+	s.line = strings.Join(append([]string{words[0], words[4]}, words[6:]...), " ")
 	at := strings.LastIndex(words[4], ":")
-	if s.port, err = strconv.Atoi(words[4][at+1:]); err != nil || at < 0 {
+	s.port, err = strconv.Atoi(words[4][at+1:])
+	if err != nil || at < 0 {
 		return s, fmt.Errorf("cannot read socket %q", line)
 	}
 	host, _, _ := strings.Cut(strings.Trim(words[4][:at], "[]"), "%") // of an interface

@@ -37,15 +37,19 @@ func newWatchdog() *watchdog { return &watchdog{limit: IdleLimit, seen: map[stri
 func (w *watchdog) reset(limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.limit, w.idle, w.last = limit, 0, "the start of the step"
+	w.limit = limit
+	w.idle = 0
+	w.last = "the start of the step"
 	clear(w.seen)
 }
 
 func (w *watchdog) observe(event string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.seen[event]++; w.seen[event] <= repeats {
-		w.idle, w.last = 0, event
+	w.seen[event]++
+	if w.seen[event] <= repeats {
+		w.idle = 0
+		w.last = event
 	}
 }
 
@@ -53,7 +57,8 @@ func (w *watchdog) observe(event string) {
 func (w *watchdog) advance(d time.Duration) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.idle += d; w.idle < w.limit {
+	w.idle += d
+	if w.idle < w.limit {
 		return nil
 	}
 	return fmt.Errorf("no progress for %s; the last was: %s", w.limit, w.last)

@@ -40,7 +40,8 @@ func TestWatchdog(t *testing.T) {
 }
 
 func TestReadMore(t *testing.T) {
-	path, offsets := filepath.Join(t.TempDir(), "console"), map[string]int64{}
+	path := filepath.Join(t.TempDir(), "console")
+	offsets := map[string]int64{}
 	for _, step := range []struct{ content, want string }{
 		{"one\ntw", "one\n"},
 		{"one\ntwo\n", "two\n"},

@@ -134,7 +134,8 @@ func (u *Uplink) readBase(ctx context.Context) error {
 		return err
 	}
 	archive, err := cat.Output()
-	file, dir := u.Path("pause.tar"), u.Path("pause")
+	file := u.Path("pause.tar")
+	dir := u.Path("pause")
 	if err != nil {
 		return err
 	}

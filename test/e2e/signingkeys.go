@@ -16,7 +16,8 @@ func (s *Site) RotationKeys(phase string) string { return s.Path("keys-" + phase
 // each phase, with the versions 11.0.0 to 13.0.0. Another build must come first, because it creates the set.
 func (s *Site) BuildRotation(recipe string, uses ...string) {
 	s.T.Helper()
-	from, verb := s.Fixture.Keys, append([]string{"keys", "rotate", "start"}, uses...)
+	from := s.Fixture.Keys
+	verb := append([]string{"keys", "rotate", "start"}, uses...)
 	for i, phase := range RotationPhases() {
 		set := s.RotationKeys(phase)
 		s.Step("build the release of the phase "+phase, func(ctx context.Context) error {
@@ -29,7 +30,8 @@ func (s *Site) BuildRotation(recipe string, uses ...string) {
 			}
 			return s.buildVersion(ctx, phase, recipe, fmt.Sprintf("%d.0.0", 11+i), set)
 		})
-		from, verb = set, []string{"keys", "rotate", "next", "--force", "--yes"}
+		from = set
+		verb = []string{"keys", "rotate", "next", "--force", "--yes"}
 	}
 }
 

@@ -112,7 +112,8 @@ func newSite(t *testing.T, name, run string) *Site {
 	var background sync.WaitGroup
 	background.Go(func() {
 		for ctx.Err() == nil {
-			err, end := s.watchProgress(ctx), cancel
+			err := s.watchProgress(ctx)
+			end := cancel
 			if step := s.endStep.Swap(nil); step != nil && os.Getenv("ROOST_HOLD") != "" {
 				end = *step // the lab stays up
 				s.watchdog.reset(IdleLimit)

@@ -43,7 +43,8 @@ func (s *Site) SetSubnets(ctx context.Context, address string, subnets ...spec.S
 		}
 	}
 	return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		if c.Network = network; address != "" {
+		c.Network = network
+		if address != "" {
 			c.Addresses = []string{address + "/24"}
 		}
 	})

@@ -19,7 +19,8 @@ func (s *Site) Verify(
 	var v api.Verification
 	var out bytes.Buffer
 	cmd := s.Command(ctx, append([]string{"site", "verify", "-o", "json"}, flags...)...)
-	cmd.Stdout, cmd.Stderr = &out, s.Output()
+	cmd.Stdout = &out
+	cmd.Stderr = s.Output()
 	exit := s.Run(cmd)
 	if err := json.Unmarshal(out.Bytes(), &v); err != nil || v.State != api.Done {
 		return &v, fmt.Errorf("the verification is incomplete: %w", errors.Join(exit, err))
@@ -31,7 +32,8 @@ func (s *Site) Verify(
 		if r.Status != api.CheckFailed {
 			continue
 		}
-		if status = 4; r.Remedy == "" {
+		status = 4
+		if r.Remedy == "" {
 			faults = append(faults, fmt.Errorf("%s of %s has no remedy", r.Check, r.Name))
 		}
 	}

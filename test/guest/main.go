@@ -62,9 +62,11 @@ func run() error {
 	if err != nil {
 		return err
 	}
-	name, address := "unnamed", lease.YourIPAddr
+	name := "unnamed"
+	address := lease.YourIPAddr
 	if len(lease.ClasslessStaticRoute()) > 0 { // only OpenStack's DHCP leads to the metadata service
-		if name, err = whoAmI(); err != nil {
+		name, err = whoAmI()
+		if err != nil {
 			return err
 		}
 	}
@@ -128,7 +130,8 @@ func load(name string) error {
 // await tries until it works, for 15 minutes: after a power cut, the guest starts before the metadata service.
 func await[T any](what string, try func() (T, error)) (value T, err error) {
 	for range 9000 {
-		if value, err = try(); err == nil {
+		value, err = try()
+		if err == nil {
 			return value, nil
 		}
 		time.Sleep(100 * time.Millisecond)

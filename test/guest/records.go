@@ -42,7 +42,8 @@ func serveRecords(disk string) error {
 func respond(conn net.Conn, disk *os.File, boot string) {
 	defer conn.Close()
 	for lines := bufio.NewScanner(conn); lines.Scan(); {
-		block, access := make([]byte, 512), disk.ReadAt
+		block := make([]byte, 512)
+		access := disk.ReadAt
 		if record, found := strings.CutPrefix(lines.Text(), "write "); found {
 			copy(block, record)
 			access = disk.WriteAt

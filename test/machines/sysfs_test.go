@@ -105,7 +105,8 @@ func (m *machine) plant(t *testing.T, unit int) string {
 
 func (r tree) disk(d disk) {
 	controller := "sys/devices/" + d.at
-	directory, device := controller+"/block/"+d.name, controller // of most drivers
+	directory := controller + "/block/" + d.name
+	device := controller // the device of most drivers
 	switch {
 	case d.unit != "":
 		host, _, _ := strings.Cut(d.unit, ":")
@@ -129,7 +130,8 @@ func (r tree) disk(d disk) {
 			subsystem := "sys/devices/virtual/nvme-subsystem/nvme-subsys" +
 				d.name[len("nvme"):strings.Index(d.name, "n1")]
 			r.link(subsystem+"/"+path.Base(device), device)
-			device, directory = subsystem, subsystem+"/"+d.name
+			device = subsystem
+			directory = subsystem + "/" + d.name
 		}
 	case strings.HasPrefix(d.name, "mmcblk"):
 		device = controller + "/mmc_host/mmc0/mmc0:0001"

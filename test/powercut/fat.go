@@ -43,13 +43,17 @@ func (v *fat) open(size int64) error {
 		return err
 	}
 	le := binary.LittleEndian
-	sector, perCluster := int64(le.Uint16(boot[11:])), int64(boot[13])
-	reserved, fats, length := int64(le.Uint16(boot[14:])), int64(boot[16]), int64(le.Uint32(boot[36:]))
+	sector := int64(le.Uint16(boot[11:]))
+	perCluster := int64(boot[13])
+	reserved := int64(le.Uint16(boot[14:]))
+	fats := int64(boot[16])
+	length := int64(le.Uint32(boot[36:]))
 	if boot[510] != 0x55 || boot[511] != 0xaa || sector < 512 || sector > 4096 || perCluster == 0 ||
 		length == 0 || fats == 0 {
 		return errors.New("no FAT32 boot sector")
 	}
-	v.cluster, v.table = sector*perCluster, reserved*sector
+	v.cluster = sector * perCluster
+	v.table = reserved * sector
 	v.data = v.table + fats*length*sector
 	v.root = le.Uint32(boot[44:])
 	clusters := min((size-v.data)/v.cluster, length*sector/4-2)
@@ -63,7 +67,8 @@ func (v *fat) open(size int64) error {
 // chain calls f with the offset of each cluster, until f returns false or the chain ends. A chain that leaves the
 // volume or goes round is an error.
 func (v *fat) chain(first uint32, f func(offset int64) bool) error {
-	raw, held := make([]byte, sectorSize), int64(-1) // neighbours are mostly in one sector of the table
+	raw := make([]byte, sectorSize)
+	held := int64(-1) // neighbors are mostly in one sector of the table
 	for steps, c := uint32(0), first; ; steps++ {
 		if c < 2 || c > v.last || steps > v.last {
 			return fmt.Errorf("broken chain at cluster %d", c)
@@ -78,7 +83,8 @@ func (v *fat) chain(first uint32, f func(offset int64) bool) error {
 			}
 			held = sector
 		}
-		if c = binary.LittleEndian.Uint32(raw[at%sectorSize:]) & 0x0fffffff; c >= 0x0ffffff8 {
+		c = binary.LittleEndian.Uint32(raw[at%sectorSize:]) & 0x0fffffff
+		if c >= 0x0ffffff8 {
 			return nil
 		}
 	}
@@ -134,7 +140,8 @@ func entries(raw []byte) []entry {
 			continue
 		case e[11] == 0x0f:
 			if e[0]&0x40 != 0 {
-				long, sum = nil, e[13]
+				long = nil
+				sum = e[13]
 			}
 			long = append(longUnits(e), long...)
 			continue
@@ -163,7 +170,8 @@ func longUnits(e []byte) []uint16 {
 }
 
 func shortName(e []byte) string {
-	base, extension := strings.TrimRight(string(e[:8]), " "), strings.TrimRight(string(e[8:11]), " ")
+	base := strings.TrimRight(string(e[:8]), " ")
+	extension := strings.TrimRight(string(e[8:11]), " ")
 	if e[12]&0x08 != 0 {
 		base = strings.ToLower(base)
 	}
@@ -187,7 +195,8 @@ func checksum(short []byte) byte {
 
 // sum tells the file's content apart in images of one rebuilder.
 func (f File) sum(m *Image, volume int64) uint64 {
-	sum, left := mix(uint64(f.Size)), f.Size
+	sum := mix(uint64(f.Size))
+	left := f.Size
 	_ = f.volume.chain(f.first, func(offset int64) bool { // a broken chain is another sum
 		sum = mix(sum) ^ m.sum(volume+offset, min(left, f.volume.cluster))
 		left -= f.volume.cluster

@@ -93,7 +93,8 @@ func (f firmware) powerOn(d io.ReaderAt, vars nvram) (up booted, err error) {
 	for _, up.option = range f.options(vars) {
 		x := extents()[up.partition]
 		list, _ := powercut.ReadFAT(d, x.Offset, x.Size) // no file system has no files
-		files, model := map[string]powercut.File{}, boot.Model{}
+		files := map[string]powercut.File{}
+		model := boot.Model{}
 		for _, file := range list {
 			files[file.Path] = file
 			if name, ok := strings.CutPrefix(file.Path, "EFI/Linux/"); ok && !strings.Contains(name, "/") {
@@ -105,7 +106,8 @@ func (f firmware) powerOn(d io.ReaderAt, vars nvram) (up booted, err error) {
 		if files[up.path].Size == 0 {
 			continue
 		}
-		if up.loader = f.identify(files, up.path); up.loader == nil {
+		up.loader = f.identify(files, up.path)
+		if up.loader == nil {
 			return up, fmt.Errorf("%v is a partial or mixed loader", up.option)
 		}
 		if bytes.Equal(up.loader.Program, f.rejects) {

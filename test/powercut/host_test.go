@@ -45,7 +45,8 @@ var signingKey = sync.OnceValue(func() *rsa.PrivateKey { return must(rsa.Generat
 
 // signed signs a program under the certificate with the given number.
 func signed(program []byte, signer int64) []byte {
-	key, template := signingKey(), &x509.Certificate{SerialNumber: big.NewInt(signer)}
+	key := signingKey()
+	template := &x509.Certificate{SerialNumber: big.NewInt(signer)}
 	der := must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))
 	return must(authenticode.Sign(program, key, must(x509.ParseCertificate(der))))
 }
@@ -81,9 +82,12 @@ func unsignedKernel(version string) []byte {
 
 func release(version string) images.Release {
 	r := imagestest.Release("edge", images.Version(version))
-	r.UKI, r.Declaration = part(kernel(version)), &images.Declaration{Loader: r.Loader.Digest}
-	r.Addons, r.Gates = images.Addons{{Name: "nosmt", File: []byte("nosmt")}}, nil
-	r.Signers, r.KeyUpdates = rotation()[version].signers, rotation()[version].updates
+	r.UKI = part(kernel(version))
+	r.Declaration = &images.Declaration{Loader: r.Loader.Digest}
+	r.Addons = images.Addons{{Name: "nosmt", File: []byte("nosmt")}}
+	r.Gates = nil
+	r.Signers = rotation()[version].signers
+	r.KeyUpdates = rotation()[version].updates
 	return *r
 }
 
@@ -168,7 +172,8 @@ func (h *loaderHost) restart() {
 		h.check(os.RemoveAll(filepath.Join(h.vars, "BootNext"+globalVendor)))
 	}
 	h.remember()
-	x, name := extents(), h.up.name
+	x := extents()
+	name := h.up.name
 	if name.Counted && !h.ignoresCounters {
 		h.check(must(h.partition(h.up.partition).open()).Count(name.String(), name.Tried().String()))
 	} else {
@@ -192,7 +197,8 @@ func (h *loaderHost) restart() {
 		Loaders: &updater.Loaders{Primary: h.partition(0), Rescue: h.partition(1),
 			Firmware: boot.Variables{Dir: h.vars}, Program: func() ([]byte, error) { return h.want, nil }},
 		BeforeFirmwareChange: func(context.Context, string) error {
-			if h.changes++; !h.LoaderPending() || readNVRAM(h.vars)["BootNext"+globalVendor] != "" {
+			h.changes++
+			if !h.LoaderPending() || readNVRAM(h.vars)["BootNext"+globalVendor] != "" {
 				h.t.Error("BeforeFirmwareChange is called while no loader is pending, or after BootNext was set")
 			}
 			return h.refusal

@@ -125,7 +125,8 @@ func (r *Rebuilder) Image(s State) *Image {
 		start--
 	}
 	if r.durable == nil || r.flushed > start {
-		r.durable, r.flushed = map[int64]place{}, 0
+		r.durable = map[int64]place{}
+		r.flushed = 0
 		for i := range r.watched {
 			r.watched[i].sum = 0
 		}
@@ -224,7 +225,8 @@ func (m *Image) source(sector int64) source {
 
 // run returns where the bytes at an offset are, and how many follow each other there before end.
 func (m *Image) run(at, end int64) (source, int64) {
-	sector, skip := at/sectorSize, at%sectorSize
+	sector := at / sectorSize
+	skip := at % sectorSize
 	from := m.source(sector)
 	if from.memory != nil {
 		from.memory = from.memory[skip:]
@@ -278,7 +280,8 @@ func (m *Image) WriteAt(p []byte, offset int64) (int, error) {
 			m.written[sector] = data
 		}
 		n := copy(data[offset%sectorSize:], p[done:])
-		done, offset = done+n, offset+int64(n)
+		done = done + n
+		offset = offset + int64(n)
 	}
 	return len(p), nil
 }

@@ -65,9 +65,12 @@ func (j *Judge) Open() error {
 	if err != nil {
 		return err
 	}
-	j.files, j.volumes, j.proven = map[uint64]boot.Image{}, map[uint64][]boot.Image{}, map[string]bool{}
+	j.files = map[uint64]boot.Image{}
+	j.volumes = map[uint64][]boot.Image{}
+	j.proven = map[string]bool{}
 	var ok bool
-	if j.esp, ok = table.Find(disk.ESPA); !ok {
+	j.esp, ok = table.Find(disk.ESPA)
+	if !ok {
 		return fmt.Errorf("cannot find partition %s", disk.ESPA)
 	}
 	for _, id := range []slot.ID{slot.A, slot.B} {
@@ -115,7 +118,8 @@ func (j *Judge) powerOn(ctx context.Context, image *Image, start func(version st
 	if ok {
 		name, _ := boot.ParseName(up.File)
 		good := boot.Name{Base: name.Base}.String()
-		verdict.Version, verdict.File = up.Version, up.File
+		verdict.Version = up.Version
+		verdict.File = up.File
 		verdict.Trial = name.Counted && !slices.Contains(verdict.Offered, good)
 	}
 	return verdict, failed

@@ -90,7 +90,8 @@ func (h keyHost) take(step string) {
 		h.try()
 		return
 	}
-	h.SecureBoot, h.BeforeFirmwareChange = h, nil
+	h.SecureBoot = h
+	h.BeforeFirmwareChange = nil
 	want := updater.Committed
 	if step == "back" {
 		want = updater.RolledBack
@@ -100,7 +101,8 @@ func (h keyHost) take(step string) {
 	}
 	h.advance()
 	h.restart()
-	if h.advance(); h.Status().Phase != want {
+	h.advance()
+	if h.Status().Phase != want {
 		h.t.Fatalf("%s: %+v", step, h.Status())
 	}
 	h.want = rotation()[h.up.version].loader
@@ -125,7 +127,8 @@ func (h keyHost) verifiedBoot(d io.ReaderAt, options, keys nvram) error {
 // TestRotationPowerCut requires each torn state of a rotation of db to boot, also without boot options.
 func TestRotationPowerCut(t *testing.T) {
 	scenario.Require(t, "power-cut-model/keys")
-	states, first := 0, rotation()["10"]
+	states := 0
+	first := rotation()["10"]
 	for name, steps := range map[string]string{
 		"with rollbacks":  "11 back 11 12 loader back loader 12 loader 13 back 13",
 		"host was off":    "13 back 13 loader 14",

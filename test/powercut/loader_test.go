@@ -169,7 +169,8 @@ func runFirmware(t *testing.T, dir, image, store string, length int) string {
 		exited <- cmd.Wait()
 		listener.Close()
 	}()
-	got, n := make([]byte, length), 0
+	got := make([]byte, length)
+	n := 0
 	connection, err := listener.Accept()
 	if err == nil {
 		n, err = io.ReadFull(connection, got)

@@ -147,7 +147,8 @@ func TestStatesCoverEveryFlush(t *testing.T) {
 // TestQEMU records with QEMU's own driver and reads it back.
 func TestQEMU(t *testing.T) {
 	dir := t.TempDir()
-	image, logfile := filepath.Join(dir, "disk"), filepath.Join(dir, "log")
+	image := filepath.Join(dir, "disk")
+	logfile := filepath.Join(dir, "log")
 	for _, path := range []string{image, logfile} {
 		if err := os.WriteFile(path, nil, 0o600); err != nil {
 			t.Fatal(err)

@@ -18,7 +18,8 @@ func TestQEMULog(t *testing.T) {
 		t.Skip("needs qemu-io of qemu-utils")
 	}
 	dir := t.TempDir()
-	path, logPath := filepath.Join(dir, "disk"), filepath.Join(dir, "log")
+	path := filepath.Join(dir, "disk")
+	logPath := filepath.Join(dir, "log")
 	before := bytes.Repeat([]byte{0xee}, 4*mib)
 	put(t, path, before)
 	put(t, logPath, nil)
@@ -26,7 +27,8 @@ func TestQEMULog(t *testing.T) {
 		",file.discard=unmap,log.driver=file,log.filename=" + logPath + ",log.cache.no-flush=on", "-d", "unmap"}
 	random := rand.New(rand.NewPCG(3, 4))
 	for n := range 200 {
-		at, length := random.IntN(2*mib)/512*512, (1+random.IntN(100))*512
+		at := random.IntN(2*mib) / 512 * 512
+		length := (1 + random.IntN(100)) * 512
 		switch random.IntN(6) {
 		case 0:
 			args = append(args, "-c", "flush")

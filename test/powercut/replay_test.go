@@ -24,7 +24,8 @@ import (
 // primary partition.
 func recordLoaderUpdate(t *testing.T, old, next []byte) *loaderHost {
 	h := newLoaderHost(t, old, next)
-	h.history, h.rejects = []memory{}, next
+	h.history = []memory{}
+	h.rejects = next
 	h.restart()
 	refused := h.try().Refused
 	h.rejects = nil
@@ -78,25 +79,32 @@ func (h *loaderHost) cuts(seeds int) iter.Seq[cut] {
 // TestLoaderPowerCut requires each torn state to boot, also with erased NVRAM. On a sample, fsck.vfat and the updater
 // then have to complete the update.
 func TestLoaderPowerCut(t *testing.T) {
-	seeds, sample, least := 1, 150, 1000
+	seeds := 1
+	sample := 150
+	least := 1000
 	if scenario.Is("power-cut-model/loader") {
-		seeds, sample, least = 12, 29, 10_000
+		seeds = 12
+		sample = 29
+		least = 10_000
 	}
-	states, resumed := 0, 0
+	states := 0
+	resumed := 0
 	for name, pair := range map[string][2][]byte{
 		"new signer": {oldLoader(), signed(tinyLoader("258"), 2)},
 		"to shim":    {oldLoader(), tinyShim(4, "shim,4")},
 		"new shim":   {tinyShim(4, "shim,4"), tinyShim(5, "shim,4")},
 		"from shim":  {tinyShim(4, "shim,4"), newLoader()},
 	} {
-		h, n := recordLoaderUpdate(t, pair[0], pair[1]), 0
+		h := recordLoaderUpdate(t, pair[0], pair[1])
+		n := 0
 		for c := range h.cuts(seeds) {
 			for _, vars := range []nvram{c.nvram, nil} {
 				if _, err := h.powerOn(c.disk, vars); err != nil {
 					t.Fatalf("%s, %+v with %d variables: %v", name, c.state, len(vars), err)
 				}
 			}
-			if n++; n%sample == 0 {
+			n++
+			if n%sample == 0 {
 				c.resume(t, pair[0], pair[1])
 				resumed++
 			}
@@ -158,7 +166,8 @@ func (c cut) resume(t *testing.T, old, next []byte) {
 func TestLoaderUpdateOnFirmware(t *testing.T) {
 	scenario.Require(t, "firmware/loader-update")
 	real := must(os.ReadFile(loaderPath()))
-	h, seen := recordLoaderUpdate(t, signed(real, 1), signed(real, 2)), map[string]bool{}
+	h := recordLoaderUpdate(t, signed(real, 1), signed(real, 2))
+	seen := map[string]bool{}
 	for c := range h.cuts(2) {
 		for _, vars := range []nvram{c.nvram, nil} {
 			up := must(h.powerOn(c.disk, vars))
@@ -179,7 +188,8 @@ func TestLoaderUpdateOnFirmware(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newLoaderHost(t, signed(real, 1), c.loader)
-			if h.restart(); !must(h.ArmLoader(t.Context(), false)) {
+			h.restart()
+			if !must(h.ArmLoader(t.Context(), false)) {
 				t.Fatal(h.reconcile())
 			}
 			r := &powercut.Rebuilder{Log: h.Recorder.Log, Base: bytes.NewReader(nil), Size: hostSize}
@@ -190,7 +200,8 @@ func TestLoaderUpdateOnFirmware(t *testing.T) {
 }
 
 func bootFirmware(t *testing.T, image *powercut.Image, vars nvram, want option, tokens string) {
-	dir, efivars := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	efivars := t.TempDir()
 	f := must(os.Create(filepath.Join(dir, "disk")))
 	if err := errors.Join(f.Truncate(hostSize), image.Overlay(f), f.Close()); err != nil {
 		t.Fatal(err)

@@ -18,12 +18,14 @@ func newLoader() []byte { return signed(tinyLoader("258"), 1) }
 // requireLoader checks that both partitions have a loader, and that the primary one boots.
 func (h *loaderHost) requireLoader(program []byte) {
 	h.t.Helper()
-	l, s := loader.New("amd64", program), h.reconcile()
+	l := loader.New("amd64", program)
+	s := h.reconcile()
 	if s.Digest != l.Digest() || !s.RescueReady || h.LoaderPending() ||
 		!l.Installed(h.esp(0)) || !l.Installed(h.esp(1)) {
 		h.t.Fatalf("want %s on both partitions, got %+v", l.Version(), s)
 	}
-	if h.restart(); h.up.partition != 0 || !l.Equal(h.up.loader) {
+	h.restart()
+	if h.up.partition != 0 || !l.Equal(h.up.loader) {
 		h.t.Fatalf("%v boots", h.up.option)
 	}
 }
@@ -51,7 +53,8 @@ func TestLoaderUpdate(t *testing.T) {
 			}
 			h.requireLoader(c.next)
 			before := len(h.Recorder.Log.Entries)
-			if h.reconcile(); len(h.Recorder.Log.Entries) != before {
+			h.reconcile()
+			if len(h.Recorder.Log.Entries) != before {
 				t.Error("a check of a healthy host writes to its disk")
 			}
 		})
@@ -75,8 +78,10 @@ func TestFailedLoaderWaitsUntilCleared(t *testing.T) {
 			if s.Refused != images.DigestOf(next) || !strings.Contains(s.Reason, reason) {
 				t.Fatalf("got %+v", s)
 			}
-			h.firmware, h.refusal = firmware{loaders: h.loaders}, nil
-			if h.requireLoader(oldLoader()); must(h.ArmLoader(t.Context(), false)) {
+			h.firmware = firmware{loaders: h.loaders}
+			h.refusal = nil
+			h.requireLoader(oldLoader())
+			if must(h.ArmLoader(t.Context(), false)) {
 				t.Fatal("the trial is repeated")
 			}
 			h.check(h.ClearLoader(s.Refused))
@@ -128,7 +133,8 @@ func TestRescueRepairsPrimary(t *testing.T) {
 			h.reconcile()
 			damage(h)
 			h.restart()
-			if h.advance(); !h.reconcile().RescueBoot {
+			h.advance()
+			if !h.reconcile().RescueBoot {
 				t.Fatal("the boot of the rescue partition is not reported")
 			}
 			h.update("2") // arms on the primary partition
@@ -145,7 +151,8 @@ func (h *loaderHost) update(version string) {
 	if _, err := h.ArmLoader(h.t.Context(), false); !errors.Is(err, updater.ErrBusy) {
 		h.t.Fatalf("arming a loader during the trial of a release: %v", err)
 	}
-	if h.advance(); h.up.version != version || h.up.partition != 0 || h.Status().Phase != updater.Committed {
+	h.advance()
+	if h.up.version != version || h.up.partition != 0 || h.Status().Phase != updater.Committed {
 		h.t.Fatalf("%v boots %s, phase %s", h.up.option, h.up.version, h.Status().Phase)
 	}
 }

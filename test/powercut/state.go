@@ -101,7 +101,8 @@ func copyData(w io.WriterAt, base *os.File, at, end int64) error {
 		if err != nil {
 			return err
 		}
-		if at, err = base.Seek(data, unix.SEEK_HOLE); err != nil {
+		at, err = base.Seek(data, unix.SEEK_HOLE)
+		if err != nil {
 			return err
 		}
 		at = min(at, end)
@@ -118,7 +119,8 @@ type window struct {
 }
 
 func (w window) WriteAt(p []byte, at int64) (int, error) {
-	from, to := max(at, w.offset), min(at+int64(len(p)), w.offset+w.size)
+	from := max(at, w.offset)
+	to := min(at+int64(len(p)), w.offset+w.size)
 	if from >= to {
 		return len(p), nil
 	}

@@ -57,7 +57,8 @@ func newVersion(t testing.TB, name string) version {
 	if _, err := tree.WriteTo(&verity); err != nil {
 		t.Fatal(err)
 	}
-	v.parts[images.KindRoot], v.parts[images.KindVerity] = root, verity.Bytes()
+	v.parts[images.KindRoot] = root
+	v.parts[images.KindVerity] = verity.Bytes()
 	v.slot = slot.Content{RootHash: tree.RootHash(), Root: part(root), Verity: part(verity.Bytes()),
 		Open: func(_ context.Context, kind images.Kind) (io.ReadCloser, error) {
 			return io.NopCloser(bytes.NewReader(v.parts[kind])), nil
@@ -108,7 +109,8 @@ func newMachine(t *testing.T, padding int) *machine {
 		t.Fatal(err)
 	}
 	m.recorder = powercut.NewRecorder(base, size)
-	if m.volume, err = powercut.OpenVFAT(m.recorder, m.esp.Offset, m.esp.Size, "EFI/Linux"); err != nil {
+	m.volume, err = powercut.OpenVFAT(m.recorder, m.esp.Offset, m.esp.Size, "EFI/Linux")
+	if err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -119,7 +121,8 @@ func newMachine(t *testing.T, padding int) *machine {
 func (m *machine) update(t *testing.T, write func() error) {
 	t.Helper()
 	ctx := context.Background()
-	slots, e := slot.Disk{Device: m.recorder}, boot.ESP{Volume: m.volume}
+	slots := slot.Disk{Device: m.recorder}
+	e := boot.ESP{Volume: m.volume}
 	uki := func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(m.two.file)), nil }
 	for i, err := range []func() error{
 		func() error { return e.Collect(m.one.uki) },
@@ -145,7 +148,8 @@ func (m *machine) write(t *testing.T) error {
 
 // writeDelta writes version 2 from slot a and a delta that was made for the given base.
 func (m *machine) writeDelta(t *testing.T, base version) error {
-	slots, target := slot.Disk{Device: m.recorder}, m.two.slot
+	slots := slot.Disk{Device: m.recorder}
+	target := m.two.slot
 	running, err := slots.OpenRoot(slot.A)
 	if err != nil {
 		return err
@@ -205,7 +209,8 @@ func cutUpdate(t *testing.T, padding, seeds int, write func(*machine, *testing.T
 	if err := j.Open(); err != nil {
 		t.Fatal(err)
 	}
-	states, versions := 0, map[string]int{}
+	states := 0
+	versions := map[string]int{}
 	committed := false
 	for s := range m.recorder.Log.States(seeds) {
 		states++

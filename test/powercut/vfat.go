@@ -38,7 +38,8 @@ func OpenVFAT(d slot.Device, offset, size int64, path string) (*VFAT, error) {
 	if _, err := d.ReadAt(boot, offset); err != nil {
 		return nil, err
 	}
-	v.copies, v.length = int64(boot[16]), int64(binary.LittleEndian.Uint32(boot[36:]))*int64(
+	v.copies = int64(boot[16])
+	v.length = int64(binary.LittleEndian.Uint32(boot[36:])) * int64(
 		binary.LittleEndian.Uint16(boot[11:]))
 	v.dir = v.volume.root
 	for _, name := range strings.FieldsFunc(path, func(c rune) bool { return c == '/' }) {
@@ -150,7 +151,8 @@ func (v *VFAT) alias(name string) ([]byte, error) {
 		return nil, err
 	}
 	dot := max(strings.LastIndexByte(name, '.'), 0)
-	base, extension := strings.ToUpper(name[:dot]), strings.ToUpper(name[dot+1:])
+	base := strings.ToUpper(name[:dot])
+	extension := strings.ToUpper(name[dot+1:])
 	for n := 1; n < 10; n++ {
 		alias := fmt.Appendf(nil, "%-8.8s%-3.3s",
 			fmt.Sprintf("%.6s~%d", strings.NewReplacer("+", "_", ".", "").Replace(base), n), extension)
@@ -167,7 +169,9 @@ func (v *VFAT) alias(name string) ([]byte, error) {
 
 func longSlot(units []uint16, n int, last bool, sum byte) []byte {
 	slot := make([]byte, 32)
-	slot[0], slot[11], slot[13] = byte(n), 0x0f, sum
+	slot[0] = byte(n)
+	slot[11] = 0x0f
+	slot[13] = sum
 	if last {
 		slot[0] |= 0x40
 	}
@@ -276,7 +280,8 @@ func (v *VFAT) point(name string, first uint32, size int64) error {
 	if err != nil {
 		return err
 	}
-	le, short := binary.LittleEndian, places[len(places)-1]
+	le := binary.LittleEndian
+	short := places[len(places)-1]
 	if err := v.patch(short+20, le.AppendUint16(nil, uint16(first>>16))); err != nil {
 		return err
 	}

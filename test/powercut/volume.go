@@ -28,7 +28,8 @@ func OpenVolume(d slot.Device, offset, size int64) (Volume, error) {
 
 // parent returns the directory and the base name of a file.
 func (v Volume) parent(name string, create bool) (*VFAT, string, error) {
-	dir, names := *v.VFAT, strings.Split(path.Join(esp.UKIDirectory, name), "/")
+	dir := *v.VFAT
+	names := strings.Split(path.Join(esp.UKIDirectory, name), "/")
 	dir.dir = v.volume.root
 	for _, name := range names[:len(names)-1] {
 		e, _, err := dir.find(name)
@@ -49,7 +50,8 @@ func (v *VFAT) mkdir(name string) (uint32, error) {
 	if err != nil {
 		return 0, err
 	}
-	cluster, parent := make([]byte, v.volume.cluster), v.dir
+	cluster := make([]byte, v.volume.cluster)
+	parent := v.dir
 	if parent == v.volume.root {
 		parent = 0
 	}

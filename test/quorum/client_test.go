@@ -57,7 +57,8 @@ func (c *crowd) try(ctx context.Context, o operation, random *rand.Rand) {
 			if (o.Do == "swap" || o.Do == "append") && c.doom.CompareAndSwap(true, false) {
 				h.signal(unix.SIGKILL)
 			}
-			o.Got, o.Count = a.Value, a.Count
+			o.Got = a.Value
+			o.Count = a.Count
 			c.note(o)
 			return
 		}
@@ -69,7 +70,8 @@ func (c *crowd) try(ctx context.Context, o operation, random *rand.Rand) {
 		c.mu.Lock()
 		c.refused++
 		c.mu.Unlock()
-		if h = c.site.at(a.Other); h == nil {
+		h = c.site.at(a.Other)
+		if h == nil {
 			h = c.site.hosts[random.IntN(voters)]
 			rest(ctx, thinkTime)
 		}

@@ -62,7 +62,8 @@ func bound(register []operation) (out []porcupine.Operation) {
 		}
 	}
 	for _, o := range register {
-		end, known := o.Return, o.Return != never
+		end := o.Return
+		known := o.Return != never
 		if !known {
 			if o.Do == "read" || seen[o.Value] == 0 {
 				continue
@@ -152,7 +153,8 @@ const slack = 5 * time.Second
 // judgeEpochs checks that each epoch has one holder and begins once, that effects never fall back to an earlier one,
 // and that a former holder soon knows it.
 func judgeEpochs(notes []note, effects []effect) (faults []error) {
-	holder, taken := map[int64]string{}, map[int64]int64{}
+	holder := map[int64]string{}
+	taken := map[int64]int64{}
 	for _, n := range notes {
 		if holder[n.Epoch] == "" {
 			holder[n.Epoch] = n.Host

@@ -36,11 +36,13 @@ func TestLargeWrites(t *testing.T) {
 	scenario.Require(t, "nemesis/large-writes")
 	s := newSite(t.Context(), t, false, func(h *host) {
 		// etcd's client expects the name of the socket in the certificate.
-		h.Gateway, h.room = filepath.Join(h.disk, store.PeerName), 2<<30
+		h.Gateway = filepath.Join(h.disk, store.PeerName)
+		h.room = 2 << 30
 	})
 	eventually(t, s.healthy)
 
-	began, value := time.Now(), make([]byte, 1e6)
+	began := time.Now()
+	value := make([]byte, 1e6)
 	rand.Read(value)
 	var written, repeated atomic.Int64
 	group, ctx := errgroup.WithContext(t.Context())
@@ -98,7 +100,8 @@ func (s *site) checkMemory(t *testing.T, phase string, starts int) {
 	var peaks []string
 	for _, h := range s.hosts {
 		h.mu.Lock()
-		process, started := h.process, h.starts
+		process := h.process
+		started := h.starts
 		h.mu.Unlock()
 		if process == nil || started != starts {
 			t.Fatalf("%s, %s has ended by itself; see %s", phase, h.Name, h.log)

@@ -228,7 +228,8 @@ func (e *errand) config() store.Config {
 	out := store.Config{Dir: e.Dir, Name: e.Name, Witness: e.Witness}
 	out.Peer = &store.Peer{URL: e.URL, Dir: e.Votes, Join: e.Join}
 	if !e.Witness {
-		out.Host, out.URL = e.Name, "https://"+e.Name
+		out.Host = e.Name
+		out.URL = "https://" + e.Name
 		out.Unlock = func(keys map[string][]byte) ([]byte, error) { return keys["all"], nil }
 	}
 	return out
@@ -290,7 +291,8 @@ func (m *member) note(epoch int64, takes bool) {
 // serve answers requests, one a line.
 func (m *member) serve(c net.Conn) {
 	defer c.Close()
-	in, out := json.NewDecoder(bufio.NewReader(c)), json.NewEncoder(c)
+	in := json.NewDecoder(bufio.NewReader(c))
+	out := json.NewEncoder(c)
 	for {
 		var r request
 		if in.Decode(&r) != nil {
@@ -335,7 +337,8 @@ func (m *member) do(ctx context.Context, r request) (a answer, err error) {
 	case "length":
 		err = m.store.View(ctx, func(tx *store.Tx) error {
 			end := endOf(tx)
-			a.Count, a.Value = end.Count, end.Last
+			a.Count = end.Count
+			a.Value = end.Last
 			return nil
 		})
 	case "all":

@@ -83,10 +83,13 @@ func newNetworks(t *testing.T, family, format string) *networks {
 	needRoot(t)
 	n := &networks{t: t, switches: newNamespace(t), family: family}
 	n.ip(n.switches, "link add switch0 up type bridge", "link add switch1 up type bridge")
-	votes, dir, configs := newVotes(t), t.TempDir(), map[string]*spec.Config{}
+	votes := newVotes(t)
+	dir := t.TempDir()
+	configs := map[string]*spec.Config{}
 	for i, name := range []string{"a", "b", "c"} {
 		h := &host{net: newNamespace(t), log: filepath.Join(t.ArtifactDir(), name+".log"), power: newGate()}
-		c, base := &spec.Config{Schema: 1, Hostname: name}, filepath.Join(dir, name)
+		c := &spec.Config{Schema: 1, Hostname: name}
+		base := filepath.Join(dir, name)
 		for nic := range 2 {
 			address := fmt.Sprintf(format, nic+1, i+1)
 			c.Interfaces = append(c.Interfaces, spec.Interface{Addresses: []string{address}})
@@ -100,7 +103,8 @@ func newNetworks(t *testing.T, family, format string) *networks {
 			URL:      "https://" + netip.AddrPortFrom(c.Interfaces[0].Prefixes()[0].Addr(), 7444).String(),
 			Networks: configs,
 		}
-		n.hosts[i], configs[name] = h, c
+		n.hosts[i] = h
+		configs[name] = c
 	}
 	var running sync.WaitGroup
 	t.Cleanup(running.Wait)

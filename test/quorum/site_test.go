@@ -58,7 +58,8 @@ func newSite(ctx context.Context, t *testing.T, witness bool, options ...func(*h
 	needRoot(t)
 	s := &site{}
 	block := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
-	votes, dir := newVotes(t), t.TempDir()
+	votes := newVotes(t)
+	dir := t.TempDir()
 	for i := range s.hosts {
 		name := string(rune('a' + i))
 		h := &host{disk: filepath.Join(dir, name), log: filepath.Join(t.ArtifactDir(), name+".log"), power: newGate()}
@@ -133,7 +134,8 @@ func newVotes(t *testing.T) string {
 	}
 	issuer := certificate.Issuer{Key: key}
 	root := &x509.Certificate{BasicConstraintsValid: true, IsCA: true, KeyUsage: x509.KeyUsageCertSign}
-	if issuer.Certificate, err = issuer.Sign(root, key.Public(), time.Now(), certificate.RootLifetime); err != nil {
+	issuer.Certificate, err = issuer.Sign(root, key.Public(), time.Now(), certificate.RootLifetime)
+	if err != nil {
 		t.Fatal(err)
 	}
 	own, request, err := certificate.NewRequest()
@@ -245,7 +247,8 @@ func (s *site) keep(ctx context.Context, h *host) error {
 		}
 		c := exec.CommandContext(ctx, os.Args[0])
 		c.Env = append(os.Environ(), memberVariable+"="+string(text))
-		c.Stdout, c.Stderr = log, log
+		c.Stdout = log
+		c.Stderr = log
 		c.SysProcAttr = &unix.SysProcAttr{Pdeathsig: unix.SIGKILL}
 		if err := within(h.net, c.Start); err != nil {
 			if ctx.Err() != nil {

@@ -35,10 +35,12 @@ func (a answers) compare(t *testing.T, transport http.RoundTripper, url string, 
 			t.Fatal(err)
 		}
 		body, err := io.ReadAll(response.Body)
-		if response.Body.Close(); err != nil || response.StatusCode != http.StatusOK {
+		response.Body.Close()
+		if err != nil || response.StatusCode != http.StatusOK {
 			t.Fatalf("GET %s: %s, %v\n%s", path, response.Status, err, body)
 		}
-		then, now := a.storedPart(then), a.storedPart(decode(t, body))
+		then := a.storedPart(then)
+		now := a.storedPart(decode(t, body))
 		for _, difference := range lost("", then, now) {
 			t.Errorf("GET %s: %s", path, difference)
 		}

@@ -32,8 +32,10 @@ func serveAt(t *testing.T, dir string, now func() time.Time) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	settings.Dir, settings.Now = filepath.Join(dir, "controller", "control"), now
-	settings.Addresses, settings.Heartbeat = []net.IP{net.IPv4(127, 0, 0, 1)}, 50*time.Millisecond
+	settings.Dir = filepath.Join(dir, "controller", "control")
+	settings.Now = now
+	settings.Addresses = []net.IP{net.IPv4(127, 0, 0, 1)}
+	settings.Heartbeat = 50 * time.Millisecond
 	c, err := control.Open(t.Context(), settings)
 	if err != nil {
 		t.Fatal(err)
@@ -100,10 +102,12 @@ func openDaemon(t *testing.T, dir string, now func() time.Time) *daemon {
 	t.Helper()
 	d := &daemon{identity: identity(t, dir), reports: make(chan *api.Report), rebooted: make(chan struct{}, 1)}
 	var err error
-	if d.dir, err = durable.Open(filepath.Join(dir, "identity"), 0o600); err != nil {
+	d.dir, err = durable.Open(filepath.Join(dir, "identity"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if d.state, err = durable.Open(filepath.Join(dir, "state"), 0o600); err != nil {
+	d.state, err = durable.Open(filepath.Join(dir, "state"), 0o600)
+	if err != nil {
 		t.Fatal(err)
 	}
 	d.settings = &config.Agent{
@@ -164,7 +168,9 @@ func (d *daemon) start(t *testing.T, url string, hardware *api.Inventory) {
 			d.settings,
 			updates,
 			host.Facts(func(_ context.Context, r *api.Report) error {
-				r.BootID, r.Origin, r.Healthy = "later", "disk", true
+				r.BootID = "later"
+				r.Origin = "disk"
+				r.Healthy = true
 				select {
 				case d.reports <- r:
 				default:

@@ -59,7 +59,9 @@ func checkMigration(t *testing.T, dir string, id *trust.Identity) {
 			t.Fatal(err)
 		}
 		if err := s.View(t.Context(), func(tx *store.Tx) error {
-			hosts, revision, former = store.Configs().List(tx), tx.Revision(), kubernetes.FormerDefaults(tx)
+			hosts = store.Configs().List(tx)
+			revision = tx.Revision()
+			former = kubernetes.FormerDefaults(tx)
 			return nil
 		}); err != nil {
 			t.Fatal(err)
@@ -87,8 +89,10 @@ func checkMigration(t *testing.T, dir string, id *trust.Identity) {
 // commitAll records that all hosts run this release, and have applied their configurations.
 func commitAll(tx *store.Tx) error {
 	for _, h := range store.Hosts().List(tx) {
-		h.Level, h.Software = images.CurrentLevel, api.Software{Running: h.Software.Running}
-		h.NetworkTrial, h.ConfigError = false, ""
+		h.Level = images.CurrentLevel
+		h.Software = api.Software{Running: h.Software.Running}
+		h.NetworkTrial = false
+		h.ConfigError = ""
 		store.Hosts().Put(tx, h)
 	}
 	if update := store.Updates().Last(tx); update != nil {

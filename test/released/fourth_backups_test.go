@@ -59,10 +59,12 @@ func openRepository(t *testing.T, name string) *storedRepository {
 	}
 	s.backups = list.Items
 	var err error
-	if s.root, err = trust.ParseKey(s.read(t, "root.key")); err != nil {
+	s.root, err = trust.ParseKey(s.read(t, "root.key"))
+	if err != nil {
 		t.Fatal(err)
 	}
-	if s.from.Password, err = repository.Unlock(t.Context(), &s.from.Target, s.root); err != nil {
+	s.from.Password, err = repository.Unlock(t.Context(), &s.from.Target, s.root)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -115,7 +117,8 @@ func (s *storedRepository) export(t *testing.T, ref string) string {
 // checkExport checks that a backup has each file that the release exported from it.
 func (s *storedRepository) checkExport(t *testing.T, id string) {
 	t.Helper()
-	dir, compared := s.export(t, id), 0
+	dir := s.export(t, id)
+	compared := 0
 	for line := range strings.Lines(string(s.read(t, "exported.sha256"))) {
 		want, name, found := strings.Cut(strings.TrimSuffix(line, "\n"), "  "+id+"/")
 		if !found {

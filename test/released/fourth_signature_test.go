@@ -37,7 +37,8 @@ func (s *storedRepository) readOwnerAsFourth(t *testing.T) map[string]any {
 
 // TestFourthRepositoryIsSigned signs a repository of 0.4, as its site does at the next run. A rollback still reads it.
 func TestFourthRepositoryIsSigned(t *testing.T) {
-	s, ctx := openRepository(t, "shop"), t.Context()
+	s := openRepository(t, "shop")
+	ctx := t.Context()
 	before := s.readOwnerAsFourth(t)
 	if signature, err := repository.ReadSignature(ctx, &s.from.Target); signature != nil || err != nil {
 		t.Fatalf("it has the signature %s, %v", signature, err)
@@ -59,7 +60,8 @@ func TestFourthRepositoryIsSigned(t *testing.T) {
 	if err := r.Sign(ctx, s.from.Password, string(authority.Fingerprint()), signature); err != nil {
 		t.Fatal(err)
 	}
-	if signature, err = repository.ReadSignature(ctx, &s.from.Target); err == nil {
+	signature, err = repository.ReadSignature(ctx, &s.from.Target)
+	if err == nil {
 		_, err = provenance.Verify(signature, s.from.Password, &s.root.PublicKey)
 	}
 	if after := s.readOwnerAsFourth(t); err != nil || !reflect.DeepEqual(after, before) {

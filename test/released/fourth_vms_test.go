@@ -13,13 +13,15 @@ import (
 
 // TestFourthHardware compares the hardware that a restore infers for each saved VM with what libvirt had for it.
 func TestFourthHardware(t *testing.T) {
-	s, checked := openRepository(t, "shop"), map[string]bool{}
+	s := openRepository(t, "shop")
+	checked := map[string]bool{}
 	for _, b := range s.backups {
 		if b.Kind != spec.DataVM || checked[b.Name] {
 			continue
 		}
 		checked[b.Name] = true
-		dir, files := s.export(t, b.ID), map[string][]byte{}
+		dir := s.export(t, b.ID)
+		files := map[string][]byte{}
 		for _, name := range vm.DescriptiveFiles() {
 			if content, err := os.ReadFile(filepath.Join(dir, name)); err == nil {
 				files[name] = content

@@ -35,8 +35,8 @@ func TestHosts(t *testing.T) {
 	now := func() time.Time { return later.Add(time.Since(began)) }
 	retireOne(t, filepath.Join(dir, "controller", "control"))
 	site := serveAt(t, dir, now)
-	controller, worker := openDaemon(t, filepath.Join(dir, "controller"), now),
-		openDaemon(t, filepath.Join(dir, "worker"), now)
+	controller := openDaemon(t, filepath.Join(dir, "controller"), now)
+	worker := openDaemon(t, filepath.Join(dir, "worker"), now)
 	hosts := []*daemon{controller, worker}
 	for _, h := range hosts {
 		hardware, err := site.Inventory(t.Context(), h.identity.Assignment.Name)
@@ -49,7 +49,8 @@ func TestHosts(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want.DNS, want.NTP = []string{"10.77.0.53"}, []string{"10.77.0.1"}
+	want.DNS = []string{"10.77.0.53"}
+	want.NTP = []string{"10.77.0.1"}
 	want.Kubernetes = &spec.Kubernetes{Registries: []spec.Registry{{Name: "registry.example", PlainHTTP: true}}}
 	if _, err := site.ConfigureSite(t.Context(), want); err != nil {
 		t.Fatal(err)

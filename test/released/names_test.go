@@ -29,7 +29,8 @@ var freeze = flag.String("freeze", "", "append the new public names to "+namesFi
 //
 //	go test ./test/released -run TestNames -freeze 0.4
 func TestNames(t *testing.T) {
-	have, text := currentNames(t), readFile(t, namesFile)
+	have := currentNames(t)
+	text := readFile(t, namesFile)
 	added := maps.Clone(have)
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
@@ -92,7 +93,8 @@ func (n names) addCommands(t *testing.T) {
 	var section string
 	for line := range strings.Lines(string(readFile(t, "../../docs/reference/cli.md"))) {
 		if m := heading.FindStringSubmatch(line); m != nil {
-			if section = strings.Replace(m[1], "Global flags", "roost", 1); strings.HasPrefix(section, "roost ") {
+			section = strings.Replace(m[1], "Global flags", "roost", 1)
+			if strings.HasPrefix(section, "roost ") {
 				n.add("verb", section)
 			}
 		}

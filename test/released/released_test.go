@@ -91,7 +91,8 @@ func place(path string, header *tar.Header, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	block, zeros := make([]byte, 1<<20), make([]byte, 1<<20)
+	block := make([]byte, 1<<20)
+	zeros := make([]byte, 1<<20)
 	for at := int64(0); ; {
 		n, err := io.ReadFull(content, block)
 		if n > 0 && !bytes.Equal(block[:n], zeros[:n]) {
@@ -99,7 +100,8 @@ func place(path string, header *tar.Header, content io.Reader) error {
 				return err
 			}
 		}
-		if at += int64(n); err != nil {
+		at += int64(n)
+		if err != nil {
 			return errors.Join(file.Truncate(header.Size), file.Close())
 		}
 	}
@@ -127,7 +129,8 @@ func TestSite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	config.Dir, config.Addresses = filepath.Join(dir, "controller", "control"), []net.IP{net.IPv4(127, 0, 0, 1)}
+	config.Dir = filepath.Join(dir, "controller", "control")
+	config.Addresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 	config.Now = func() time.Time { return stored.Add(time.Since(began)) }
 	control, err := control.Open(t.Context(), config)
 	if err != nil {

@@ -29,7 +29,8 @@ func TestRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		config.Dir, config.Addresses = filepath.Join(dir, "controller", "control"), []net.IP{net.IPv4(127, 0, 0, 1)}
+		config.Dir = filepath.Join(dir, "controller", "control")
+		config.Addresses = []net.IP{net.IPv4(127, 0, 0, 1)}
 		config.Now = func() time.Time { return stored.Add(time.Since(began)) }
 		c, err := control.Open(t.Context(), config)
 		if err != nil {
@@ -63,7 +64,8 @@ func TestRestore(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if before, _, err = site.Hosts(t.Context()); err != nil || len(before) < 2 {
+		before, _, err = site.Hosts(t.Context())
+		if err != nil || len(before) < 2 {
 			t.Fatalf("%d hosts, %v", len(before), err)
 		}
 		if err := site.Forget(t.Context(), "worker-0"); err != nil {
@@ -88,7 +90,8 @@ func TestRestore(t *testing.T) {
 			t.Errorf("the placement is %+v, want all roles on the controller", p)
 		}
 		for i := range after {
-			a, b := after[i], before[i]
+			a := after[i]
+			b := before[i]
 			same := a.ID == b.ID && a.Fingerprint == b.Fingerprint
 			if !same || !reflect.DeepEqual(a.Software.Running, b.Software.Running) {
 				t.Errorf("host %+v was %+v", a, b)

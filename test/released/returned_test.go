@@ -41,7 +41,8 @@ func TestReturn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	site.DNS, site.NTP = []string{"10.77.0.55"}, []string{"10.77.0.2"}
+	site.DNS = []string{"10.77.0.55"}
+	site.NTP = []string{"10.77.0.2"}
 	if _, err := m.ChangeSite(t.Context(), store.Actor{Name: "operator/ann", Role: "admin"}, site); err != nil {
 		t.Fatal(err)
 	}
@@ -62,7 +63,8 @@ func TestTakenOver(t *testing.T) {
 	m := config.New(config.Config{Store: s, Host: controller.Host, Initial: &controller.Config})
 	before := map[string]*spec.Config{}
 	for _, host := range []string{"controller-0", "worker-0"} {
-		if before[host], err = m.Show(t.Context(), host); err != nil {
+		before[host], err = m.Show(t.Context(), host)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}

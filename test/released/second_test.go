@@ -116,7 +116,8 @@ func (s *storedSite) signedIn(t *testing.T, url, operator string) bool {
 
 // TestSecondWorker reads the rest of a worker's state: update journal, lock, and the alarms of its programs.
 func TestSecondWorker(t *testing.T) {
-	dir, log := filepath.Join(unpackFile(t, "second.tar.zst"), "worker-0"), slog.New(slog.DiscardHandler)
+	dir := filepath.Join(unpackFile(t, "second.tar.zst"), "worker-0")
+	log := slog.New(slog.DiscardHandler)
 	d := openDaemon(t, dir, time.Now)
 	if state := d.engine.Status(); state.Phase != "committed" || state.Target.Version != "2.0" {
 		t.Errorf("update: %+v", state)

@@ -67,7 +67,9 @@ type sources map[string]*ast.File
 // parse returns the files, other than tests, whose path or directory matches a regular expression.
 func parse(t *testing.T, pattern string) sources {
 	t.Helper()
-	files, root, wanted := sources{}, os.DirFS("../.."), regexp.MustCompile(`^(`+pattern+`)$`)
+	files := sources{}
+	root := os.DirFS("../..")
+	wanted := regexp.MustCompile(`^(` + pattern + `)$`)
 	positions := token.NewFileSet()
 	for _, top := range []string{"appliance", "builder", "images"} {
 		err := fs.WalkDir(root, top, func(name string, _ fs.DirEntry, err error) error {

@@ -95,8 +95,11 @@ func (s *storedSite) serve(t *testing.T, dirs ...string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		settings.Dir, settings.Registry, settings.Now = dir, "https://"+address, s.now
-		settings.Heartbeat, settings.Offline = 50*time.Millisecond, time.Hour
+		settings.Dir = dir
+		settings.Registry = "https://" + address
+		settings.Now = s.now
+		settings.Heartbeat = 50 * time.Millisecond
+		settings.Offline = time.Hour
 		settings.Allow = func(netip.Addr) error { return nil }
 		opened.Add(1)
 		running.Go(func() { // no member opens without a quorum
@@ -106,14 +109,16 @@ func (s *storedSite) serve(t *testing.T, dirs ...string) {
 				t.Error(err)
 				stop()
 			}
-			if opened.Done(); err == nil {
+			opened.Done()
+			if err == nil {
 				if err := c.Run(ctx, listener); err != nil {
 					t.Error(err)
 				}
 			}
 		})
 	}
-	if opened.Wait(); t.Failed() {
+	opened.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 }
@@ -184,7 +189,8 @@ func (s *storedSite) restoreStore(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	unit := control.NewUnit(root, slog.New(slog.DiscardHandler))
-	unit.Identity, unit.Boot = id, &linux.Boot{}
+	unit.Identity = id
+	unit.Boot = &linux.Boot{}
 	restored, err := unit.Open(t.Context())
 	if err != nil {
 		t.Fatal(err)

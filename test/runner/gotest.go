@@ -71,7 +71,8 @@ func (r *run) test(ctx context.Context, s Scenario, prefix string) error {
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.results, r.figures = append(r.results, report.results...), append(r.figures, report.figures...)
+	r.results = append(r.results, report.results...)
+	r.figures = append(r.figures, report.figures...)
 	if err := cmp.Or(context.Cause(ctx), errors.Join(read, report.verdict()), exit); err != nil {
 		return fmt.Errorf("%s: %w", s.Name, err)
 	}

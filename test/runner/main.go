@@ -51,7 +51,8 @@ func main() {
 
 func dispatch(ctx context.Context, args []string) error {
 	padded := append(args, "", "", "")
-	verb, arg := padded[0], padded[1]
+	verb := padded[0]
+	arg := padded[1]
 	table, err := readTable()
 	if err != nil {
 		return err
@@ -92,7 +93,8 @@ func (r *run) do(ctx context.Context, list Table, tests func() error) (err error
 	if err := r.provide(ctx, list...); err != nil {
 		return err
 	}
-	if r.dir, err = os.MkdirTemp("", "roost-run-"); err != nil {
+	r.dir, err = os.MkdirTemp("", "roost-run-")
+	if err != nil {
 		return err
 	}
 	r.results = nil
@@ -107,7 +109,8 @@ func (r *run) check(ctx context.Context, base string) error {
 	if err != nil {
 		return err
 	}
-	if s.Packages, err = changedPackages(".", base); err != nil {
+	s.Packages, err = changedPackages(".", base)
+	if err != nil {
 		return err
 	}
 	if len(s.Packages) == 0 {
@@ -201,7 +204,8 @@ func (r *run) record(ctx context.Context, s Scenario) error {
 	record.finish(result, time.Since(start), r.figures)
 	if now, _ := sourcesDigest("."); now != record.Sources { // scenarios compile at any step
 		fmt.Fprintln(r.out, "\nThe sources changed during this run, so it does not count for make qualify.")
-		record.Modified, record.Sources = true, ""
+		record.Modified = true
+		record.Sources = ""
 	}
 	if err := errors.Join(record.write("."), r.table.writeStatus(".")); err != nil {
 		return errors.Join(result, err)

@@ -73,7 +73,8 @@ func (r *run) unpack(ctx context.Context, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	stamp, archives := filepath.Join(dir, "declaration"), filepath.Join(dir, "archives")
+	stamp := filepath.Join(dir, "declaration")
+	archives := filepath.Join(dir, "archives")
 	if have, _ := os.ReadFile(stamp); string(have) == fmt.Sprintln(set) {
 		return nil
 	}

@@ -92,7 +92,8 @@ func (t Table) pending(root string) ([]pending, error) {
 		case r.Sources != sources:
 			p.reason = outdated
 		case r.Result != passed:
-			p.reason, p.seed = failed, r.Seed
+			p.reason = failed
+			p.seed = r.Seed
 		case r.Modified: // nobody can tell which tests ran
 			p.reason = modified
 		}
@@ -133,9 +134,11 @@ func (s Scenario) estimate(r *Record) time.Duration {
 // qualify runs and records the pending scenarios that fit into the budget, and prints those that remain. It never stops
 // a scenario for the budget's sake, because that would waste the time already spent.
 func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
-	start, budget := time.Now(), time.Duration(math.MaxInt64)
+	start := time.Now()
+	budget := time.Duration(math.MaxInt64)
 	if budgetText != "" {
-		if budget, err = time.ParseDuration(budgetText); err != nil || budget < 0 {
+		budget, err = time.ParseDuration(budgetText)
+		if err != nil || budget < 0 {
 			return fmt.Errorf("cannot use the budget %q: want a duration such as BUDGET=2h, or 0 to list", budgetText)
 		}
 	}
@@ -161,7 +164,8 @@ func (r *run) qualify(ctx context.Context, budgetText string) (err error) {
 			fmt.Fprintln(r.out)
 		}
 	}
-	if list, err = r.table.pending("."); err != nil {
+	list, err = r.table.pending(".")
+	if err != nil {
 		return err
 	}
 	if len(list) == 0 {

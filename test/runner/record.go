@@ -74,7 +74,9 @@ func machine() string {
 }
 
 func (r *Record) finish(err error, took time.Duration, figures []Figure) {
-	r.Result, r.Duration, r.Figures = passed, took.Round(time.Second).String(), append([]Figure{}, figures...)
+	r.Result = passed
+	r.Duration = took.Round(time.Second).String()
+	r.Figures = append([]Figure{}, figures...)
 	if err != nil {
 		r.Result = failed
 	}
@@ -122,14 +124,20 @@ func (t Table) list(out io.Writer, root string) error {
 	fmt.Fprintln(table, "NAME\tTIER\tLIMIT\tRESULT\tTOOK\tAGE\tSHOWS")
 	var problems []error
 	for _, s := range t {
-		result, took, age, limit := "never run", "-", "-", "-"
+		result := "never run"
+		took := "-"
+		age := "-"
+		limit := "-"
 		if s.Limit > 0 {
 			limit = fmt.Sprintf("%.0fm", s.Limit.Minutes())
 		}
 		if r, err := readRecord(root, s.Name); err != nil {
-			result, problems = "unreadable", append(problems, err)
+			result = "unreadable"
+			problems = append(problems, err)
 		} else if r != nil {
-			result, took, age = r.Result, r.Duration, "unknown"
+			result = r.Result
+			took = r.Duration
+			age = "unknown"
 			if r.Shows != s.Shows {
 				result += ", then changed"
 			}

@@ -91,7 +91,8 @@ func (s Scenario) status(r *Record) (result, commit string) {
 	if r == nil {
 		return "**no record**", ""
 	}
-	result, commit = r.Result+", "+r.Date.Format(time.DateOnly), r.Commit[:8]
+	result = r.Result + ", " + r.Date.Format(time.DateOnly)
+	commit = r.Commit[:8]
 	if r.Modified {
 		commit += ", modified"
 	}

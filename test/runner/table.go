@@ -71,11 +71,18 @@ func (s Scenario) expand() (parts Table) {
 		return Table{s}
 	}
 	for _, p := range s.Parts {
-		p.Feature, p.Name = s.Feature, s.Name+"/"+p.Name
-		p.Tier, p.Where, p.Limit = cmp.Or(p.Tier, s.Tier), cmp.Or(p.Where, s.Where), cmp.Or(p.Limit, s.Limit)
-		p.After, p.Shows, p.Race = cmp.Or(p.After, s.After), cmp.Or(p.Shows, s.Shows), p.Race || s.Race
-		p.Needs, p.Programs = slices.Concat(s.Needs, p.Needs), slices.Concat(s.Programs, p.Programs)
-		p.Packages, p.Tests = slices.Concat(s.Packages, p.Packages), slices.Concat(s.Tests, p.Tests)
+		p.Feature = s.Feature
+		p.Name = s.Name + "/" + p.Name
+		p.Tier = cmp.Or(p.Tier, s.Tier)
+		p.Where = cmp.Or(p.Where, s.Where)
+		p.Limit = cmp.Or(p.Limit, s.Limit)
+		p.After = cmp.Or(p.After, s.After)
+		p.Shows = cmp.Or(p.Shows, s.Shows)
+		p.Race = p.Race || s.Race
+		p.Needs = slices.Concat(s.Needs, p.Needs)
+		p.Programs = slices.Concat(s.Programs, p.Programs)
+		p.Packages = slices.Concat(s.Packages, p.Packages)
+		p.Tests = slices.Concat(s.Tests, p.Tests)
 		parts = append(parts, p)
 	}
 	return parts
@@ -90,7 +97,8 @@ func (s Scenario) row() string {
 // missingBefore returns the parts that must run before s, because the state with which it continues is not saved.
 func (t Table) missingBefore(s Scenario, sources string) Table {
 	end := slices.IndexFunc(t, func(other Scenario) bool { return other.Name == s.Name })
-	first, saved := end, s.row()+"/"+scenario.SavedPart(s.row(), sources)
+	first := end
+	saved := s.row() + "/" + scenario.SavedPart(s.row(), sources)
 	for first > 0 && t[first].Continues && t[first-1].Name != saved {
 		first--
 	}

@@ -50,7 +50,8 @@ func TestTable(t *testing.T) {
 			exists[importPath(filepath.Dir(path))+" "+found[1]] = true
 		}
 	})
-	all, names := table(t), map[string]bool{}
+	all := table(t)
+	names := map[string]bool{}
 	const maxScenarios = 60
 	rows := slices.CompactFunc(slices.Clone(all), func(a, b Scenario) bool { return a.row() == b.row() })
 	if len(rows) > maxScenarios {
@@ -105,7 +106,8 @@ func TestStatusPage(t *testing.T) {
 
 // TestNamesAreInTheTable finds tests, and long variants of tests, that wait for a scenario which does not exist.
 func TestNamesAreInTheTable(t *testing.T) {
-	all, calls := table(t), 0
+	all := table(t)
+	calls := 0
 	eachFile(t, "_test.go", func(path, text string) {
 		selectors := `scenario\.(Is|Require)\(`
 		if strings.HasPrefix(path, "test/e2e/") {
@@ -131,7 +133,8 @@ var citation = regexp.MustCompile(
 
 // TestDocsCitePassingScenarios keeps documents from resting on a scenario that has failed or never run.
 func TestDocsCitePassingScenarios(t *testing.T) {
-	all, cited := table(t), 0
+	all := table(t)
+	cited := 0
 	eachFile(t, ".md", func(path, text string) {
 		for _, found := range citation.FindAllStringSubmatch(text, -1) {
 			cited++

@@ -55,7 +55,8 @@ func Seed(t testing.TB) uint64 {
 	seed := uint64(FixedSeed)
 	if text := os.Getenv(SeedVariable); text != "" {
 		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
+		seed, err = strconv.ParseUint(text, 10, 64)
+		if err != nil {
 			t.Fatalf("cannot read %s: %v", SeedVariable, err)
 		}
 	}

@@ -94,7 +94,10 @@ func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (run func(contex
 	if err != nil {
 		return nil, err
 	}
-	reading, err := host.Connect(id, nil, func(c *client.Config) { c.Dial, c.PingAfter = m.Dial, journal.IdleTimeout })
+	reading, err := host.Connect(id, nil, func(c *client.Config) {
+		c.Dial = m.Dial
+		c.PingAfter = journal.IdleTimeout
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +129,9 @@ func Worker(site *client.Client, mac string) *host.Agent {
 		Site: site, Log: slog.New(slog.DiscardHandler),
 		Hardware: func() (*api.Inventory, error) { return hardware(mac), nil },
 		Parts: []host.Part{host.Facts(func(_ context.Context, r *api.Report) error {
-			r.BootID, r.Origin, r.Healthy = boot, "disk", true
+			r.BootID = boot
+			r.Origin = "disk"
+			r.Healthy = true
 			r.Vitals = &api.Vitals{Daemon: 40 << 20, Used: 300 << 20, Peak: 400 << 20, Kernel: 900, Userspace: 3000}
 			r.Usage = api.Usage{
 				api.GaugeCPU: 0.1234, api.GaugeMemory: 0.4567, api.GaugeDisk: 0.0789, api.GaugeTemperature: 48.5,
@@ -192,7 +197,8 @@ func (s *Site) Admit(ctx context.Context, m Machine) error {
 		if err != nil {
 			return err
 		}
-		if approval.Authority, err = s.Authority.Controller(request, key.Fingerprint(), time.Now()); err != nil {
+		approval.Authority, err = s.Authority.Controller(request, key.Fingerprint(), time.Now())
+		if err != nil {
 			return err
 		}
 	}
@@ -241,8 +247,10 @@ func persist(ctx context.Context, f func() error) error {
 func hardware(mac string) *api.Inventory {
 	i := &api.Inventory{Schema: 1, Memory: 4 << 30}
 	i.System.UUID = uuid.NewSHA1(uuid.Nil, []byte(mac)).String()
-	i.Firmware.Kind, i.Firmware.SecureBoot = "uefi", "enabled"
-	i.CPU.Architecture, i.CPU.Threads = "amd64", 4
+	i.Firmware.Kind = "uefi"
+	i.Firmware.SecureBoot = "enabled"
+	i.CPU.Architecture = "amd64"
+	i.CPU.Threads = 4
 	i.NICs = []api.NIC{{Name: "eth0", MAC: mac}}
 	i.Disks = []api.Disk{{Path: "/dev/vda", Size: 20 << 30}}
 	return i

@@ -59,7 +59,8 @@ func TestAdministration(t *testing.T) {
 	l := newLab(t)
 	l.offline = time.Minute
 	l.allow = onlyLoopback
-	controller, worker := l.machine(0), l.machine(1)
+	controller := l.machine(0)
+	worker := l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 2)
 	s := &refusing{lab: l, ctx: ctx}
@@ -70,7 +71,9 @@ func TestAdministration(t *testing.T) {
 	go func() { ended <- controller.run(ctx) }()
 
 	var loops sync.WaitGroup
-	pods, isOff, switchedOn := &load{}, make(chan struct{}), make(chan struct{})
+	pods := &load{}
+	isOff := make(chan struct{})
+	switchedOn := make(chan struct{})
 	worker.more = func(boot context.Context, node *host.Agent, state *durable.Dir, bootID string, off func()) {
 		select {
 		case <-isOff:

@@ -82,7 +82,8 @@ func (s *settingUp) checkKit(file, repository string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if text, err = k.Site.Encode(); err == nil {
+	text, err = k.Site.Encode()
+	if err == nil {
 		_, err = trust.ParseSite(text)
 	}
 	if err != nil || k.Site.Controller != s.file.Controller || !slices.Equal(k.Site.Operators, s.file.Operators) ||
@@ -90,7 +91,8 @@ func (s *settingUp) checkKit(file, repository string) {
 		s.t.Errorf("%v: the kit has %+v, and\n%s", err, k.Backup.Data.SMB, text)
 	}
 	var blob struct{ Owner struct{ Signature []byte } }
-	if text, err = os.ReadFile(filepath.Join(s.share, repository, "roost.owner.f")); err == nil {
+	text, err = os.ReadFile(filepath.Join(s.share, repository, "roost.owner.f"))
+	if err == nil {
 		err = json.Unmarshal(text, &blob)
 	}
 	if err == nil {

@@ -240,7 +240,8 @@ func (b *box) live(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if b.identity, err = trust.LoadIdentity(dir); err != nil {
+	b.identity, err = trust.LoadIdentity(dir)
+	if err != nil {
 		return err
 	}
 	site, err := host.Connect(b.identity, nil)
@@ -404,7 +405,8 @@ func (b *box) state() string {
 // document.
 func (l *lab) real(version images.Version, change func(*images.Release)) depot.Publication {
 	l.t.Helper()
-	root, source := make([]byte, 1<<20), rand.New(rand.NewPCG(scenario.Seed(l.t), uint64(len(l.roots))))
+	root := make([]byte, 1<<20)
+	source := rand.New(rand.NewPCG(scenario.Seed(l.t), uint64(len(l.roots))))
 	for i := range root {
 		root[i] = byte(source.Uint32())
 	}
@@ -431,8 +433,11 @@ func (l *lab) realWithRoot(version images.Version, root []byte, change func(*ima
 		images.KindUKI: uki, images.KindRoot: root, images.KindVerity: verity.Bytes(),
 		images.KindLoader: imagestest.Content(r, images.KindLoader),
 	}
-	r.RootHash, r.CommandLine = tree.RootHash(), "roothash="+tree.RootHash()
-	r.UKI, r.Root, r.Verity = partOf(uki), partOf(root), partOf(verity.Bytes())
+	r.RootHash = tree.RootHash()
+	r.CommandLine = "roothash=" + tree.RootHash()
+	r.UKI = partOf(uki)
+	r.Root = partOf(root)
+	r.Verity = partOf(verity.Bytes())
 	r.Needs = images.Needs{Slot: 2 << 20, Verity: 1 << 20, ESP: 40 << 20, Disk: 200 << 20, Memory: 1 << 30}
 	r.Update.Tries = 2
 	if change != nil {

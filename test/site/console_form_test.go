@@ -105,7 +105,8 @@ func (s *refusing) useForms(browser *http.Client, site string) {
 
 	want.Backup = &spec.BackupTarget{S3: bucket("site/", "")}
 	want.Backup.Data = &spec.DataBackup{S3: bucket("data/", ""), At: "23:30"}
-	want.Fencing, want.SearchDomains = &spec.Fencing{Power: new(false)}, []string{"b.example"}
+	want.Fencing = &spec.Fencing{Power: new(false)}
+	want.SearchDomains = []string{"b.example"}
 	want.Updates = &spec.Updates{
 		Rate: "2Mbit", Window: &spec.Window{Days: []string{"sat", "sun"}, From: "22:00", To: "05:00"},
 	}

@@ -105,7 +105,8 @@ func TestConsoleOfARealSite(t *testing.T) {
 		t.Log(table)
 	}
 	s.downloadBackup(browser, site)
-	if answer, err = browser.Get(site + "/live"); err != nil {
+	answer, err = browser.Get(site + "/live")
+	if err != nil {
 		t.Fatal(err)
 	}
 	defer answer.Body.Close()

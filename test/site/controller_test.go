@@ -14,7 +14,8 @@ import (
 func TestWorkerOfChangedSite(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	controller, worker := l.machine(0), l.machine(1)
+	controller := l.machine(0)
+	worker := l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	one := l.found(ctx, controller)
@@ -32,7 +33,8 @@ func TestWorkerOfChangedSite(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.DNS, c.Kubernetes = []string{"10.0.0.53"}, &spec.Kubernetes{}
+	c.DNS = []string{"10.0.0.53"}
+	c.Kubernetes = &spec.Kubernetes{}
 	if _, err := l.admin.Configure(ctx, "controller-0", c); err != nil {
 		t.Fatal(err)
 	}

@@ -41,7 +41,8 @@ func (l *lab) run(verb *cobra.Command, args ...string) (string, error) {
 func TestLaterController(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	first, second := l.machine(0), l.machine(1)
+	first := l.machine(0)
+	second := l.machine(1)
 	one := l.found(t.Context(), first)
 	l.startController(first)
 	l.push(filepath.Join(l.dir, "depot"), one)

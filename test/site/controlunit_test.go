@@ -25,7 +25,8 @@ func unitOf(t *testing.T, m *machine, root string) *control.Unit {
 		t.Fatal(err)
 	}
 	u := control.NewUnit(root, slog.New(slog.DiscardHandler))
-	u.Identity, u.Boot = m.identity, &linux.Boot{RootHash: "new"}
+	u.Identity = m.identity
+	u.Boot = &linux.Boot{RootHash: "new"}
 	return u
 }
 
@@ -44,7 +45,8 @@ func TestLostStoreIsNoNewSite(t *testing.T) {
 			t.Fatal(err)
 		}
 		control.Close()
-		if control, err = u.Open(t.Context()); err != nil {
+		control, err = u.Open(t.Context())
+		if err != nil {
 			t.Fatalf("a second start: %v", err)
 		}
 		control.Close()

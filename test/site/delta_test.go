@@ -76,7 +76,8 @@ func TestUpdateByDelta(t *testing.T) {
 	}
 
 	// The host runs from its other slot now, and the delta arrives in a file.
-	four, file := similar("4.0"), "archive:"+filepath.Join(s.dir, "stick")
+	four := similar("4.0")
+	file := "archive:" + filepath.Join(s.dir, "stick")
 	s.expects([]string{"--from must name another release"}, "release", "delta", source, "--from", "4.0")
 	s.expects(nil, "release", "delta", source, "--from", "3.0", file)
 	s.expects([]string{"only a delta from edge 3.0"}, "release", "copy", file, filepath.Join(s.dir, "x"))
@@ -94,7 +95,8 @@ func TestUpdateByDelta(t *testing.T) {
 	}
 
 	// A delta is prepared in another depot, which does not have its base.
-	five, other := similar("5.0"), filepath.Join(s.dir, "other")
+	five := similar("5.0")
+	other := filepath.Join(s.dir, "other")
 	s.expects(nil, "release", "delta", source, "--from", "4.0", other)
 	if out, ok := s.roost("release", "push", other); !ok || !strings.Contains(out, "and saved") {
 		t.Fatalf("prepared delta: %s", out)

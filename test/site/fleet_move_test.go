@@ -28,7 +28,8 @@ func TestFleetMove(t *testing.T) {
 		own, err := m.admin.Membership(m.ctx)
 		return err != nil || own.MovingTo != ""
 	})
-	ann, cat := m.keyOf("ann"), m.keyOf("cat")
+	ann := m.keyOf("ann")
+	cat := m.keyOf("cat")
 	m.as("cat")
 	words := strings.Fields(m.run("hub init $/next --name zenith --admin cat --fleet-key $/next.key --url " + url))
 	next.startHub()

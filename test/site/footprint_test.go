@@ -64,7 +64,8 @@ func runHalf(half, dir string) error {
 		}
 		beats := 0
 		count := host.Facts(func(context.Context, *api.Report) error {
-			if beats++; beats == 50 {
+			beats++
+			if beats == 50 {
 				fmt.Println("fifty beats")
 			}
 			return nil
@@ -78,7 +79,8 @@ func runHalf(half, dir string) error {
 	if err != nil {
 		return err
 	}
-	config.Dir, config.Heartbeat = filepath.Join(dir, "control"), 50*time.Millisecond
+	config.Dir = filepath.Join(dir, "control")
+	config.Heartbeat = 50 * time.Millisecond
 	c, err := control.Open(ctx, config)
 	if err != nil {
 		return err
@@ -96,7 +98,8 @@ func runHalf(half, dir string) error {
 // It is not parallel: until a child process executes, it holds the listeners and file locks of all other tests.
 func TestFootprint(t *testing.T) {
 	l := newLab(t)
-	controller, worker := l.machine(0), l.machine(1)
+	controller := l.machine(0)
+	worker := l.machine(1)
 	one := l.found(t.Context(), controller)
 	l.startController(controller)
 	l.push(filepath.Join(l.dir, "depot"), one)

@@ -18,7 +18,8 @@ import (
 func TestForgottenHostKeepsRunning(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	controller, worker := l.machine(0), l.machine(1)
+	controller := l.machine(0)
+	worker := l.machine(1)
 	ctx, cancel := context.WithTimeout(context.Background(), stepLimit)
 	one := l.found(ctx, controller)
 	l.startController(controller)

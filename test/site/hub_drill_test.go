@@ -31,7 +31,9 @@ func (m *member) restoreCopy(n int, backup string, drill bool) {
 		m.t.Fatal(err)
 	}
 	m.file.First.MAC = mac(n)
-	spare, address, root := m.machine(n), linuxtest.Port(m.t), m.t.TempDir()
+	spare := m.machine(n)
+	address := linuxtest.Port(m.t)
+	root := m.t.TempDir()
 	site := *m.file
 	site.Operators = nil // as with a recovery kit; those of the backup return
 	boots, err := seed.Open(m.ctx, seed.Config{
@@ -60,11 +62,13 @@ func (m *member) restoreCopy(n int, backup string, drill bool) {
 		return spare.install(ctx, key, a, site, progress)
 	}
 	err = spare.discover(m.ctx, address)
-	if stop(); errors.Join(err, spare.load()) != nil {
+	stop()
+	if errors.Join(err, spare.load()) != nil {
 		m.t.Fatalf("cannot install the spare: %v", err)
 	}
 	u := control.NewUnit(root, m.log)
-	u.Identity, u.Boot = spare.identity, &linux.Boot{RootHash: "new"}
+	u.Identity = spare.identity
+	u.Boot = &linux.Boot{RootHash: "new"}
 	c, err := u.Open(m.ctx)
 	if err != nil {
 		m.t.Fatal(err)

@@ -17,7 +17,8 @@ func TestHubMove(t *testing.T) {
 	m.run("site join --group shops")
 	const change = "hub charter --fleet-key $/fleet.key --yes"
 	var blocked atomic.Bool
-	old, typo := " --url https://"+m.hubAddress, " --url https://"+linuxtest.Port(t)
+	old := " --url https://" + m.hubAddress
+	typo := " --url https://" + linuxtest.Port(t)
 	next := " --url " + m.relay(blocked.Load)
 	m.run("! "+change+next, "keep a present URL")
 	m.run(change+old+typo, "Warning: cannot reach the hub")

@@ -85,8 +85,12 @@ func TestClosePathByAPI(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	offline, noReach, noPeople := *have, *have, *have
-	offline.Offline, noReach.Allow, noPeople.Allow = true, []string{api.AllowPeople}, []string{api.AllowReach}
+	offline := *have
+	noReach := *have
+	noPeople := *have
+	offline.Offline = true
+	noReach.Allow = []string{api.AllowPeople}
+	noPeople.Allow = []string{api.AllowReach}
 	for _, want := range []*api.FleetMembership{&offline, &noReach, &noPeople} {
 		_, err := site.JoinFleet(m.ctx, want)
 		says(t, err, "only direct access", "force")

@@ -48,7 +48,8 @@ func TestReplacedHost(t *testing.T) {
 	if _, err := hub.Admit(m.ctx, a, a.Version); err != nil {
 		t.Fatal(err)
 	}
-	if m.awaitSiteAlarm("site-replaced"); !linux.Exists(marker) {
+	m.awaitSiteAlarm("site-replaced")
+	if !linux.Exists(marker) {
 		t.Error("the daemon cannot see that the host was replaced")
 	}
 }

@@ -70,7 +70,8 @@ func (m *member) plant(admission *api.SignedDocument) {
 		Table: database.Sites, ID: charter.Content[api.Admission](admission).Site,
 		Value: api.FleetDocuments{Admission: admission},
 	})
-	if db.Close(); err != nil {
+	db.Close()
+	if err != nil {
 		m.t.Fatal(err)
 	}
 	m.startHub()
@@ -83,7 +84,9 @@ func TestHubUndoneRemoval(t *testing.T) {
 	add := func(name string) string {
 		return "fleet person add " + name + " --role admin --all-groups --key " + m.keyOf(name)
 	}
-	addMallory, addCarol, addDave := add("mallory"), add("carol"), add("dave")
+	addMallory := add("mallory")
+	addCarol := add("carol")
+	addDave := add("dave")
 	m.run(addMallory)
 	m.run("site join --group shops")
 	m.run("hub backup $/hub $/hub.backup")
@@ -117,7 +120,8 @@ func TestHubForgedSerial(t *testing.T) {
 	m.startSite()
 	m.run("site join --group shops")
 	genuine := m.admission()
-	forged, a := *genuine, charter.Content[api.Admission](genuine)
+	forged := *genuine
+	a := charter.Content[api.Admission](genuine)
 	a.Version.Serial = math.MaxInt64 - 1
 	forged.Document, _ = json.Marshal(a)
 	m.plant(&forged)
@@ -131,7 +135,8 @@ func TestHubCharter(t *testing.T) {
 	m, _ := newFleet(t)
 	m.startSite()
 	const change = "hub charter --fleet-key $/fleet.key "
-	spare, carol := m.keyOf("spare"), m.keyOf("carol")
+	spare := m.keyOf("spare")
+	carol := m.keyOf("carol")
 	m.as("bob")
 	m.run("fleet person add spare --role admin --all-groups --key " + spare)
 	m.run("fleet person add carol --role reader --all-groups --key " + carol)
@@ -177,7 +182,8 @@ func TestHubCharter(t *testing.T) {
 // TestHubInitAgain creates hubs with the existing fleet key, and returns to the first one.
 func TestHubInitAgain(t *testing.T) {
 	m, login := newFleet(t)
-	ann, bob := m.keyOf("ann"), m.keyOf("bob")
+	ann := m.keyOf("ann")
+	bob := m.keyOf("bob")
 	create := "hub init $/second --name acme --fleet-key $/fleet.key --url https://" + m.hubAddress
 	m.as("carol")
 	m.run("! "+create+" --yes", "--reset-admins")

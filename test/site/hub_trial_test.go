@@ -97,7 +97,8 @@ func (m *member) changeController(change func(*spec.Config)) {
 func TestHubTrial(t *testing.T) {
 	const good, typo, wrongDNS = "http://proxy.example:3128", "http://proxy.example:3182", "192.0.2.53"
 	m := &member{refusing: &refusing{lab: newLab(t), ctx: t.Context()}, hubAddress: linuxtest.Port(t)}
-	m.hubDir, m.trial = filepath.Join(m.dir, "hub"), time.Millisecond
+	m.hubDir = filepath.Join(m.dir, "hub")
+	m.trial = time.Millisecond
 	controller := m.machine(0)
 	applied := func() *spec.Config {
 		c, _ := config.Committed(linux.ReadOnly(filepath.Join(controller.dir, "state")).Read)
@@ -137,7 +138,8 @@ func TestHubTrial(t *testing.T) {
 	m.until("audit", "confirm change of proxy")
 	m.omits("site membership", "undone")
 	m.changeSite(func(c *spec.SiteConfig) {
-		c.Proxy, c.NTP = &spec.Proxy{URL: typo, Username: "u", Password: "pw-two"}, []string{"kept.example"}
+		c.Proxy = &spec.Proxy{URL: typo, Username: "u", Password: "pw-two"}
+		c.NTP = []string{"kept.example"}
 	})
 	undone("proxy")
 	m.omits("site config", "overrides", good, "kept.example")
@@ -150,7 +152,10 @@ func TestHubTrial(t *testing.T) {
 	if err := m.admin.Backup(m.ctx, &backup); err != nil {
 		t.Fatal(err)
 	}
-	m.changeSite(func(c *spec.SiteConfig) { c.DNS, c.SearchDomains = nil, []string{"a.example"} })
+	m.changeSite(func(c *spec.SiteConfig) {
+		c.DNS = nil
+		c.SearchDomains = []string{"a.example"}
+	})
 	m.until("audit", "confirm change of dns, searchDomains")
 	strict.Store(true)
 	if _, err := m.admin.Restore(m.ctx, &backup, ""); err != nil {
@@ -182,8 +187,10 @@ func TestHubTrial(t *testing.T) {
 func TestHubUndoToInvalidValues(t *testing.T) {
 	const stub, local = "127.0.0.53", "http://localhost:3128"
 	m := &member{refusing: &refusing{lab: newLab(t), ctx: t.Context()}, hubAddress: linuxtest.Port(t)}
-	m.hubDir, m.trial = filepath.Join(m.dir, "hub"), time.Millisecond
-	m.file.Config.DNS, m.file.Config.Proxy = []string{stub}, &spec.Proxy{URL: local}
+	m.hubDir = filepath.Join(m.dir, "hub")
+	m.trial = time.Millisecond
+	m.file.Config.DNS = []string{stub}
+	m.file.Config.Proxy = &spec.Proxy{URL: local}
 	m.runController(m.machine(0))
 	url := m.relay(func() bool {
 		c, err := m.admin.Config(m.ctx, "controller-0")

@@ -26,16 +26,24 @@ func (l *lab) startController(m *machine) {
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	config.Dir, config.Addresses = filepath.Join(m.dir, "control"), []net.IP{net.IPv4(127, 0, 0, 1)}
-	config.Keys, config.Enroll.Limits = []*ecdsa.PublicKey{&l.key.PublicKey}, l.limits
-	config.Heartbeat, config.Now, config.Log, config.Allow = l.beat, l.now, l.log, l.allow
-	config.Offline, config.Fleet = l.offline, fleetTiming()
-	config.Fleet.Deadline, config.Glance = l.trial, l.glance
+	config.Dir = filepath.Join(m.dir, "control")
+	config.Addresses = []net.IP{net.IPv4(127, 0, 0, 1)}
+	config.Keys = []*ecdsa.PublicKey{&l.key.PublicKey}
+	config.Enroll.Limits = l.limits
+	config.Heartbeat = l.beat
+	config.Now = l.now
+	config.Log = l.log
+	config.Allow = l.allow
+	config.Offline = l.offline
+	config.Fleet = fleetTiming()
+	config.Fleet.Deadline = l.trial
+	config.Glance = l.glance
 	c, err := control.Open(context.Background(), config)
 	if err != nil {
 		l.t.Fatal(err)
 	}
-	l.control, l.stop = c, l.serve(c, l.address)
+	l.stop = l.serve(c, l.address)
+	l.control = c
 }
 
 // TestLifecycle walks a site through its life: the seed makes the controller, the controller admits a worker, releases
@@ -43,7 +51,8 @@ func (l *lab) startController(m *machine) {
 func TestLifecycle(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	controller, worker := l.machine(0), l.machine(1)
+	controller := l.machine(0)
+	worker := l.machine(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 2)
 	started := 0
@@ -338,7 +347,8 @@ func (l *lab) settled(want api.State) *api.Update {
 	settled := errors.New("settled")
 	var u *api.Update
 	look := func() (err error) {
-		if u, err = l.admin.Update(ctx, "latest"); err == nil && u.State != api.Running {
+		u, err = l.admin.Update(ctx, "latest")
+		if err == nil && u.State != api.Running {
 			return settled
 		}
 		return nil

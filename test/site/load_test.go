@@ -47,7 +47,8 @@ func TestManyMachines(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	polls, polling := errgroup.WithContext(ctx)
-	begin, spent := time.Now(), processorTime(t)
+	begin := time.Now()
+	spent := processorTime(t)
 	var reports errgroup.Group
 	reports.SetLimit(64)
 	var granted atomic.Int64

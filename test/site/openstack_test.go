@@ -73,7 +73,8 @@ func TestOpenStackInBackups(t *testing.T) {
 		}
 		run(want, args...)
 	}
-	file, config := filepath.Join(s.dir, "lab.backup"), filepath.Join(s.dir, "config.yaml")
+	file := filepath.Join(s.dir, "lab.backup")
+	config := filepath.Join(s.dir, "config.yaml")
 	if err := os.WriteFile(config, []byte("openstack: {}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +89,8 @@ func TestOpenStackInBackups(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer site.Close()
-	cloud, saved := &databases{Client: site}, dumptest.New("db", "old")
+	cloud := &databases{Client: site}
+	saved := dumptest.New("db", "old")
 	cloud.content.Store(&saved)
 	agent := &dump.Agent{
 		Site: cloud, Upload: site.UploadDump, Source: cloud, Config: func() *spec.Config { return &spec.Config{} },

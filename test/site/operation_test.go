@@ -57,7 +57,8 @@ func TestOperations(t *testing.T) {
 	m.refuseCancellationOfLock()
 
 	out := m.run("operation list --site $/rita.json")
-	lock, update := strings.Index(out, "lock host"), strings.Index(out, "update site")
+	lock := strings.Index(out, "lock host")
+	update := strings.Index(out, "update site")
 	if lock < 0 || lock > update || update > strings.Index(out, "add vm image") {
 		t.Errorf("the list does not begin with the newest:\n%s", out)
 	}

@@ -59,7 +59,8 @@ func TestRemovedWhileConnected(t *testing.T) {
 	l.startController(controller)
 	bob, record := l.operator("bob", "operator")
 
-	watching, watched := make(chan struct{}), make(chan error, 1)
+	watching := make(chan struct{})
+	watched := make(chan error, 1)
 	_, revision, err := bob.Audit(t.Context())
 	if err != nil {
 		t.Fatal(err)

@@ -14,7 +14,8 @@ import (
 
 // TestOutputFiles gives the verbs that write a file the path of the root key, and other wrong names.
 func TestOutputFiles(t *testing.T) {
-	l, other := newLab(t), newLab(t)
+	l := newLab(t)
+	other := newLab(t)
 	for _, site := range []*lab{l, other} {
 		m := site.machine(0)
 		site.found(t.Context(), m)
@@ -70,7 +71,8 @@ func TestOutputFiles(t *testing.T) {
 func TestRestoreAsks(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	m, file := l.machine(0), filepath.Join(l.dir, "lab.backup")
+	m := l.machine(0)
+	file := filepath.Join(l.dir, "lab.backup")
 	l.found(t.Context(), m)
 	l.startController(m)
 	if _, err := l.run(command.Site(), "backup", file); err != nil {

@@ -108,7 +108,8 @@ func TestScrapeConfig(t *testing.T) {
 	controller := l.machine(0)
 	l.found(t.Context(), controller)
 	l.startController(controller)
-	reader, dir := filepath.Join(l.dir, "prometheus.json"), filepath.Join(l.dir, "prometheus")
+	reader := filepath.Join(l.dir, "prometheus.json")
+	dir := filepath.Join(l.dir, "prometheus")
 	in := func(name string) string { return filepath.Join(dir, name) }
 	l.expects(true, "prometheus", "", command.Operator(), "add", "prometheus", "--role", "reader", "--file", reader)
 	own, _, err := client.Load(reader)

@@ -35,7 +35,8 @@ func newRefusing(t *testing.T) *refusing { return startRefusing(t, newLab(t)) }
 
 func startRefusing(t *testing.T, l *lab) *refusing {
 	s := &refusing{lab: l}
-	s.controller, s.worker = s.machine(0), s.box(1)
+	s.controller = s.machine(0)
+	s.worker = s.box(1)
 	ctx, cancel := context.WithCancel(context.Background())
 	s.ctx = ctx
 	ended := make(chan error, 2)
@@ -143,9 +144,12 @@ func TestRefusedAtTheDesk(t *testing.T) {
 	before := s.worker.state()
 
 	stranger := releasetest.Key(t)
-	unsigned, foreign := s.real("2.0", nil), s.real("2.1", nil)
-	unsigned.Signer, foreign.Signer = nil, stranger
-	a, b := s.shelve(unsigned), s.shelve(foreign)
+	unsigned := s.real("2.0", nil)
+	foreign := s.real("2.1", nil)
+	unsigned.Signer = nil
+	foreign.Signer = stranger
+	a := s.shelve(unsigned)
+	b := s.shelve(foreign)
 	says(t, s.tryPush(a), "cannot copy release edge 2.0", "not signed")
 	says(t, s.tryPush(b), "cannot copy release edge 2.1", "signed by a key that is not trusted")
 	// The manifest without a name is there, but of no use.
@@ -185,7 +189,8 @@ func TestRefusedAtTheDesk(t *testing.T) {
 	}
 
 	arm := s.shelve(s.real("2.3", func(r *images.Release) { r.Architecture = "arm64" }))
-	old, again := s.shelve(s.real("1.0", nil)), s.real("1.1", nil)
+	old := s.shelve(s.real("1.0", nil))
+	again := s.real("1.1", nil)
 	for _, r := range []*depot.Release{arm, old} {
 		if err := s.tryPush(r); err != nil {
 			t.Fatal(err)

@@ -167,7 +167,8 @@ func (m *member) pullAsHost(want gcr.ImageIndex) {
 	} {
 		response, err := (&http.Client{Transport: transport}).Get("https://" + m.address + "/v2/_replica/")
 		m.check(err)
-		if response.Body.Close(); response.StatusCode != want {
+		response.Body.Close()
+		if response.StatusCode != want {
 			m.t.Errorf("the list of blobs has the status %d, want %d", response.StatusCode, want)
 		}
 	}

@@ -129,7 +129,8 @@ func TestLostStoreIsRestored(t *testing.T) {
 			return os.WriteFile(filepath.Join(dir, "starts"), []byte("\n\n\n"), 0o600)
 		},
 	} {
-		root, begun := t.TempDir(), time.Now().Truncate(time.Second)
+		root := t.TempDir()
+		begun := time.Now().Truncate(time.Second)
 		u := unitOf(t, m, root)
 		c, err := u.Open(t.Context())
 		if err != nil {
@@ -148,7 +149,8 @@ func TestLostStoreIsRestored(t *testing.T) {
 		if err := harm(dir); err != nil {
 			t.Fatal(err)
 		}
-		if c, err = u.Open(t.Context()); err != nil {
+		c, err = u.Open(t.Context())
+		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		r := c.Repaired(t.Context())
@@ -164,7 +166,10 @@ func TestLostStoreIsRestored(t *testing.T) {
 func TestRestoredOnBlankMachine(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	lost, worker, next, late := l.machine(0), l.machine(1), l.machine(2), l.machine(3)
+	lost := l.machine(0)
+	worker := l.machine(1)
+	next := l.machine(2)
+	late := l.machine(3)
 	ctx, cancel := context.WithCancel(context.Background())
 	one := l.found(ctx, lost)
 	l.startController(lost)
@@ -245,7 +250,8 @@ func TestRestoredOnBlankMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	u := control.NewUnit(root, l.log)
-	u.Identity, u.Boot = next.identity, &linux.Boot{RootHash: "new"}
+	u.Identity = next.identity
+	u.Boot = &linux.Boot{RootHash: "new"}
 	c, err := u.Open(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -287,7 +293,9 @@ func (l *lab) takesBack(ctx context.Context, m *machine) {
 func TestHostsAfterTheBackupReturn(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
-	controller, worker, removed := l.machine(0), l.machine(1), l.machine(2)
+	controller := l.machine(0)
+	worker := l.machine(1)
+	removed := l.machine(2)
 	ctx, cancel := context.WithCancel(context.Background())
 	one := l.found(ctx, controller)
 	l.startController(controller)
@@ -344,7 +352,8 @@ func TestHostsAfterTheBackupReturn(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if has.Revision = had.Revision; !reflect.DeepEqual(has, had) {
+	has.Revision = had.Revision
+	if !reflect.DeepEqual(has, had) {
 		t.Errorf("its configuration was %+v, and is %+v", had, has)
 	}
 	if h.Fingerprint != was.Fingerprint || h.BootID != was.BootID || worker.boots != 2 {
@@ -380,7 +389,8 @@ func TestBackupVerbs(t *testing.T) {
 		c.PersistentFlags().String("site", own, "") // main.go has it for all verbs
 		c.SetOut(&out)
 		c.SetErr(&out)
-		c.SilenceUsage, c.SilenceErrors = true, true
+		c.SilenceUsage = true
+		c.SilenceErrors = true
 		if err := c.ExecuteContext(t.Context()); err != nil {
 			out.WriteString(err.Error())
 		}
@@ -389,7 +399,9 @@ func TestBackupVerbs(t *testing.T) {
 		}
 	}
 	in := func(name string) string { return filepath.Join(l.dir, name) }
-	file, key, other := in("lab.backup"), in("root.key"), in("other.key")
+	file := in("lab.backup")
+	key := in("root.key")
+	other := in("other.key")
 	stranger, err := certificate.NewKey()
 	if err != nil {
 		t.Fatal(err)

@@ -86,7 +86,8 @@ func (l *lab) reinstalled(m *machine) *machine {
 	}
 	a := *m.identity.Assignment
 	a.Retired = []images.Digest{trust.Fingerprint(m.identity.Authority.Public())}
-	if a.Authority, err = root.Intermediate(key.Public(), a.Host, time.Now()); err != nil {
+	a.Authority, err = root.Intermediate(key.Public(), a.Host, time.Now())
+	if err != nil {
 		l.t.Fatal(err)
 	}
 	out := l.machine(0)

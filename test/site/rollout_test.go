@@ -198,7 +198,8 @@ func TestCanary(t *testing.T) {
 func TestStaging(t *testing.T) {
 	t.Parallel()
 	s, next := newRollout(t)
-	dir, before := filepath.Join(s.worker.dir, "staged"), s.worker.state()
+	dir := filepath.Join(s.worker.dir, "staged")
+	before := s.worker.state()
 	s.expects([]string{"cannot stage release", "not in the site's depot"}, "update", "stage", "edge:9")
 	s.worker.full.Store(true)
 	s.expects([]string{"failed", "of the state partition", "not staged on worker-0"},

@@ -65,9 +65,11 @@ func TestSiteShutdown(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	l.offline = 10 * time.Minute
-	controller, worker := l.machine(0), l.machine(1)
+	controller := l.machine(0)
+	worker := l.machine(1)
 	var loops sync.WaitGroup
-	last, first := l.plug(controller, &loops), l.plug(worker, &loops)
+	last := l.plug(controller, &loops)
+	first := l.plug(worker, &loops)
 	ctx, cancel := context.WithCancel(context.Background())
 	t.Cleanup(func() { cancel(); loops.Wait() })
 	s := &refusing{lab: l, ctx: ctx}

@@ -94,7 +94,8 @@ func newLab(t *testing.T) *lab {
 		Site: "lab", URL: l.file.Controller, Root: l.file.Root, Certificate: secrets.OperatorCertificate,
 		Key: string(secrets.OperatorKey),
 	}
-	if l.admin, err = context.Client(); err != nil {
+	l.admin, err = context.Client()
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
@@ -170,8 +171,10 @@ func (l *lab) machine(n int) *machine {
 func (m *machine) inventory() (*api.Inventory, error) {
 	i := &api.Inventory{Schema: 1, Memory: 4 << 30}
 	i.System.UUID = fmt.Sprintf("6c6f0000-0000-4000-8000-%012x", m.n)
-	i.Firmware.Kind, i.Firmware.SecureBoot = "uefi", "enabled"
-	i.CPU.Architecture, i.CPU.Threads = "amd64", 4
+	i.Firmware.Kind = "uefi"
+	i.Firmware.SecureBoot = "enabled"
+	i.CPU.Architecture = "amd64"
+	i.CPU.Threads = 4
 	i.NICs = []api.NIC{{Name: "eth0", MAC: mac(m.n)}}
 	i.Disks = []api.Disk{m.disk}
 	return i, nil
@@ -188,7 +191,8 @@ func (m *machine) discover(ctx context.Context, enrollAt string) error {
 	boot.Site = &linux.BootSite{Name: "lab", Controller: "https://" + enrollAt, CAFingerprint: pin}
 	ctx, off := context.WithCancel(ctx)
 	defer off()
-	installed, write := false, m.writes
+	installed := false
+	write := m.writes
 	if write == nil {
 		write = m.install
 	}
@@ -266,7 +270,8 @@ func (m *machine) boot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if m.identity, err = trust.LoadIdentity(dir); err != nil || m.identity == nil {
+	m.identity, err = trust.LoadIdentity(dir)
+	if err != nil || m.identity == nil {
 		return fmt.Errorf("no identity: %v", err)
 	}
 	if m.boots == 2 { // the installer leaves the first configuration
@@ -324,7 +329,9 @@ func (m *machine) agent(
 		Parts: []host.Part{
 			&host.Renewal{Identity: m.identity, Dir: dir, Site: site, Log: m.lab.log},
 			host.Facts(func(_ context.Context, r *api.Report) error {
-				r.BootID, r.Origin, r.Healthy = bootID, "disk", true
+				r.BootID = bootID
+				r.Origin = "disk"
+				r.Healthy = true
 				return nil
 			}),
 			configuration,
@@ -351,7 +358,10 @@ type engine struct {
 func (e *engine) start(bootID string, reboot func(), fetcher *software.Fetcher) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.bootID, e.reboot, e.fetcher, e.wake = bootID, reboot, fetcher, make(chan struct{}, 1)
+	e.bootID = bootID
+	e.reboot = reboot
+	e.fetcher = fetcher
+	e.wake = make(chan struct{}, 1)
 	if e.state.Phase == "" {
 		e.state.Phase = updater.Idle
 	}

@@ -201,7 +201,8 @@ func TestDryRunOfOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.secrets.OperatorCertificate = added.Certificate
-	if s.secrets.OperatorKey, err = trust.EncodeKey(key); err != nil {
+	s.secrets.OperatorKey, err = trust.EncodeKey(key)
+	if err != nil {
 		t.Fatal(err)
 	}
 	s.saveContext()

@@ -38,7 +38,8 @@ func (s *refusing) roost(args ...string) (out string, ok bool) {
 	c.PersistentFlags().String("site", filepath.Join(s.dir, "context.json"), "") // main.go has it for all verbs
 	c.SetOut(&b)
 	c.SetErr(&b)
-	c.SilenceUsage, c.SilenceErrors = true, true
+	c.SilenceUsage = true
+	c.SilenceErrors = true
 	err := c.ExecuteContext(s.ctx)
 	if err != nil {
 		b.WriteString("roost: " + err.Error() + "\n")
@@ -55,10 +56,13 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 	s.saveContext()
 	before := s.worker.state()
 
-	unsigned, foreign := s.real("2.0", nil), s.real("2.1", nil)
-	unsigned.Signer, foreign.Signer = nil, releasetest.Key(t)
+	unsigned := s.real("2.0", nil)
+	foreign := s.real("2.1", nil)
+	unsigned.Signer = nil
+	foreign.Signer = releasetest.Key(t)
 	depot := filepath.Join(s.dir, "operator")
-	bits, half := s.shelve(s.real("2.2", nil)), s.shelve(s.real("2.3", nil))
+	bits := s.shelve(s.real("2.2", nil))
+	half := s.shelve(s.real("2.3", nil))
 	spoil := map[string]func([]byte) []byte{
 		bits.Manifest.Parts[images.KindUKI].Digest.Hex():  flipped,
 		half.Manifest.Parts[images.KindRoot].Digest.Hex(): halved}
@@ -75,7 +79,8 @@ func TestRefusedOnTheCommandLine(t *testing.T) {
 	s.shelve(unsigned)
 	s.shelve(foreign)
 	arm := s.shelve(s.real("2.4", func(r *images.Release) { r.Architecture = "arm64" }))
-	old, good := s.shelve(s.real("1.0", nil)), s.shelve(s.real("3.0", nil))
+	old := s.shelve(s.real("1.0", nil))
+	good := s.shelve(s.real("3.0", nil))
 
 	for _, step := range []struct {
 		args []string
@@ -193,7 +198,8 @@ func TestReleasesOfOtherDepots(t *testing.T) {
 	)
 	s.expects([]string{"no such release failed on it"}, "host", "clear", "worker-0", "--release", "edge:3.0")
 	out, ok := s.roost("host", "rollback", "worker-0", "--wait")
-	asked, now := "will restart from edge 3.0 into edge 2.0, the release in its other slot", "available  edge 2.0"
+	asked := "will restart from edge 3.0 into edge 2.0, the release in its other slot"
+	now := "available  edge 2.0"
 	if !ok || !strings.Contains(out, asked) || !strings.Contains(out, now) {
 		t.Errorf("roost host rollback --wait says\n%s", out)
 	}

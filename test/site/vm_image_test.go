@@ -25,7 +25,8 @@ func TestVMImages(t *testing.T) {
 	m.saveContext()
 	m.as("ann")
 	m.run("! vm image list", "does not run OpenStack")
-	glance, disk := vmimagetest.New(t), bytes.Repeat([]byte("disk"), 100_000)
+	glance := vmimagetest.New(t)
+	disk := bytes.Repeat([]byte("disk"), 100_000)
 	m.glance = func(context.Context) (*session.Session, error) {
 		return glance.Session, nil
 	}

@@ -145,7 +145,8 @@ func (w windowsUser) installFromMedium() {
 }
 
 func (w windowsUser) pushImages() {
-	glance, disk := vmimagetest.New(w.t), strings.Repeat("disk\r\n\x1a\n", 50_000)
+	glance := vmimagetest.New(w.t)
+	disk := strings.Repeat("disk\r\n\x1a\n", 50_000)
 	w.glance = func(context.Context) (*session.Session, error) {
 		return glance.Session, nil
 	}
@@ -210,7 +211,8 @@ func (w windowsUser) openConsole() {
 	request.URL.Host = "127.0.0.1:" + request.URL.Port()
 	response, err := new(http.Transport).RoundTrip(request)
 	w.check(err)
-	if response.Body.Close(); response.StatusCode >= http.StatusBadRequest {
+	response.Body.Close()
+	if response.StatusCode >= http.StatusBadRequest {
 		w.t.Errorf("the link returns %s", response.Status)
 	}
 	w.check(wine.Interrupt(cmd))

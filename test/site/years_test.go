@@ -46,7 +46,8 @@ func TestThreeYears(t *testing.T) {
 	l.dir = cmp.Or(memory, l.dir)
 	l.beat = 50 * time.Millisecond // each step of each update waits for one
 	l.limits = enroll.Limits{Records: 100, Others: 20}
-	controller, workers := l.machine(0), []*machine{l.machine(1), l.machine(2)}
+	controller := l.machine(0)
+	workers := []*machine{l.machine(1), l.machine(2)}
 	ctx, off := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -158,7 +159,8 @@ func (l *lab) renewOperator() {
 	context := client.Context{
 		Site: "lab", URL: l.file.Controller, Root: l.file.Root, Certificate: chain, Key: string(l.secrets.OperatorKey),
 	}
-	if l.admin, err = context.Client(); err != nil {
+	l.admin, err = context.Client()
+	if err != nil {
 		l.t.Fatal(err)
 	}
 }

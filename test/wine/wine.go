@@ -74,7 +74,8 @@ func Start(t *testing.T, dir string) *Computer {
 		t.Fatalf("cannot unpack Wine: %v", err)
 	}
 	cmd := exec.Command("unshare", "--pid", "--kill-child", "--mount-proc", "sh", "-ec", bootScript, "sh", root, dir)
-	cmd.Stderr, cmd.Env = t.Output(), []string{
+	cmd.Stderr = t.Output()
+	cmd.Env = []string{
 		"PATH=/usr/bin:/usr/sbin", "HOME=/tmp", "USER=ann", "LC_ALL=C.UTF-8", "WINEPREFIX=/tmp/prefix",
 		"WINEDEBUG=-all", "WINEDLLOVERRIDES=mscoree,mshtml=",
 	}
@@ -98,7 +99,8 @@ func Start(t *testing.T, dir string) *Computer {
 func (c *Computer) Command(ctx context.Context, program string, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "nsenter", "--mount="+c.namespaces+"mnt", "--pid="+c.namespaces+"pid_for_children",
 		"chroot", c.root, "env", "--chdir=/mnt", "/usr/lib/wine/wine64", program)
-	cmd.Args, cmd.Env = append(cmd.Args, args...), c.Env
+	cmd.Args = append(cmd.Args, args...)
+	cmd.Env = c.Env
 	cmd.WaitDelay = 10 * time.Second // the program outlasts a killed nsenter
 	return cmd
 }

@@ -116,7 +116,8 @@ func (e ESP) SetAddons(ctx context.Context, uki UKI, want AddonFiles) error {
 	if err := e.Volume.Sync(); err != nil {
 		return fmt.Errorf("cannot sync the EFI system partition: %w", err)
 	}
-	if have, err = e.Addons(uki); err == nil && !have.Equal(want) {
+	have, err = e.Addons(uki)
+	if err == nil && !have.Equal(want) {
 		return fmt.Errorf("cannot read back %s: its content differs", uki.addonDir())
 	}
 	return err

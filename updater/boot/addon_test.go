@@ -13,7 +13,8 @@ import (
 func TestAddonTrialNames(t *testing.T) {
 	for _, version := range []string{"1.0.0", "2~rc1", "1a", "addons"} {
 		p := &boottest.Partition{}
-		esp, files := boot.ESP{Volume: p}, boot.AddonFiles{"a.addon.efi": []byte("a")}
+		esp := boot.ESP{Volume: p}
+		files := boot.AddonFiles{"a.addon.efi": []byte("a")}
 		uki, data := boottest.UKI("edge", version)
 		p.Put(uki.Base+".efi", data)
 		err := errors.Join(esp.ArmAddons(t.Context(), uki, files), esp.Commit(t.Context(), uki), esp.Collect(uki))

@@ -123,7 +123,8 @@ func cutStep(t *testing.T, s step, cut int, seed uint64) {
 	p := machine(s.start...)
 	left := cut
 	p.Tick = func() error {
-		if left--; left == 0 {
+		left--
+		if left == 0 {
 			return boottest.ErrPowerCut
 		}
 		return nil
@@ -299,7 +300,8 @@ func TestDirectory(t *testing.T) {
 			t.Fatal(err)
 		}
 		got, err := volume.Names()
-		if slices.Sort(got); err != nil || !slices.Equal(got, step.want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, step.want) {
 			t.Fatalf("%q, %v; want %q", got, err, step.want)
 		}
 	}

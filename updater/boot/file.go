@@ -39,7 +39,8 @@ func (e ESP) WriteFile(ctx context.Context, path string, content []byte) error {
 	if e.HasFile(path, content) {
 		return nil
 	}
-	part, want := toRoot+path+temporary, UKI{Digest: images.DigestOf(content), Size: int64(len(content))}
+	part := toRoot + path + temporary
+	want := UKI{Digest: images.DigestOf(content), Size: int64(len(content))}
 	open := func(context.Context) (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(content)), nil }
 	err := errors.Join(e.fill(ctx, part, want, open), e.Volume.Sync())
 	if err == nil {

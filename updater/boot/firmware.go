@@ -37,7 +37,8 @@ func BootOptions(architecture string, partition Option) []Option {
 	paths := LoaderPaths(architecture)
 	options := []Option{partition, partition, partition}
 	for i, description := range []string{firstOption, "Roost second try", "Roost third try"} {
-		options[i].Description, options[i].Path = description, paths[i%len(paths)]
+		options[i].Description = description
+		options[i].Path = paths[i%len(paths)]
 	}
 	return options
 }

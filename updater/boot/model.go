@@ -105,7 +105,8 @@ func (m Model) PowerOn(attempts int, start func(Image) Outcome) (up Image, after
 	option := 0
 	for range attempts {
 		var chosen Image
-		if chosen, m, ok = m.Attempt(); !ok {
+		chosen, m, ok = m.Attempt()
+		if !ok {
 			return Image{}, m, false
 		}
 		switch start(chosen) {
@@ -114,7 +115,8 @@ func (m Model) PowerOn(attempts int, start func(Image) Outcome) (up Image, after
 		case Reset:
 			option = 0
 		case Refused:
-			if option++; option >= max(m.Options, 1) {
+			option++
+			if option >= max(m.Options, 1) {
 				return Image{}, m, false
 			}
 		}

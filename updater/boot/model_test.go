@@ -81,7 +81,8 @@ func TestAttemptCounts(t *testing.T) {
 	for _, want := range []string{"edge_2+1-1.efi", "edge_2+0-2.efi", "edge_1.efi", "edge_1.efi"} {
 		var chosen boot.Image
 		var ok bool
-		if chosen, m, ok = m.Attempt(); !ok || chosen.File != want {
+		chosen, m, ok = m.Attempt()
+		if !ok || chosen.File != want {
 			t.Fatalf("chose %q, want %q", chosen.File, want)
 		}
 	}

@@ -48,10 +48,12 @@ func ParseName(file string) (Name, bool) {
 	left, done, dash := strings.Cut(stem[plus+1:], "-")
 	name := Name{Base: stem[:plus], Counted: true}
 	var ok bool
-	if name.Left, ok = parseCounter(left); !ok {
+	name.Left, ok = parseCounter(left)
+	if !ok {
 		return Name{Base: stem}, true
 	}
-	if name.Done, ok = parseCounter(done); dash && !ok {
+	name.Done, ok = parseCounter(done)
+	if dash && !ok {
 		return Name{Base: stem}, true
 	}
 	return name, true

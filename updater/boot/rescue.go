@@ -35,7 +35,8 @@ func (e ESP) Open(uki UKI) (io.ReadCloser, error) { return e.intact(uki) }
 func (e ESP) Restore(ctx context.Context, uki UKI, rescue ESP) error {
 	source := uki
 	if err := rescue.Intact(uki); err != nil {
-		if source = uki.LoaderTrial(); rescue.Intact(source) != nil {
+		source = uki.LoaderTrial()
+		if rescue.Intact(source) != nil {
 			return err
 		}
 	}
@@ -65,7 +66,8 @@ func (v Variables) SetRescue(architecture string, primary, rescue Option) error 
 		value, _ := v.read(fmt.Sprintf("Boot%04X", number), globalGUID) // options has read it
 		return partitionOf(value) == o.Partition
 	}
-	rescue.Description, rescue.Path = rescueOption, LoaderPaths(architecture)[0]
+	rescue.Description = rescueOption
+	rescue.Path = LoaderPaths(architecture)[0]
 	options := []Option{rescue}
 	if !slices.ContainsFunc(order, func(n uint16) bool { return leadsTo(primary, n) }) {
 		options = append(BootOptions(architecture, primary), rescue)
@@ -84,8 +86,11 @@ func (v Variables) SetRescue(architecture string, primary, rescue Option) error 
 	for _, number := range order {
 		if leadsTo(rescue, number) {
 			rescues = append(rescues, number)
-		} else if others = append(others, number); leadsTo(primary, number) {
-			behind = len(others)
+		} else {
+			others = append(others, number)
+			if leadsTo(primary, number) {
+				behind = len(others)
+			}
 		}
 	}
 	return v.setOrder(slices.Insert(others, behind, rescues...))
@@ -117,7 +122,8 @@ func (v Variables) CancelRescueNext() error {
 // Loader returns the name and version of the loader that ran last, and the UUID of the partition of the one that ran
 // first in this boot.
 func (v Variables) Loader() (info, partition string, err error) {
-	if info, err = v.text("LoaderInfo"); err != nil {
+	info, err = v.text("LoaderInfo")
+	if err != nil {
 		return "", "", err
 	}
 	partition, err = v.text("LoaderDevicePartUUID")

@@ -59,7 +59,8 @@ func (v Variables) Started() (Started, error) {
 	s.Partition = strings.ToLower(image)
 	path, _ := v.text("StubImageIdentifier") // without it, the partitions decide
 	if strings.EqualFold(loader, image) || image != "" && strings.Contains(strings.ToLower(path), `\efi\linux\`) {
-		if s.Entry, s.Trial, err = v.entry(); err != nil {
+		s.Entry, s.Trial, err = v.entry()
+		if err != nil {
 			return s, err
 		}
 		s.Entry.Base, s.Addons = strings.CutSuffix(s.Entry.Base, addonTrial)

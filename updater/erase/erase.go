@@ -40,7 +40,8 @@ func Begun(partition string) (note string, begun bool) {
 		defer f.Close()
 		_, _ = f.ReadAt(head, 0)
 	}
-	if note, begun = strings.CutPrefix(string(head), mark); !begun {
+	note, begun = strings.CutPrefix(string(head), mark)
+	if !begun {
 		return "", false
 	}
 	return strings.TrimRight(note, "\x00"), true

@@ -24,7 +24,8 @@ func TestDisk(t *testing.T) {
 
 func TestSystem(t *testing.T) {
 	layout := disk.Layout{ESP: 1 << 20, Slot: 1 << 20, Verity: 1 << 20}
-	size, path := layout.MinSize(), filepath.Join(t.TempDir(), "disk")
+	size := layout.MinSize()
+	path := filepath.Join(t.TempDir(), "disk")
 	table, err := layout.Table(size, 512, []byte("seed"))
 	f, failed := os.Create(path)
 	if err := errors.Join(err, failed); err != nil {

@@ -83,7 +83,8 @@ func mbr(sector []byte) (found []part) {
 	const protective = 0xee
 	for i := range 4 {
 		entry := sector[446+16*i:][:16]
-		first, sectors := int64(binary.LittleEndian.Uint32(entry[8:])), int64(binary.LittleEndian.Uint32(entry[12:]))
+		first := int64(binary.LittleEndian.Uint32(entry[8:]))
+		sectors := int64(binary.LittleEndian.Uint32(entry[12:]))
 		if kind := entry[4]; kind != 0 && kind != protective && sectors != 0 {
 			text := fmt.Sprintf("partition %d (MBR), type %02x, %d MiB", i+1, kind, sectors>>11)
 			found = append(found, part{text: text, offset: first * 512, size: sectors * 512})

@@ -109,7 +109,8 @@ func (i *Installer) install(ctx context.Context, r Request) error {
 
 // layout returns the partition table that the release needs.
 func (i *Installer) layout(r Request) (*disk.Table, error) {
-	size, needs := i.Device.Size(), r.Release.Needs
+	size := i.Device.Size()
+	needs := r.Release.Needs
 	layout := disk.Layout{ESP: needs.ESP, Slot: needs.Slot, Verity: needs.Verity, Architecture: r.Release.Architecture}
 	if want := max(needs.Disk, layout.MinSize()); size < want {
 		return nil, fmt.Errorf("it has %d MiB, %d are needed: %w", size>>20, want>>20, ErrTooSmall)

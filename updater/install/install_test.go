@@ -251,7 +251,10 @@ func TestNotBlank(t *testing.T) {
 		}, `"precious"`},
 		"MBR": {func(t *testing.T, path string) {
 			sector := make([]byte, 512)
-			sector[446+4], sector[446+13], sector[510], sector[511] = 0x83, 8, 0x55, 0xaa
+			sector[446+4] = 0x83
+			sector[446+13] = 8
+			sector[510] = 0x55
+			sector[511] = 0xaa
 			put(t, path, 0, sector)
 		}, "type 83"},
 		"ext4":      {func(t *testing.T, path string) { run(t, "mkfs.ext4", "-q", "-F", path, "100M") }, "ext4"},
@@ -310,7 +313,8 @@ func TestNotBlank(t *testing.T) {
 			if !errors.Is(err, install.ErrNotBlank) || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q in it", err, test.want)
 			}
-			i.Device, r.Wipe = whole, true
+			i.Device = whole
+			r.Wipe = true
 			if err := i.Install(context.Background(), r); err != nil {
 				t.Fatal(err)
 			}
@@ -459,7 +463,8 @@ type dying struct {
 var errPower = errors.New("power cut")
 
 func (d *dying) tick() error {
-	if d.left--; d.left < 0 {
+	d.left--
+	if d.left < 0 {
 		return errPower
 	}
 	return nil

@@ -27,10 +27,12 @@ func (i *Installer) prepare(ctx context.Context, r Request, table *disk.Table) e
 			return err
 		}
 	}
-	begin, end := table.Partitions[0].Offset, int64(0)
+	begin := table.Partitions[0].Offset
+	end := int64(0)
 	borders := []int64{}
 	for _, p := range table.Partitions {
-		borders, end = append(borders, p.Offset), p.Offset+p.Size
+		borders = append(borders, p.Offset)
+		end = p.Offset + p.Size
 	}
 	for _, border := range append(borders, end) {
 		from := max(border-margin, begin)

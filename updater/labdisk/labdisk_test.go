@@ -44,7 +44,8 @@ func build(t *testing.T, version string) release {
 	if _, err := tree.WriteTo(&verity); err != nil {
 		t.Fatal(err)
 	}
-	r.hash, r.verity = tree.RootHash(), verity.Bytes()
+	r.hash = tree.RootHash()
+	r.verity = verity.Bytes()
 	r.file, err = uki.Assemble(uki.Parts{
 		Stub: stub, OSRelease: "IMAGE_ID=roost-edge\nIMAGE_VERSION=\"" + version + "\"\n", CommandLine: "roothash=" +
 			r.hash, Uname: "6.12", Kernel: []byte("kernel"), Initrd: []byte("initrd"),
@@ -93,7 +94,8 @@ func create(t *testing.T, r release) *Disk {
 
 // TestTrial arms a release that never commits: it has its tries, and then the one before runs again.
 func TestTrial(t *testing.T) {
-	one, two := build(t, "1.0.0"), build(t, "2.0.0")
+	one := build(t, "1.0.0")
+	two := build(t, "2.0.0")
 	d := create(t, one)
 	start := func(want release, trial bool) {
 		t.Helper()
@@ -145,7 +147,8 @@ func TestTrial(t *testing.T) {
 
 // TestWrite refuses what is not what was announced, and does not touch the files of another disk.
 func TestWrite(t *testing.T) {
-	one, two := build(t, "1.0.0"), build(t, "2.0.0")
+	one := build(t, "1.0.0")
+	two := build(t, "2.0.0")
 	d := create(t, one)
 	shared := filepath.Join(filepath.Dir(d.Dir), "root")
 	cut := two.content()

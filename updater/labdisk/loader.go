@@ -95,7 +95,8 @@ func openUKI(path string) (*uki.Image, *os.File, error) {
 	info, err := f.Stat()
 	if err == nil {
 		var image *uki.Image
-		if image, err = uki.Open(f, info.Size()); err == nil {
+		image, err = uki.Open(f, info.Size())
+		if err == nil {
 			return image, f, nil
 		}
 	}

@@ -203,7 +203,8 @@ func (d *Disk) Check(ctx context.Context, id slot.ID, hash string) error {
 	if err == nil {
 		defer data.Close()
 		var verity *os.File
-		if verity, err = os.Open(d.at(id, verityFile)); err == nil {
+		verity, err = os.Open(d.at(id, verityFile))
+		if err == nil {
 			defer verity.Close()
 			err = rootfs.Verify(ctx, data, verity, hash)
 		}

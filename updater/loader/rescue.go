@@ -30,7 +30,8 @@ func (r Rescue) Write(ctx context.Context, to Partition, primary boot.ESP) error
 	if err != nil {
 		return err
 	}
-	uki, name := r.UKI, boot.Name{Base: r.UKI.Base}
+	uki := r.UKI
+	name := boot.Name{Base: r.UKI.Base}
 	if r.Trial {
 		uki = uki.LoaderTrial()
 		name = boot.Name{Base: uki.Base, Counted: true, Left: 1}

@@ -62,7 +62,8 @@ func (t tail) write(data []byte, at int64) error {
 }
 
 func markOf(content []byte) []byte {
-	sum, mark := sha256.Sum256(content), make([]byte, markSize)
+	sum := sha256.Sum256(content)
+	mark := make([]byte, markSize)
 	copy(mark, undoMark+string(sum[:]))
 	return mark
 }

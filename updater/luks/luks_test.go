@@ -28,7 +28,8 @@ func must(t *testing.T, errs ...error) {
 
 // newVolume returns a file with random data before its reserved tail, and that data.
 func newVolume(t *testing.T) (luks.Volume, []byte) {
-	data, path := make([]byte, size-disk.StateTail), filepath.Join(t.TempDir(), "state")
+	data := make([]byte, size-disk.StateTail)
+	path := filepath.Join(t.TempDir(), "state")
 	rand.NewChaCha8([32]byte{}).Read(data)
 	must(t, os.WriteFile(path, data, 0o600), os.Truncate(path, size))
 	return luks.Volume{Device: path, Verify: true}, data

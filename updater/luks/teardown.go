@@ -25,7 +25,8 @@ func (v Volume) CompleteTeardown(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if text = tornDown(text); text == nil {
+	text = tornDown(text)
+	if text == nil {
 		return nil
 	}
 	t, err := v.openTail()

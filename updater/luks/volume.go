@@ -62,7 +62,8 @@ func (v Volume) run(ctx context.Context, inputs []string, program string, args .
 	var stderr bytes.Buffer
 	command.Stdin = strings.NewReader("") // the initrd has no /dev/null at this time
 	command.Dir = "/run"                  // for temporary files
-	command.Stderr, command.SysProcAttr = &stderr, &unix.SysProcAttr{Chroot: v.Root}
+	command.Stderr = &stderr
+	command.SysProcAttr = &unix.SysProcAttr{Chroot: v.Root}
 	command.Env = append([]string{"PATH=/usr/sbin:/usr/bin", "LC_ALL=C", "TSS2_LOG=all+none"}, v.Env...)
 	command.Cancel = func() error { return command.Process.Signal(unix.SIGTERM) } // a device may be suspended
 	out, err := command.Output()

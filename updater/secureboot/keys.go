@@ -53,7 +53,9 @@ func Certificates(data []byte) (list []images.Digest, err error) {
 			return nil, errors.New("truncated signature list")
 		}
 		field := func(at int) int64 { return int64(binary.LittleEndian.Uint32(data[at:])) }
-		size, first, each := field(16), header+field(20), field(24)
+		size := field(16)
+		first := header + field(20)
+		each := field(24)
 		if size > int64(len(data)) || first > size || each < owner || (size-first)%each != 0 {
 			return nil, errors.New("malformed signature list")
 		}

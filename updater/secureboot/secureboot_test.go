@@ -80,7 +80,8 @@ func TestUpdatesKeepFilesBootable(t *testing.T) {
 	r := rand.New(rand.NewPCG(scenario.Seed(t), 0))
 	pick := func(n int) []images.Digest { return []images.Digest{images.Digest(fmt.Sprint(r.IntN(n)))} }
 	for range 5000 {
-		f, next := Files{pick(4), pick(4), pick(4)}, pick(6)
+		f := Files{pick(4), pick(4), pick(4)}
+		next := pick(6)
 		k := Keys{Enforced: true, KEK: pick(2), DB: distinct(f.Loaders, f.Kernels, f.Rescue), DBX: []images.Digest{"5"}}
 		updates := make([]images.KeyUpdate, 6)
 		for i := range updates {

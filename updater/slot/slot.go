@@ -77,7 +77,8 @@ func (id ID) find(table *disk.Table) (root, verity disk.Partition, err error) {
 	if !ok {
 		return root, verity, fmt.Errorf("cannot find partition %s", id.root())
 	}
-	if verity, ok = table.Find(id.verity()); !ok {
+	verity, ok = table.Find(id.verity())
+	if !ok {
 		return root, verity, fmt.Errorf("cannot find partition %s", id.verity())
 	}
 	return root, verity, nil
@@ -201,7 +202,9 @@ func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want ima
 		return fmt.Errorf("%s: %w", kind, err)
 	}
 	defer source.Close()
-	hash, chunk, have := sha256.New(), make([]byte, chunkSize), make([]byte, chunkSize)
+	hash := sha256.New()
+	chunk := make([]byte, chunkSize)
+	have := make([]byte, chunkSize)
 	var at int64
 	for {
 		if err := ctx.Err(); err != nil {
@@ -216,7 +219,8 @@ func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want ima
 			return fmt.Errorf("%s: %w", kind, err)
 		}
 		at += int64(n)
-		if w.done += int64(n); w.progress != nil && n > 0 {
+		w.done += int64(n)
+		if w.progress != nil && n > 0 {
 			w.progress(w.done, w.total)
 		}
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) && at == want.Size {

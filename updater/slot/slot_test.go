@@ -98,7 +98,10 @@ func TestWriteAndSeal(t *testing.T) {
 	d, path := newDisk(t)
 	one, parts := content(t, 1)
 	var last, total int64
-	d.Progress = func(done, of int64) { last, total = done, of }
+	d.Progress = func(done, of int64) {
+		last = done
+		total = of
+	}
 	if err := d.Write(ctx, slot.B, one); err != nil {
 		t.Fatal(err)
 	}

@@ -102,7 +102,8 @@ func (s *Store) take(r *Record, boot string) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
-		if d.Absent = !found; d.Absent {
+		d.Absent = !found
+		if d.Absent {
 			continue
 		}
 		s.Log.Info("taking a state snapshot", "directory", d.Path, "bytes", n)
@@ -115,9 +116,12 @@ func (s *Store) take(r *Record, boot string) (time.Duration, error) {
 		return 0, err
 	}
 	took := s.Now().Sub(begun)
-	taken.Phase, taken.Boot, taken.At, taken.Seconds = Kept, boot, s.Now().UTC().Truncate(time.Second),
-		int(took.Seconds()+0.5)
-	taken.LastError, taken.Returned = "", time.Time{}
+	taken.Phase = Kept
+	taken.Boot = boot
+	taken.At = s.Now().UTC().Truncate(time.Second)
+	taken.Seconds = int(took.Seconds() + 0.5)
+	taken.LastError = ""
+	taken.Returned = time.Time{}
 	if err := s.write(&taken); err != nil {
 		return 0, err
 	}
@@ -146,7 +150,9 @@ func (s *Store) rollBack(r *Record) error {
 		}
 	}
 	// If the target release boots again, it needs a new snapshot.
-	back.Phase, back.Returned, back.LastError = Wanted, s.Now().UTC().Truncate(time.Second), ""
+	back.Phase = Wanted
+	back.Returned = s.Now().UTC().Truncate(time.Second)
+	back.LastError = ""
 	if err := s.write(&back); err != nil {
 		return err
 	}

@@ -87,7 +87,8 @@ func (d Disk) Sync() error {
 // Copy copies a directory, preserving holes, internal hard links, owners, permissions, extended attributes and times.
 // It skips sockets, whose processes no longer exist.
 func (d Disk) Copy(from, to string) error {
-	from, to = d.at(from), d.at(to)
+	from = d.at(from)
+	to = d.at(to)
 	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
@@ -140,7 +141,8 @@ type copied struct {
 }
 
 func (c *copier) copyEntry(name string, st *unix.Stat_t) error {
-	from, to := c.from+name, c.to+name
+	from := c.from + name
+	to := c.to + name
 	kind := st.Mode & unix.S_IFMT
 	if kind != unix.S_IFDIR && st.Nlink > 1 {
 		if first, ok := c.links[st.Ino]; ok {
@@ -157,7 +159,8 @@ func (c *copier) copyEntry(name string, st *unix.Stat_t) error {
 		err = copyFile(from, to, st.Size)
 	case unix.S_IFLNK:
 		var target string
-		if target, err = os.Readlink(from); err == nil {
+		target, err = os.Readlink(from)
+		if err == nil {
 			err = os.Symlink(target, to)
 		}
 	case unix.S_IFSOCK:
@@ -173,7 +176,8 @@ func (c *copier) copyEntry(name string, st *unix.Stat_t) error {
 
 // attributes gives a copy the owner, permissions, extended attributes and times of the original.
 func (c *copier) attributes(name string, st unix.Stat_t) error {
-	from, to := c.from+name, c.to+name
+	from := c.from + name
+	to := c.to + name
 	if err := os.Lchown(to, int(st.Uid), int(st.Gid)); err != nil {
 		return err
 	}

@@ -159,7 +159,8 @@ func (r *Record) declare(dirs []images.StateDir) {
 			drop = append(drop, d.Path)
 		}
 	}
-	r.Restore, r.Drop = nil, nil
+	r.Restore = nil
+	r.Drop = nil
 	var paths []string
 	for p := range restore {
 		paths = append(paths, p)

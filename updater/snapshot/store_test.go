@@ -91,7 +91,8 @@ func TestNext(t *testing.T) {
 		{&Record{Phase: Returning}, "third", "", stepRollBack},
 	} {
 		if test.record != nil {
-			test.record.Target, test.record.From = newRelease, oldRelease
+			test.record.Target = newRelease
+			test.record.From = oldRelease
 		}
 		if got := test.record.next(Start{ID: test.trial, RootHash: test.running,
 			Trial: test.trial != ""}); got != test.want {
@@ -334,8 +335,11 @@ func TestSameSeries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		from, to := oldRelease, newRelease
-		s.Versioned, from.Series, to.Series = []string{declared[0].Path}, series, "2025.1"
+		from := oldRelease
+		to := newRelease
+		s.Versioned = []string{declared[0].Path}
+		from.Series = series
+		to.Series = "2025.1"
 		if err := s.CheckRollback(to, from); errors.Is(err, ErrNoCopy) != restored {
 			t.Errorf("a rollback to %q without a snapshot: %v", series, err)
 		}

@@ -91,7 +91,8 @@ func relate(kinds []Kind) {
 	}
 	for i := range kinds {
 		k := &kinds[i]
-		k.ownCauses, k.Causes = k.Causes, slices.Clone(k.Causes)
+		k.ownCauses = k.Causes
+		k.Causes = slices.Clone(k.Causes)
 		for _, cause := range kinds {
 			// An explicit cause wins: an expired certificate takes a host offline, not the reverse.
 			if cause.covers(k) && !slices.Contains(k.Causes, cause.ID) && !causedBy(explicit, cause.ID, k.ID) {

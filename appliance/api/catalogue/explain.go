@@ -78,7 +78,8 @@ func (k Kind) facts() []fact {
 	if k.Covers {
 		causes = []string{"all other alarms about the same " + k.Entity[strings.LastIndex(k.Entity, "/")+1:]}
 	}
-	if causes = append(causes, k.otherConsequences...); len(causes) > 0 {
+	causes = append(causes, k.otherConsequences...)
+	if len(causes) > 0 {
 		facts = append(facts, fact{causesLabel, strings.Join(causes, ", ")})
 	}
 	if len(k.uncovered) > 0 {

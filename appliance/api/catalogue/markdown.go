@@ -26,7 +26,8 @@ func Markdown(kinds []Kind) string {
 		if !slices.Contains(areas, k.Area) {
 			areas = append(areas, k.Area)
 		}
-		byArea[k.Area], p.listed[k.ID] = append(byArea[k.Area], k), true
+		byArea[k.Area] = append(byArea[k.Area], k)
+		p.listed[k.ID] = true
 	}
 	p.WriteString(introduction + "\n## Areas\n\n")
 	for _, area := range areas {

@@ -123,7 +123,8 @@ func (k *Kind) setLimits(first, worse *float64) error {
 			return errors.New("it has no second threshold; remove worse")
 		}
 		higher := *k.Worse
-		higher.Limit, k.Worse = *worse, &higher
+		k.Worse = &higher
+		higher.Limit = *worse
 	}
 	if w := k.Worse; w != nil && w.Limit != 0 && (w.Limit == limit.Value || w.Limit < limit.Value != limit.Below) {
 		return fmt.Errorf("it becomes %s at %g, which is not beyond its first limit, %g; set both limit and worse",

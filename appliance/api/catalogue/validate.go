@@ -68,12 +68,14 @@ var (
 // package can do.
 func Validate(kinds []Kind) error {
 	var errs []error
-	ids, causes := map[string]bool{}, map[string][]string{}
+	ids := map[string]bool{}
+	causes := map[string][]string{}
 	for _, k := range kinds {
 		if ids[k.ID] {
 			errs = append(errs, fmt.Errorf("alarm %s: duplicate id", k.ID))
 		}
-		ids[k.ID], causes[k.ID] = true, k.Causes
+		ids[k.ID] = true
+		causes[k.ID] = k.Causes
 	}
 	for _, k := range kinds {
 		problems := slices.Concat(k.checkNames(), k.checkLevels(), k.checkReach(), k.checkTexts())

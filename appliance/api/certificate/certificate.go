@@ -45,6 +45,7 @@ func Verify(chain, roots []*x509.Certificate, use x509.ExtKeyUsage, name string)
 // bytes.
 func undated(c *x509.Certificate) *x509.Certificate {
 	always := *c
-	always.NotBefore, always.NotAfter = time.Time{}, time.Unix(math.MaxInt32, 0)
+	always.NotBefore = time.Time{}
+	always.NotAfter = time.Unix(math.MaxInt32, 0)
 	return &always
 }

@@ -29,7 +29,8 @@ func authority(t testing.TB, name string, now time.Time) Issuer {
 // TestUsable tells certificates that serve from those that are to be renewed.
 func TestUsable(t *testing.T) {
 	now := time.Now()
-	site, other := authority(t, "one", now), authority(t, "other", now)
+	site := authority(t, "one", now)
+	other := authority(t, "other", now)
 	key, request, err := NewRequest()
 	if err != nil {
 		t.Fatal(err)
@@ -46,7 +47,8 @@ func TestUsable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	chain, root := Encode(leaf), Encode(site.Certificate)
+	chain := Encode(leaf)
+	root := Encode(site.Certificate)
 	for name, test := range map[string]struct {
 		chain, root string
 		key         []byte

@@ -37,7 +37,8 @@ func (i Issuer) Sign(
 		return nil, fmt.Errorf("cannot sign certificate: %w", err)
 	}
 	template.SerialNumber = serial
-	template.NotBefore, template.NotAfter = now.Add(-Backdate).UTC(), now.Add(lifetime).UTC()
+	template.NotBefore = now.Add(-Backdate).UTC()
+	template.NotAfter = now.Add(lifetime).UTC()
 	// The issuer's expiry does not cap the lifetime: an expired certificate would be renewed at every heartbeat.
 	parent := i.Certificate
 	if parent == nil {
@@ -71,7 +72,8 @@ func ParseChain(text []byte) (certs []*x509.Certificate, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if certs = append(certs, cert); len(certs) > 8 {
+		certs = append(certs, cert)
+		if len(certs) > 8 {
 			return nil, errors.New("a chain of more than 8 certificates")
 		}
 	}

@@ -48,7 +48,9 @@ func TestPair(t *testing.T) {
 		}
 		return Encode(c)
 	}
-	good, next, last := leaf(LeafLifetime, nil), Encode(signed), Encode(root.Certificate)
+	good := leaf(LeafLifetime, nil)
+	next := Encode(signed)
+	last := Encode(root.Certificate)
 	locked := strings.ReplaceAll(string(key), "PRIVATE KEY", "ENCRYPTED PRIVATE KEY")
 	for name, test := range map[string]struct{ chain, key, says string }{
 		"good":                    {good + next, string(key), ""},

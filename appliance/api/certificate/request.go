@@ -37,7 +37,8 @@ func NewRequest() (key []byte, request string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	if key, err = EncodeKey(private); err != nil {
+	key, err = EncodeKey(private)
+	if err != nil {
 		return nil, "", err
 	}
 	request, err = Request(private)

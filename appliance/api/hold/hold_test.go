@@ -61,15 +61,20 @@ func TestSingleHost(t *testing.T) {
 
 // TestOn holds which hosts an alarm holds back on a site of several.
 func TestOn(t *testing.T) {
-	a, b, c, w := host("a", "ceph"), host("b", "ceph"), host("c"), host("w")
-	c.Personality, w.Phase = "controller", api.Installing
+	a := host("a", "ceph")
+	b := host("b", "ceph")
+	c := host("c")
+	w := host("w")
+	c.Personality = "controller"
+	w.Phase = api.Installing
 	hosts := []*api.Host{a, b, c, w}
 	failed := host("a", "ceph")
 	failed.Components[0].State = api.Failed
 	pending := func(a *api.Alarm) *api.Alarm { a.State = api.Pending; return a }
 	gone := func(a *api.Alarm) *api.Alarm { a.QuietSince = time.Now(); return a }
 	aside := func(a *api.Alarm) *api.Alarm {
-		a.Shelved, a.Acknowledged = &api.Annotation{}, &api.Annotation{}
+		a.Shelved = &api.Annotation{}
+		a.Acknowledged = &api.Annotation{}
 		return a
 	}
 	for _, test := range []struct {

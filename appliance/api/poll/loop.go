@@ -64,7 +64,8 @@ func (l *Loop[S, O]) Run(ctx context.Context) error {
 
 func (l *Loop[S, O]) exchange(ctx context.Context, request *api.Poll) (err error) {
 	request.Sequence++
-	if request.Status, err = json.Marshal(l.Status()); err != nil {
+	request.Status, err = json.Marshal(l.Status())
+	if err != nil {
 		return err
 	}
 	response, err := l.Site.Poll(ctx, l.Topic, new(*request))

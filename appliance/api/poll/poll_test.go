@@ -24,7 +24,8 @@ func TestChangesArriveAtOnce(t *testing.T) {
 		go loop.Run(t.Context())
 		expect := func(wantStatus, wantOrders int64) {
 			t.Helper()
-			if synctest.Wait(); server.Statuses()["h"].Status != wantStatus || orders.Load() != wantOrders {
+			synctest.Wait()
+			if server.Statuses()["h"].Status != wantStatus || orders.Load() != wantOrders {
 				t.Fatalf("status %+v, orders %d; want %d, %d", server.Statuses(), orders.Load(), wantStatus, wantOrders)
 			}
 		}

@@ -67,7 +67,9 @@ func (s *Server[S, O]) Reset(epoch int64) {
 		p.response = api.PollResponse{}
 		p.release()
 	}
-	s.epoch, s.hosts, s.received = epoch, map[string]*peer{}, map[string]Received[S]{}
+	s.epoch = epoch
+	s.hosts = map[string]*peer{}
+	s.received = map[string]Received[S]{}
 }
 
 // Changed receives a value after a host's status has changed.
@@ -118,7 +120,8 @@ func (s *Server[S, O]) Serve(ctx context.Context, host string, in *api.Poll) (*a
 	if in.Session != p.last.Session || string(in.Status) != string(p.last.Status) {
 		signal(s.changed)
 	}
-	p.last, s.received[host] = *in, received
+	p.last = *in
+	s.received[host] = received
 	if wake := p.wake; p.response.Digest == "" || p.response.Digest == in.Digest {
 		s.mu.Unlock()
 		select {

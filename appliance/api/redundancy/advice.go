@@ -19,7 +19,8 @@ func repair(hosts []provider) (a advice) {
 	var reasons []string
 	for _, h := range hosts[:min(len(hosts), maxListed)] {
 		own := repairHost(h)
-		if reasons = append(reasons, own.reason); a.next == "" { // a step that needs an operator comes first
+		reasons = append(reasons, own.reason)
+		if a.next == "" { // a step that needs an operator comes first
 			a = own
 		}
 	}
@@ -31,7 +32,8 @@ func repair(hosts []provider) (a advice) {
 }
 
 func repairHost(h provider) advice {
-	wait, health := "Wait until "+h.Name+" is available", "roost host health "+h.Name
+	wait := "Wait until " + h.Name + " is available"
+	health := "roost host health " + h.Name
 	switch {
 	case h.Phase == "":
 		return advice{h.Name + " was removed from the site", "Wait until " + h.Name + " has left the components", ""}
@@ -75,7 +77,8 @@ func (m *Model) candidates() []*api.Host {
 // moreVoters returns the next step towards a store that tolerates the loss of a voter.
 func (m *Model) moreVoters() advice {
 	const reason = "the site has fewer than three voters"
-	controllers, candidates := m.controllers(), m.candidates()
+	controllers := m.controllers()
+	candidates := m.candidates()
 	if len(candidates) < redundant || len(controllers) < 2 {
 		return approve(reason, redundant-len(controllers))
 	}

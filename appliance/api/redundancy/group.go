@@ -78,7 +78,8 @@ func (g *group) has(id string) bool {
 // needed returns the working hosts whose loss would stop the group, now or during the pending restarts. If these
 // restarts stop it anyway, the restarting hosts are needed.
 func (g *group) needed() []*api.Host {
-	lost, later := g.weight(isMissing), g.weight(isLeaving)
+	lost := g.weight(isMissing)
+	later := g.weight(isLeaving)
 	return g.hosts(func(p provider) bool {
 		switch {
 		case !p.works() || p.weight == 0:

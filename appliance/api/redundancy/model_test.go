@@ -34,7 +34,8 @@ func randomWorld(random *rand.Rand) *world {
 	w := &world{controllers: 1 + random.IntN(3), osds: map[string]int{}, address: random.IntN(2) == 0}
 	for i := range w.controllers + random.IntN(3) {
 		name := fmt.Sprint("host-", i)
-		w.hosts, w.osds[name] = append(w.hosts, name), random.IntN(3)
+		w.hosts = append(w.hosts, name)
+		w.osds[name] = random.IntN(3)
 		switch random.IntN(8) {
 		case 0:
 			w.down = append(w.down, name)
@@ -43,9 +44,12 @@ func randomWorld(random *rand.Rand) *world {
 		}
 	}
 	w.osds[w.hosts[0]]++
-	w.voters, w.servers, w.monitors = w.hosts[:1], w.hosts[:1], w.hosts[:1]
+	w.voters = w.hosts[:1]
+	w.servers = w.hosts[:1]
+	w.monitors = w.hosts[:1]
 	if w.controllers > 1 && len(w.hosts) > 2 { // the third is a controller or a witness
-		w.voters, w.servers = w.hosts[:3], w.hosts[:1+random.IntN(w.controllers)]
+		w.voters = w.hosts[:3]
+		w.servers = w.hosts[:1+random.IntN(w.controllers)]
 		w.monitors = w.hosts[:1+random.IntN(w.controllers)]
 	}
 	w.dns = slices.Compact([]string{w.hosts[0], w.hosts[random.IntN(len(w.hosts))]})
@@ -88,8 +92,10 @@ func (w *world) fewest(lost []string) int {
 
 // works reports whether a service works without some hosts.
 func (w *world) works(service string, lost []string) bool {
-	store, monitors := 2*without(w.voters, lost) > len(w.voters), 2*without(w.monitors, lost) > len(w.monitors)
-	server, data := without(w.servers, lost) > 0, monitors && w.fewest(lost) >= w.least
+	store := 2*without(w.voters, lost) > len(w.voters)
+	monitors := 2*without(w.monitors, lost) > len(w.monitors)
+	server := without(w.servers, lost) > 0
+	data := monitors && w.fewest(lost) >= w.least
 	address := store || !w.address
 	return map[string]bool{
 		"site": store, "kubernetes": store && server, "dns": without(w.dns, lost) > 0, "ingress": server && address,
@@ -113,12 +119,14 @@ func (w *world) topology() *api.Topology {
 		},
 		Config: &spec.Config{},
 	}
-	if t.Config.Ceph = (&spec.Ceph{Copies: w.copies, Files: true, Objects: true}); w.address {
+	t.Config.Ceph = (&spec.Ceph{Copies: w.copies, Files: true, Objects: true})
+	if w.address {
 		t.Config.SiteAddresses = []string{"10.77.0.10/24"}
 	}
 	for i, name := range w.hosts {
 		h := w.record(name)
-		if h.Personality = "worker"; i < w.controllers {
+		h.Personality = "worker"
+		if i < w.controllers {
 			h.Personality = "controller"
 		}
 		t.Hosts = append(t.Hosts, h)
@@ -137,8 +145,11 @@ func (w *world) topology() *api.Topology {
 	}
 	t.Hosts[0].Kubernetes.DNS = w.dns
 	data := t.Hosts[0].Data
-	data.Replicas, data.MinReplicas, data.ReplicasPerHost = w.copies, w.least, w.perHost
-	data.Degraded, data.Inactive = w.fewest(w.down) < w.copies, w.fewest(w.down) < w.least
+	data.Replicas = w.copies
+	data.MinReplicas = w.least
+	data.ReplicasPerHost = w.perHost
+	data.Degraded = w.fewest(w.down) < w.copies
+	data.Inactive = w.fewest(w.down) < w.least
 	data.Hosts = slices.DeleteFunc(slices.Clone(w.hosts), func(h string) bool { return w.osds[h] == 0 })
 	return t
 }

@@ -33,18 +33,22 @@ func (m *Model) monitors() *group {
 		list = append(list, p)
 	}
 	g := majority(list)
-	g.stopped, g.growth = !newest.InQuorum, m.moreInstances("Ceph has fewer than three monitors", api.Ceph, role)
+	g.stopped = !newest.InQuorum
+	g.growth = m.moreInstances("Ceph has fewer than three monitors", api.Ceph, role)
 	witness := slices.ContainsFunc(m.site.Members, func(v api.Member) bool { return v.Witness })
 	if ceph := m.site.Config.Ceph; witness && len(m.controllers()) == 2 && ceph != nil && !ceph.Monitor {
-		g.growth.remedy, g.growth.next = "Set ceph.monitor for the witness, or approve a third controller", editSite
+		g.growth.remedy = "Set ceph.monitor for the witness, or approve a third controller"
+		g.growth.next = editSite
 	} else if witness && len(m.controllers()) == 2 {
-		g.growth.remedy, g.growth.next = "Wait for the monitor on the witness, which needs a release with Ceph", ""
+		g.growth.remedy = "Wait for the monitor on the witness, which needs a release with Ceph"
+		g.growth.next = ""
 	}
 	g.report = advice{"the monitors run, but have no quorum",
 		"If that lasts, check the network and the clocks of the monitors' hosts", "roost alarm list"}
 	switch {
 	case m.site.Placement.Rebuild != nil:
-		g.stopped, g.repair = true, advice{"the monitors are being rebuilt", "Wait until the rebuild has finished", ""}
+		g.stopped = true
+		g.repair = advice{"the monitors are being rebuilt", "Wait until the rebuild has finished", ""}
 	case slices.ContainsFunc(m.site.Hosts, m.site.Placement.HoldsCeph):
 		g.repair = advice{"a new major version of Ceph stays stopped until it is confirmed",
 			"Confirm it when the update has ended, or undo the update", "roost update finish"}

@@ -44,7 +44,8 @@ func (m *Model) replicas() *replicas {
 			"Wait until Ceph has recovered, and replace any failed disk", "ceph status"}
 	}
 	if data.Degraded && g.weight(func(provider) bool { return true }) < data.Replicas {
-		g.report.remedy, g.report.next = "Replace the failed disks, or add a host's disks to ceph.disks", editSite
+		g.report.remedy = "Replace the failed disks, or add a host's disks to ceph.disks"
+		g.report.next = editSite
 	}
 	return r
 }
@@ -52,7 +53,8 @@ func (m *Model) replicas() *replicas {
 // holders returns the hosts that have data.
 func (m *Model) holders(config spec.Ceph, data *api.DataStatus) (list []provider) {
 	holder := func(h *api.Host) provider {
-		share, osds := cmp.Or(data.ReplicasPerHost, data.Replicas), len(config.On(h.Name))
+		share := cmp.Or(data.ReplicasPerHost, data.Replicas)
+		osds := len(config.On(h.Name))
 		if h.Data != nil {
 			osds = h.Data.OSDs
 		}
@@ -120,16 +122,19 @@ func (m *Model) moreReplicas(config spec.Ceph, data *api.DataStatus) advice {
 		a.remedy = "Set ceph.singleCopyWrites, or add disks of a third host and raise ceph.copies to 3"
 		a.next = editSite
 	case listed < redundant && !(listed == 2 && config.SingleCopyWrites):
-		a.remedy, a.next = "Add disks of "+count(redundant-listed, "more host")+" to ceph.disks", editSite
+		a.remedy = "Add disks of " + count(redundant-listed, "more host") + " to ceph.disks"
+		a.next = editSite
 		if config.Copies < redundant {
 			a.remedy += fmt.Sprintf(", then raise ceph.copies to %d", redundant)
 		}
 	case config.Copies < redundant && listed > 2:
-		a.remedy, a.next = fmt.Sprintf("Raise ceph.copies to %d", redundant), editSite
+		a.remedy = fmt.Sprintf("Raise ceph.copies to %d", redundant)
+		a.next = editSite
 	case data.Waiting != "":
 		a.remedy = "Ceph waits: " + data.Waiting
 	default:
-		a.remedy, a.next = "Wait until Ceph has spread the replicas over the hosts", "ceph status"
+		a.remedy = "Wait until Ceph has spread the replicas over the hosts"
+		a.next = "ceph status"
 	}
 	return a
 }

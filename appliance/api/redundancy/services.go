@@ -71,7 +71,8 @@ func (m *Model) openStack(voters *group, address []*group) []*group {
 	}
 	cloud := anyOne(owners)
 	cloud.growth = advice{"no other controller can run OpenStack", "Unlock or add a controller", "roost host list"}
-	if cloud.stopped = len(owners) == 0 || !owners[0].works(); cloud.stopped {
+	cloud.stopped = len(owners) == 0 || !owners[0].works()
+	if cloud.stopped {
 		cloud.report = advice{"its control plane is not running", "See why", "roost service show openstack"}
 	}
 	return append([]*group{cloud, voters}, address...)
@@ -139,7 +140,8 @@ func (m *Model) voters() *group {
 		}
 	}
 	g := majority(list)
-	g.unknown, g.growth = len(list) == 0, m.moreVoters()
+	g.unknown = len(list) == 0
+	g.growth = m.moreVoters()
 	return g
 }
 
@@ -195,7 +197,8 @@ func (m *Model) dns() *group {
 }
 
 func (m *Model) ceph(address []*group) []service {
-	monitors, stored := m.monitors(), m.replicas()
+	monitors := m.monitors()
+	stored := m.replicas()
 	all := []service{{
 		name: cephMonitors, title: "Ceph monitors", phrase: "the Ceph monitors", family: api.Ceph,
 		groups: []*group{monitors},

@@ -29,7 +29,8 @@ type Model struct {
 // New returns the model of a site.
 func New(s *api.Topology) *Model {
 	m := &Model{site: *s, hosts: make(map[string]*api.Host, len(s.Hosts))}
-	m.site.Placement, m.site.Config = cmp.Or(s.Placement, &api.Placement{}), cmp.Or(s.Config, &spec.Config{})
+	m.site.Placement = cmp.Or(s.Placement, &api.Placement{})
+	m.site.Config = cmp.Or(s.Config, &spec.Config{})
 	m.site.Hosts = nil
 	for _, h := range s.Hosts {
 		if h.Phase == api.Discovered {
@@ -37,9 +38,11 @@ func New(s *api.Topology) *Model {
 		}
 		if s.Stale && m.unreachable(h.ID) {
 			lost := *h
-			lost.Availability, h = api.Offline, &lost
+			h = &lost
+			lost.Availability = api.Offline
 		}
-		m.hosts[h.ID], m.site.Hosts = h, append(m.site.Hosts, h)
+		m.hosts[h.ID] = h
+		m.site.Hosts = append(m.site.Hosts, h)
 	}
 	slices.SortFunc(m.site.Hosts, func(a, b *api.Host) int { return strings.Compare(a.Name, b.Name) })
 	m.services = m.build()

@@ -27,9 +27,12 @@ func (m *Model) Services() (list []api.Service) {
 		}
 		a := m.advise(s)
 		if m.site.Stale && out.State != api.Up { // no command works
-			a.remedy, a.next = "Power on the controllers that are off, or check their network", ""
+			a.remedy = "Power on the controllers that are off, or check their network"
+			a.next = ""
 		}
-		out.Reason, out.Remedy, out.Next = a.reason, a.remedy, a.next
+		out.Reason = a.reason
+		out.Remedy = a.remedy
+		out.Next = a.next
 		list = append(list, out)
 	}
 	return list

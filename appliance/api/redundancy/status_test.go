@@ -11,15 +11,19 @@ import (
 // cloud returns a site of controllers that each have every role and one OSD.
 func cloud(controllers, copies int) *world {
 	w := &world{controllers: controllers, osds: map[string]int{}, address: true, copies: copies, perHost: 1}
-	w.hosts, w.least = []string{"a", "b", "c"}[:controllers], min(copies, 2)
+	w.hosts = []string{"a", "b", "c"}[:controllers]
+	w.least = min(copies, 2)
 	for _, h := range w.hosts {
 		w.osds[h] = 1
 	}
-	w.voters, w.groups = w.hosts, [][]string{w.hosts[:copies]}
+	w.voters = w.hosts
+	w.groups = [][]string{w.hosts[:copies]}
 	if controllers < 3 {
 		w.voters = w.hosts[:1]
 	}
-	w.servers, w.monitors, w.dns = w.voters, w.voters, w.hosts[:min(2, controllers)]
+	w.servers = w.voters
+	w.monitors = w.voters
+	w.dns = w.hosts[:min(2, controllers)]
 	return w
 }
 
@@ -64,10 +68,13 @@ func TestAdvice(t *testing.T) {
 			"degraded | stops without a or c | Wait until the quorum includes b"},
 		{cloud(3, 3), func(t *api.Topology) { t.Hosts[0].Data.Replicas = 0 }, "ceph-data", "unknown | - | "},
 		{cloud(3, 3), func(t *api.Topology) {
-			t.Placement.Servers[1].State, t.Placement.Servers[2].State = api.Joining, api.Joining
+			t.Placement.Servers[1].State = api.Joining
+			t.Placement.Servers[2].State = api.Joining
 		}, "kubernetes", "up | stops without a | Wait until the other controllers have joined Kubernetes"},
 		{cloud(3, 3), func(t *api.Topology) {
-			t.Members, t.Hosts[2].Phase, t.Hosts[2].Availability = t.Members[:1], api.Installing, api.Failed
+			t.Members = t.Members[:1]
+			t.Hosts[2].Phase = api.Installing
+			t.Hosts[2].Availability = api.Failed
 		}, "site", "up | stops without a | Correct the failed installation of c"},
 		{cloud(3, 3), func(t *api.Topology) {
 			for _, h := range t.Hosts {
@@ -94,14 +101,19 @@ func TestOpenStackAdvice(t *testing.T) {
 		"Set up Ceph":                func(t *api.Topology) { t.Config.Ceph = nil },
 		"Set addresses":              func(t *api.Topology) { t.Config.SiteAddresses = nil },
 		"Wait until Ceph has spread": func(t *api.Topology) { t.Hosts[0].Data.FailureDomain = "osd" },
-		"Give the controllers":       func(t *api.Topology) { t.Hosts[1].OpenStack, t.Hosts[2].OpenStack = nil, nil },
-		"Unlock a":                   func(t *api.Topology) { t.Hosts[0].Lock = &api.Lock{} },
-		"Delete images":              func(t *api.Topology) { t.Hosts[0].OpenStack.Movable = false },
+		"Give the controllers": func(t *api.Topology) {
+			t.Hosts[1].OpenStack = nil
+			t.Hosts[2].OpenStack = nil
+		},
+		"Unlock a":      func(t *api.Topology) { t.Hosts[0].Lock = &api.Lock{} },
+		"Delete images": func(t *api.Topology) { t.Hosts[0].OpenStack.Movable = false },
 	} {
 		site := cloud(3, 3).topology()
-		site.Placement.OpenStack, site.Placement.Cloud = instances([]string{"a"}), &api.Cloud{Ceph: true}
+		site.Placement.OpenStack = instances([]string{"a"})
+		site.Placement.Cloud = &api.Cloud{Ceph: true}
 		for _, h := range site.Hosts {
-			h.OpenStack, h.Data.FailureDomain = &api.OpenStackStatus{Ceph: true, Movable: true}, "host"
+			h.OpenStack = &api.OpenStackStatus{Ceph: true, Movable: true}
+			h.Data.FailureDomain = "host"
 			h.Components = append(h.Components, api.Component{Name: "openstack-controller", State: api.Ready})
 		}
 		change(site)
@@ -116,7 +128,8 @@ func TestWithoutQuorum(t *testing.T) {
 	w := cloud(3, 3)
 	w.down = []string{"b", "c"}
 	topology := cloud(3, 3).topology()
-	topology.Members, topology.Stale = w.topology().Members, true
+	topology.Members = w.topology().Members
+	topology.Stale = true
 	for _, name := range []string{"site", "kubernetes", "ceph-monitors", "s3"} {
 		if s := find(topology, name); s.State != api.Down || s.Reason != "b is offline, c is offline" {
 			t.Errorf("%s is %s: %s", name, s.State, s.Reason)

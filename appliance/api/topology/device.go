@@ -31,7 +31,8 @@ func addOwners(r Records, devices map[string]*Device) {
 			continue
 		}
 		for _, f := range append(r.Inventory.Functions(entry), api.Device{Address: entry.PCI}) {
-			devices[f.Address].Owner, devices[f.Address].Entry = entry.For, entry.Name
+			devices[f.Address].Owner = entry.For
+			devices[f.Address].Entry = entry.Name
 		}
 	}
 }

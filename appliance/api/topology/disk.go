@@ -33,7 +33,8 @@ func (t *Topology) addDisks(r Records, devices map[string]*Device) {
 		for _, name := range append([]string{d.ID}, d.Names...) {
 			if found := byPath.FindStringSubmatch(name); found != nil && devices[found[1]] != nil {
 				controller := devices[found[1]]
-				d.NUMA, controller.UsedBy = controller.NUMA, append(controller.UsedBy, d.Path)
+				d.NUMA = controller.NUMA
+				controller.UsedBy = append(controller.UsedBy, d.Path)
 				break
 			}
 		}

@@ -19,7 +19,8 @@ type Interface struct {
 }
 
 func (t *Topology) addInterfaces(r Records, devices map[string]*Device) {
-	users, states := map[string][]string{}, map[string]string{}
+	users := map[string][]string{}
+	states := map[string]string{}
 	for _, l := range r.Inventory.Links {
 		states[l.Name] = l.State
 		for _, lower := range l.Lower {
@@ -39,12 +40,15 @@ func (t *Topology) addInterfaces(r Records, devices map[string]*Device) {
 		if nic.Carrier {
 			i.State = api.LinkUp
 		}
-		i.State, i.NUMA = cmp.Or(states[nic.Name], i.State), t.nodeOf(nic.NUMA)
+		i.State = cmp.Or(states[nic.Name], i.State)
+		i.NUMA = t.nodeOf(nic.NUMA)
 		if len(nic.Addresses) > 0 {
 			i.UsedBy = append(i.UsedBy, "host")
 		}
 		if d := devices[nic.Bus]; d != nil {
-			i.Model, i.NUMA, d.UsedBy = d.Name(), d.NUMA, append(d.UsedBy, nic.Name)
+			i.Model = d.Name()
+			i.NUMA = d.NUMA
+			d.UsedBy = append(d.UsedBy, nic.Name)
 		}
 		t.Interfaces = append(t.Interfaces, i)
 	}

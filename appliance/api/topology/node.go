@@ -64,7 +64,8 @@ func (s CPUSet) List() string {
 		if n > 1 {
 			part += "-" + strconv.Itoa(rest[n-1])
 		}
-		parts, rest = append(parts, part), rest[n:]
+		parts = append(parts, part)
+		rest = rest[n:]
 	}
 	return strings.Join(parts, ",")
 }
@@ -80,10 +81,12 @@ func (h HugePages) Bytes() int64 { return h.Size * int64(h.Count) }
 
 // String returns the number and the size of the pages, such as "512 of 2Mi".
 func (h HugePages) String() string {
-	size, unit := h.Size>>10, "Ki"
+	size := h.Size >> 10
+	unit := "Ki"
 	for _, larger := range []string{"Mi", "Gi"} {
 		if size >= 1024 {
-			size, unit = size>>10, larger
+			size = size >> 10
+			unit = larger
 		}
 	}
 	return fmt.Sprintf("%d of %d%s", h.Count, size, unit)
@@ -96,13 +99,16 @@ func nodes(r Records) (out []Node) {
 	if len(reported) == 0 {
 		reported = []api.NUMANode{{CPUs: fmt.Sprint("0-", min(i.CPU.Threads, maxCPUs)-1), Memory: i.Memory}}
 	}
-	use, seen := uses(r.Config.CPU), map[int]bool{}
+	use := uses(r.Config.CPU)
+	seen := map[int]bool{}
 	for _, n := range reported {
-		node, byUse := Node{ID: n.ID, Memory: n.Memory, Regular: n.Memory}, map[Use][]int{}
+		node := Node{ID: n.ID, Memory: n.Memory, Regular: n.Memory}
+		byUse := map[Use][]int{}
 		cpus, _ := spec.CPUs(n.CPUs).Numbers() // none if the node has only memory
 		for _, cpu := range cpus {
 			if !seen[cpu] {
-				seen[cpu], byUse[use(cpu)] = true, append(byUse[use(cpu)], cpu)
+				seen[cpu] = true
+				byUse[use(cpu)] = append(byUse[use(cpu)], cpu)
 			}
 		}
 		for _, u := range []Use{Platform, VMs, Pods, Workloads, Shared} {
@@ -112,7 +118,8 @@ func nodes(r Records) (out []Node) {
 		}
 		for _, size := range slices.Sorted(maps.Keys(n.HugePages)) {
 			pages := HugePages{size, n.HugePages[size]}
-			node.HugePages, node.Regular = append(node.HugePages, pages), max(0, node.Regular-pages.Bytes())
+			node.HugePages = append(node.HugePages, pages)
+			node.Regular = max(0, node.Regular-pages.Bytes())
 		}
 		out = append(out, node)
 	}

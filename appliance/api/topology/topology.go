@@ -45,7 +45,8 @@ func Of(r Records) *Topology {
 	t.Devices = make([]Device, len(r.Inventory.PCI))
 	for i, d := range r.Inventory.PCI {
 		d.NUMA = t.nodeOf(d.NUMA)
-		t.Devices[i], byAddress[d.Address] = named(d), &t.Devices[i]
+		byAddress[d.Address] = &t.Devices[i]
+		t.Devices[i] = named(d)
 	}
 	t.addInterfaces(r, byAddress)
 	t.addDisks(r, byAddress)

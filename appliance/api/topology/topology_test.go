@@ -65,7 +65,9 @@ func TestCPUs(t *testing.T) {
 // TestWithoutNUMA: a host that reports no nodes has one, with all its devices.
 func TestWithoutNUMA(t *testing.T) {
 	r := server()
-	r.Config, r.Inventory.NUMA, r.Inventory.CPU.Threads = nil, nil, 4
+	r.Config = nil
+	r.Inventory.NUMA = nil
+	r.Inventory.CPU.Threads = 4
 	expect(t, cpuSets(r), "0 shared 0-3")
 	if got := Of(r); got.Devices[2].NUMA != 0 || got.Interfaces[1].NUMA != 0 || got.Disks[0].NUMA != 0 {
 		t.Errorf("%+v", got)
@@ -147,7 +149,8 @@ func FuzzOf(f *testing.F) {
 	f.Add([]byte(`{"numa":[{"cpus":"0-8191"},{"cpus":"0-8191","hugePages":{"-1":-1}},{"cpus":"9-1"}]}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		r := server()
-		if r.Inventory = new(api.Inventory); json.Unmarshal(text, r.Inventory) != nil {
+		r.Inventory = new(api.Inventory)
+		if json.Unmarshal(text, r.Inventory) != nil {
 			return
 		}
 		seen := map[int]bool{}

@@ -84,7 +84,8 @@ func TestRevokedOperatorGetsNoKey(t *testing.T) {
 		text, _ := json.Marshal(list)
 		return record{"keys": text}
 	}
-	site, saved := keys("new"), keys("ROOST0123456789ABCDE", "0123456789ABCDEF0123", "application")
+	site := keys("new")
+	saved := keys("ROOST0123456789ABCDE", "0123456789ABCDEF0123", "application")
 	if !site.addKeys(saved) || site.addKeys(saved) || !reflect.DeepEqual(site, keys("new", "application")) {
 		t.Errorf("got %s", site)
 	}

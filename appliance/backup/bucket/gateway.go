@@ -153,11 +153,13 @@ func statusOf(err error) int {
 func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }
 
 func (g *Gateway) newRequest(ctx context.Context, r request) (*http.Request, error) {
-	address, query := g.endpoint+"/", url.Values{}
+	address := g.endpoint + "/"
+	query := url.Values{}
 	if r.bucket != "" && !strings.Contains(r.bucket, ":") {
 		r.bucket = ":" + r.bucket // otherwise it would be of the user's tenant
 	}
-	if address += escape(r.bucket); r.key != "" {
+	address += escape(r.bucket)
+	if r.key != "" {
 		address += "/" + strings.ReplaceAll(escape(r.key), "%2F", "/")
 	}
 	for name := range r.query {
@@ -167,13 +169,15 @@ func (g *Gateway) newRequest(ctx context.Context, r request) (*http.Request, err
 		query.Set("rgwx-uid", r.user)
 	}
 	if r.size == 0 {
-		r.content, r.size = bytes.NewReader(r.document), int64(len(r.document))
+		r.content = bytes.NewReader(r.document)
+		r.size = int64(len(r.document))
 	}
 	out, err := http.NewRequestWithContext(ctx, r.method, address+"?"+query.Encode(), r.content)
 	if err != nil {
 		return nil, err
 	}
-	if out.ContentLength = r.size; r.header != nil {
+	out.ContentLength = r.size
+	if r.header != nil {
 		out.Header = r.header.Clone()
 	}
 	if sum := md5.Sum(r.document); r.document != nil {

@@ -94,7 +94,8 @@ func (g *Gateway) HasOldVersions(ctx context.Context, bucket string) (bool, erro
 	var state struct{ Status string } // empty if the bucket has never had versions
 	err := g.do(ctx, subresource(http.MethodGet, bucket, "", versioning), &state)
 	for p := (&page{next: url.Values{}}); err == nil && state.Status != "" && p.next != nil; {
-		if p, err = g.readPage(ctx, bucket, p.next); err == nil && p.hasOld {
+		p, err = g.readPage(ctx, bucket, p.next)
+		if err == nil && p.hasOld {
 			return true, nil
 		}
 	}
@@ -110,7 +111,8 @@ func (g *Gateway) list(ctx context.Context, bucket string) iter.Seq2[*repository
 		var last repository.Bytes
 		for p := (&page{next: url.Values{}}); p.next != nil; {
 			var err error
-			if p, err = g.readPage(ctx, bucket, p.next); err != nil {
+			p, err = g.readPage(ctx, bucket, p.next)
+			if err != nil {
 				yield(nil, fmt.Errorf("cannot list its objects: %w", err))
 				return
 			}
@@ -161,7 +163,8 @@ func (g *Gateway) describe(ctx context.Context, bucket string, e *repository.Ent
 		}
 		all.add("x-amz-tagging", strings.Join(tags, "&"))
 	}
-	e.Version, e.Attributes = strings.Trim(header.Get("ETag"), `"`), all
+	e.Version = strings.Trim(header.Get("ETag"), `"`)
+	e.Attributes = all
 	return err
 }
 
@@ -171,7 +174,8 @@ func (g *Gateway) head(ctx context.Context, bucket string, e *repository.Entry) 
 	if err != nil {
 		return err
 	}
-	if e.Size, err = strconv.ParseInt(header.Get("Content-Length"), 10, 64); err != nil {
+	e.Size, err = strconv.ParseInt(header.Get("Content-Length"), 10, 64)
+	if err != nil {
 		return err
 	}
 	return g.describe(ctx, bucket, e, header)
@@ -191,14 +195,17 @@ func (g *Gateway) Read(ctx context.Context, bucket string, save func(*repository
 		case err != errUnsteady:
 			return err
 		}
-		skipped, first = skipped+1, cmp.Or(first, fmt.Errorf("%.200q: %w", e.Path, err))
+		skipped = skipped + 1
+		first = cmp.Or(first, fmt.Errorf("%.200q: %w", e.Path, err))
 		return repository.ErrSkip
 	}
 	open := func(e *repository.Entry) (io.Reader, error) {
 		if current != e {
-			current, reads = e, 0
+			current = e
+			reads = 0
 		}
-		if reads++; reads > maxReads {
+		reads++
+		if reads > maxReads {
 			return nil, skip(e, errUnsteady)
 		}
 		content, err := g.open(ctx, bucket, e)
@@ -232,7 +239,8 @@ func (g *Gateway) open(ctx context.Context, bucket string, e *repository.Entry) 
 	var buffer bytes.Reader
 	next := func() (http.Header, error) {
 		r := request{method: http.MethodGet, bucket: bucket, key: string(e.Path), header: http.Header{}}
-		if r.header.Set("If-Match", `"`+e.Version+`"`); e.Size > 0 {
+		r.header.Set("If-Match", `"`+e.Version+`"`)
+		if e.Size > 0 {
 			r.header.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, min(offset+rangeSize, e.Size)-1))
 		}
 		header, body, err := g.fetch(ctx, r)

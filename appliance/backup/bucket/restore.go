@@ -47,7 +47,8 @@ func (g *Gateway) Restore(ctx context.Context, in Restoration) (err error) {
 	if r.Bucket != in.Saved.Name && !bucketName.MatchString(r.Bucket) {
 		return fmt.Errorf("want the name of a bucket, with 3 to 63 of a-z, 0-9, dots and hyphens, not %.80q", in.Bucket)
 	}
-	if r.users, err = g.userIDs(ctx); err != nil {
+	r.users, err = g.userIDs(ctx)
+	if err != nil {
 		return err
 	}
 	if !slices.Contains(r.users, r.owner) {
@@ -106,7 +107,9 @@ func (r *restorer) mark(ctx context.Context) error {
 
 func (r *restorer) setACL(ctx context.Context, grants http.Header) error {
 	put := subresource(http.MethodPut, r.Bucket, "", "acl")
-	if put.user, put.header = r.owner, grants; len(grants) == 0 {
+	put.user = r.owner
+	put.header = grants
+	if len(grants) == 0 {
 		grants.Set("X-Amz-Acl", "private")
 	}
 	return r.do(ctx, put, nil)
@@ -162,7 +165,8 @@ func (r *restorer) writeObjects(ctx context.Context) error {
 			return errors.New("it is no object")
 		}
 		if old := have.Seek(e.Path); old != nil {
-			if have.Next(); r.Merge || r.isEqual(ctx, old, e) {
+			have.Next()
+			if r.Merge || r.isEqual(ctx, old, e) {
 				return nil
 			}
 		}
@@ -203,7 +207,8 @@ func (r *restorer) put(ctx context.Context, e *repository.Entry, content io.Read
 	}
 	size := partSize(e)
 	if size == 0 {
-		put.content, put.size = content, e.Size
+		put.content = content
+		put.size = e.Size
 		return r.do(ctx, put, nil)
 	}
 	tags, err := url.ParseQuery(put.header.Get("X-Amz-Tagging"))
@@ -230,7 +235,8 @@ func partSize(e *repository.Entry) int64 {
 	_, suffix, _ := strings.Cut(e.Version, "-")
 	count, _ := strconv.ParseInt(suffix, 10, 64)
 	if count < 1 || count > maxParts || e.Size/count >= maxPart {
-		if count = e.Size/maxPart + 1; count == 1 {
+		count = e.Size/maxPart + 1
+		if count == 1 {
 			return 0
 		}
 	}
@@ -245,13 +251,17 @@ func partSize(e *repository.Entry) int64 {
 
 func (r *restorer) putParts(ctx context.Context, put request, content io.Reader, total, size int64) (err error) {
 	var upload struct{ UploadId string }
-	put.method, put.query = http.MethodPost, url.Values{"uploads": {""}}
+	put.method = http.MethodPost
+	put.query = url.Values{"uploads": {""}}
 	if err := r.do(ctx, put, &upload); err != nil {
 		return err
 	}
-	put.header, put.query = nil, url.Values{"uploadId": {upload.UploadId}}
+	put.header = nil
+	put.query = url.Values{"uploadId": {upload.UploadId}}
 	defer func() {
-		if put.method, put.document = http.MethodDelete, nil; err != nil {
+		put.method = http.MethodDelete
+		put.document = nil
+		if err != nil {
 			_ = r.do(context.WithoutCancel(ctx), put, nil) // it only frees the space
 		}
 	}()
@@ -264,8 +274,10 @@ func (r *restorer) putParts(ctx context.Context, put request, content io.Reader,
 		Part    []part
 	}
 	for offset := int64(0); offset < total || offset == 0; offset += size {
-		next, number := put, len(list.Part)+1
-		next.method, next.size = http.MethodPut, min(size, total-offset)
+		next := put
+		number := len(list.Part) + 1
+		next.method = http.MethodPut
+		next.size = min(size, total-offset)
 		next.query = url.Values{"uploadId": {upload.UploadId}, "partNumber": {strconv.Itoa(number)}}
 		next.content = io.LimitReader(content, next.size)
 		header, _, err := r.fetch(ctx, next)

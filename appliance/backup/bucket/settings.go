@@ -36,7 +36,8 @@ var savedHeader = regexp.MustCompile(`^(cache-control|content-(disposition|encod
 func (a attributes) header(users []string) http.Header {
 	out := http.Header{}
 	for _, attribute := range a {
-		name, value := string(attribute.Name), string(attribute.Value)
+		name := string(attribute.Name)
+		value := string(attribute.Value)
 		user, isUser := strings.CutPrefix(value, "id=")
 		if !savedHeader.MatchString(name) || isUser && strings.HasPrefix(name, "x-amz-grant-") &&
 			!slices.Contains(users, user) {
@@ -126,7 +127,8 @@ func (g *Gateway) Settings(ctx context.Context, bucket string) (*Settings, error
 			s.Documents[name] = string(body)
 		}
 	}
-	if s.Quota, err = g.quota(ctx, bucket); err != nil {
+	s.Quota, err = g.quota(ctx, bucket)
+	if err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -135,8 +137,10 @@ func (g *Gateway) Settings(ctx context.Context, bucket string) (*Settings, error
 // setDocument sets a setting of a bucket, or removes it if the document is empty.
 func (g *Gateway) setDocument(ctx context.Context, bucket, name, document string) error {
 	r := subresource(http.MethodPut, bucket, "", name)
-	if r.document = []byte(document); document == "" {
-		r.method, r.document = http.MethodDelete, nil
+	r.document = []byte(document)
+	if document == "" {
+		r.method = http.MethodDelete
+		r.document = nil
 	}
 	if document == "" && (name == versioning || name == objectLock) {
 		return nil // they cannot be removed

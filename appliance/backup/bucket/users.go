@@ -85,7 +85,8 @@ func (r record) addKeys(from record) (added bool) {
 	for _, k := range saved {
 		if a := access(k); a != "" && !operatorKey.MatchString(a) &&
 			!slices.ContainsFunc(have, func(h json.RawMessage) bool { return access(h) == a }) {
-			have, added = append(have, k), true
+			have = append(have, k)
+			added = true
 		}
 	}
 	r["keys"], _ = json.Marshal(have) // they are JSON already

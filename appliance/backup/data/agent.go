@@ -36,7 +36,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	loop := &poll.Loop[*result, order]{Site: a.Site, Topic: Topic, Status: status.Load}
 	loop.Apply = func(o order) {
 		supersede()
-		if status.Store(nil); o.ID == "" {
+		status.Store(nil)
+		if o.ID == "" {
 			return
 		}
 		var current context.Context
@@ -45,7 +46,8 @@ func (a *Agent) Run(ctx context.Context) error {
 			a.turn.Lock()
 			defer a.turn.Unlock()
 			a.execute(current, o, func(out *result, err error) {
-				if out.ID = o.ID; err != nil {
+				out.ID = o.ID
+				if err != nil {
 					out.Error = api.Sanitize(err.Error(), maxError)
 					out.Code = transferCode(err)
 				}
@@ -65,8 +67,10 @@ func (a *Agent) execute(ctx context.Context, o order, report func(*result, error
 		report(&result{Capture: capture}, err)
 	case o.Freeze != "" && a.Freeze != nil:
 		thaw, err := a.Freeze(ctx, o.Freeze)
-		if report(&result{}, err); err == nil {
-			if <-ctx.Done(); thaw() == nil {
+		report(&result{}, err)
+		if err == nil {
+			<-ctx.Done()
+			if thaw() == nil {
 				a.thawed = o.ID
 			}
 		}

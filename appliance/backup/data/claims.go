@@ -91,7 +91,8 @@ func (r *run) listClaims(ctx context.Context) (all []*item, err error) {
 }
 
 func (r *run) claimItem(c *kubernetes.Claim) *item {
-	i, storage := &item{kind: spec.DataClaim, id: c.Volume, name: c.String()}, r.storageOf(c)
+	i := &item{kind: spec.DataClaim, id: c.Volume, name: c.String()}
+	storage := r.storageOf(c)
 	if storage == nil {
 		i.unsaved = "the volume"
 		return i
@@ -141,7 +142,8 @@ func (r *run) createClaim(ctx context.Context, b *api.DataBackup, name string) e
 	}
 	namespace, name, ok := strings.Cut(name, "/")
 	if !ok {
-		namespace, name = c.Namespace, namespace
+		name = namespace
+		namespace = c.Namespace
 	}
 	c.Rename(namespace, name, "pvc-restored-"+r.job.ID)
 	c.Size = max(c.Size, b.Size)

@@ -24,7 +24,8 @@ func TestOnlySettledSnapshotIsBaseOfNextBackup(t *testing.T) {
 		s.with(func() { s.thaw = c.thaw })
 		item := &worker.Item{}
 		r := &run{Manager: s.Manager, worker: fakeWorker(func(_ worker.Request, out *worker.Response) error {
-			out.Image, out.Settled = &rbd.Image{}, c.settled
+			out.Image = &rbd.Image{}
+			out.Settled = c.settled
 			return nil
 		})}
 		err := r.saveImage(t.Context(), item, "kubernetes/pv", "c1")

@@ -129,7 +129,8 @@ func (r *run) listFiles(context.Context) ([]*item, error) {
 
 // createDirectory creates a directory in the root of CephFS.
 func (r *run) createDirectory(ctx context.Context, b *api.DataBackup, name string) error {
-	if name = strings.Trim(name, "/"); name == "" {
+	name = strings.Trim(name, "/")
+	if name == "" {
 		return errors.New("want the name of a new directory, or --replace")
 	}
 	_, err := r.replaceFiles(ctx, worker.Tree{Directory: name, Backup: b.ID})

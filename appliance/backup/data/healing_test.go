@@ -118,7 +118,10 @@ func TestUnreachedItemsAreRepeated(t *testing.T) {
 	s.configure(settings())
 	s.await(ended)
 	first := s.status().Run
-	s.with(func() { s.target, s.onSave = nil, nil })
+	s.with(func() {
+		s.target = nil
+		s.onSave = nil
+	})
 	s.age(firstPause)
 	got := s.await(func(tx *store.Tx, status *api.DataBackupStatus) bool {
 		return status.Run.ID != first.ID && ended(tx, status)

@@ -33,7 +33,8 @@ func (m *Manager) List(ctx context.Context, p Page) (*api.DataBackups, error) {
 	isFresh := p.After == "" || all == nil
 	if isFresh {
 		var err error
-		if all, err = m.listWithState(ctx); err != nil {
+		all, err = m.listWithState(ctx)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -20,7 +20,8 @@ func TestVolumeOfHostThatIsDownIsNotLost(t *testing.T) {
 	s.stop()
 	s.activated = time.Time{} // all hosts have had time to connect
 	s.update(func(tx *store.Tx) { store.Hosts().Put(tx, &api.Host{ID: "down", Name: "c2"}) })
-	storage, down := (&run{Manager: s.Manager}).localStorage(), &kubernetes.Claim{Pinned: "down"}
+	storage := (&run{Manager: s.Manager}).localStorage()
+	down := &kubernetes.Claim{Pinned: "down"}
 	lost, err := storage.isLost(t.Context(), down)
 	for _, err := range []error{err, storage.restore(t.Context(), down, &api.DataBackup{})} {
 		if lost || err == nil || !strings.Contains(err.Error(), "roost host forget") {

@@ -139,7 +139,8 @@ func (m *Manager) load(tx *store.Tx) (*spec.SiteConfig, *api.DataBackupStatus, e
 	if site == nil || site.Config.DataBackup() == nil {
 		return nil, nil, errNotConfigured
 	}
-	status, target := store.DataBackups().Get(tx, kind), site.Config.DataBackup().Target().String()
+	status := store.DataBackups().Get(tx, kind)
+	target := site.Config.DataBackup().Target().String()
 	if s3 := site.Config.DataBackup().S3; s3 != nil {
 		target += " at " + s3.Endpoint
 	}
@@ -149,8 +150,10 @@ func (m *Manager) load(tx *store.Tx) (*spec.SiteConfig, *api.DataBackupStatus, e
 	if status.Target != target {
 		status = &api.DataBackupStatus{Target: target, Since: tx.Now(), Recovered: status.Recovered}
 	}
-	if status.ReadOnly = site.Config.DataBackup().ReadOnly; status.ReadOnly && status.Run != nil {
-		status.Run, status.Failure = nil, ""
+	status.ReadOnly = site.Config.DataBackup().ReadOnly
+	if status.ReadOnly && status.Run != nil {
+		status.Run = nil
+		status.Failure = ""
 	}
 	return site.Config, status, nil
 }
@@ -290,7 +293,9 @@ func (m *Manager) workerConfig(ctx context.Context, from *api.DataRepository, wr
 		site, status, err := m.load(tx)
 		switch {
 		case from != nil && m.config.Site(tx) != nil:
-			site, config.Target, config.Password = m.config.Site(tx).Config, &from.Target, from.Password
+			site = m.config.Site(tx).Config
+			config.Target = &from.Target
+			config.Password = from.Password
 		case err != nil:
 			return err
 		case write && !status.ReadOnly:

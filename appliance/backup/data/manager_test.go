@@ -101,8 +101,13 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 	s.record(fmt.Sprint("start create=", config.Create))
 	return fakeWorker(func(r worker.Request, out *worker.Response) (err error) {
 		s.mu.Lock()
-		onSave, target, backups, lost := s.onSave, s.target, slices.Clone(s.backups), slices.Clone(s.lost)
-		onVerify, files, damage := s.onVerify, s.files, s.damage
+		onSave := s.onSave
+		target := s.target
+		backups := slices.Clone(s.backups)
+		lost := slices.Clone(s.lost)
+		onVerify := s.onVerify
+		files := s.files
+		damage := s.damage
 		onCall := s.onCall
 		s.mu.Unlock()
 		if onCall != nil {
@@ -120,7 +125,8 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 		case target != nil:
 			return target
 		case r.List:
-			out.Backups.Items, out.Backups.Incomplete = backups, damage
+			out.Backups.Items = backups
+			out.Backups.Incomplete = damage
 		case r.File != nil && files[r.File.Backup+"/"+r.File.Name] != "":
 			out.Data = []byte(files[r.File.Backup+"/"+r.File.Name])
 		case r.File != nil && r.File.Name == itemsFile:
@@ -142,7 +148,10 @@ func (s *site) startWorker(ctx context.Context, config worker.Config, _ bool) (W
 			s.record("forget")
 		case r.Prune != nil:
 			s.record(fmt.Sprint("prune ", *r.Prune))
-			s.with(func() { err, s.pruning = s.pruning, nil })
+			s.with(func() {
+				err = s.pruning
+				s.pruning = nil
+			})
 			return err
 		}
 		return nil
@@ -221,7 +230,9 @@ func (s *site) update(change func(*store.Tx)) {
 
 func (s *site) configure(data *spec.DataBackup) {
 	config := &spec.SiteConfig{Backup: &spec.BackupTarget{Data: data}}
-	config.OpenStack, config.Ceph, config.Kubernetes = &spec.OpenStack{}, &spec.Ceph{}, &spec.Kubernetes{}
+	config.OpenStack = &spec.OpenStack{}
+	config.Ceph = &spec.Ceph{}
+	config.Kubernetes = &spec.Kubernetes{}
 	s.update(func(tx *store.Tx) {
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: tx.Revision() + 1, Config: config})
 	})
@@ -247,7 +258,10 @@ func (s *site) await(done func(*store.Tx, *api.DataBackupStatus) bool) (requests
 	if ctx.Err() != context.Canceled {
 		s.t.Fatal("timed out")
 	}
-	s.with(func() { requests, s.requests = strings.Join(s.requests, "; "), nil })
+	s.with(func() {
+		requests = strings.Join(s.requests, "; ")
+		s.requests = nil
+	})
 	return requests
 }
 
@@ -366,7 +380,8 @@ func TestCancelKeepsAlarms(t *testing.T) {
 }
 
 func TestFailover(t *testing.T) {
-	s, saving := newSite(t), make(chan struct{})
+	s := newSite(t)
+	saving := make(chan struct{})
 	s.onSave = func(ctx context.Context, _ *worker.Item) error {
 		close(saving)
 		<-ctx.Done()

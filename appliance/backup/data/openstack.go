@@ -39,7 +39,8 @@ func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 	index := sync.OnceValues(r.savedDisks)
 	for _, s := range listed {
 		i := &item{kind: s.Kind, id: s.ID, name: s.Name, unsaved: s.Unsaved, otherProject: s.OtherProject}
-		if all = append(all, i); s.Outside {
+		all = append(all, i)
+		if s.Outside {
 			continue
 		} else if s.Local {
 			r.localItem(i, s)
@@ -68,7 +69,8 @@ var errDeleted = errors.New("it has just been deleted")
 
 // describeInCloud completes a source with its present state and all its disks. It returns false if it has been deleted.
 func (r *run) describeInCloud(ctx context.Context, s *vm.Source) (exists bool, err error) {
-	if exists, err = r.config.Cloud.Describe(ctx, s); !exists || err != nil || !s.Scratch {
+	exists, err = r.config.Cloud.Describe(ctx, s)
+	if !exists || err != nil || !s.Scratch {
 		return exists && err == nil, err
 	}
 	response, err := r.worker.Call(worker.Request{Images: vm.Pool})
@@ -160,7 +162,8 @@ func (r *run) confirmStopped(item *worker.Item, s *vm.Source) error {
 	if response.Image == nil || len(response.Image.Users) == 0 {
 		return err
 	}
-	if item.Consistency = api.ConsistencyCrash; len(s.Disks) > 1 {
+	item.Consistency = api.ConsistencyCrash
+	if len(s.Disks) > 1 {
 		return errors.New("it has just moved to another host")
 	}
 	return nil

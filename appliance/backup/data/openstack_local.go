@@ -55,7 +55,8 @@ func (r *run) findLocal(ctx context.Context, listed vm.Source) (*localSource, er
 func (r *run) locate(ctx context.Context, s *localSource) (err error) {
 	s.order = storeOrder{Kind: s.Kind, ID: s.ID}
 	if s.Kind == vm.KindVM {
-		s.order.ID, s.order.Size = s.ID+"/"+s.Domain, s.Disks[0].Size
+		s.order.ID = s.ID + "/" + s.Domain
+		s.order.Size = s.Disks[0].Size
 	} else {
 		err = r.config.Store.View(ctx, func(tx *store.Tx) error {
 			for _, in := range store.Placement(tx).OpenStack {

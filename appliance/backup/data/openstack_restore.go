@@ -89,7 +89,8 @@ func (r *run) imagesFor(b *api.DataBackup, disks []vm.SourceDisk, firmware bool)
 	for _, d := range disks {
 		image := worker.Image{Disk: d.Name, Name: d.Image, MinSize: d.Size, Snapshot: d.Snapshot}
 		if firmware && d.Name == b.Disks[0].Name {
-			if image.Metadata, err = r.savedFirmware(b); err != nil {
+			image.Metadata, err = r.savedFirmware(b)
+			if err != nil {
 				return nil, err
 			}
 		}
@@ -195,7 +196,8 @@ func matchDisks(
 				d.Name, left[i].Size>>20)
 		}
 		d.Name = left[i].Name
-		matched, left = append(matched, d), slices.Delete(left, i, i+1)
+		matched = append(matched, d)
+		left = slices.Delete(left, i, i+1)
 	}
 	for _, d := range left {
 		omitted = append(omitted, d.Name)

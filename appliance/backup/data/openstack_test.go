@@ -48,7 +48,8 @@ func TestFailedVolumeIsSavedOrReported(t *testing.T) {
 	if err != nil || len(items) != 2 {
 		t.Fatalf("got %v, %v", items, err)
 	}
-	full, never := items[0], items[1]
+	full := items[0]
+	never := items[1]
 	if full.save == nil || full.unsaved != "" || never.save != nil || never.unsaved == "" {
 		t.Errorf("got %+v and %+v", full, never)
 	}

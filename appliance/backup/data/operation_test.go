@@ -49,7 +49,8 @@ func TestCancelReplacement(t *testing.T) {
 		for n := 1; ; n++ {
 			var during worker.Request
 			var refusal error
-			calls, switched := 0, false
+			calls := 0
+			switched := false
 			s.stop()
 			s.with(func() { s.onCall = nil })
 			job := must(s.Manager.Restore(t.Context(), alice, &api.DataRestoreRequest{Backup: backup, Replace: true}))
@@ -86,7 +87,8 @@ func TestCancelReplacement(t *testing.T) {
 func TestCanceledJobKeepsItsTurn(t *testing.T) {
 	for _, failsOver := range []bool{false, true} {
 		s := withBackups(t)
-		copying, resume := make(chan struct{}), make(chan struct{})
+		copying := make(chan struct{})
+		resume := make(chan struct{})
 		s.with(func() {
 			s.onCall = func(ctx context.Context, r worker.Request) error {
 				if r.Restore == nil || r.Restore.Backup != "claim-today" {
@@ -102,7 +104,9 @@ func TestCanceledJobKeepsItsTurn(t *testing.T) {
 			in := &api.DataRestoreRequest{Backup: backup, Replace: true}
 			return must(s.Manager.Restore(t.Context(), alice, in)).ID
 		}
-		first, second, third := request("claim-today"), request("claim-earlier"), request("rbd-failed")
+		first := request("claim-today")
+		second := request("claim-earlier")
+		third := request("rbd-failed")
 		<-copying
 		if op := must(s.index().Cancel(t.Context(), alice, second)); op.State != api.Failed {
 			t.Errorf("one that waits: %+v", op)
@@ -123,7 +127,8 @@ func TestCanceledJobKeepsItsTurn(t *testing.T) {
 			s.stop()
 			s.activate()
 		}
-		later, canceled := s.awaitOperation(third), s.awaitOperation(first)
+		later := s.awaitOperation(third)
+		canceled := s.awaitOperation(first)
 		if later.State != api.Done || canceled.Code != api.CodeCanceled || later.Ended.Before(canceled.Ended) {
 			t.Errorf("%+v after %+v", later, canceled)
 		}

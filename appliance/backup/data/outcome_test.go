@@ -143,7 +143,8 @@ func TestListInPages(t *testing.T) {
 			for _, b := range list.Items {
 				out = append(out, b.ID+map[bool]string{true: "!"}[b.Deleted])
 			}
-			if page.After = list.Next; page.After == "" {
+			page.After = list.Next
+			if page.After == "" {
 				return out
 			}
 		}

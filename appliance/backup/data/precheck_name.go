@@ -63,7 +63,8 @@ func (m *Manager) askCeph(
 		return verdict{}, false
 	}
 	var err error
-	if r.worker, err = m.start(ctx, in.From, false, true); err != nil {
+	r.worker, err = m.start(ctx, in.From, false, true)
+	if err != nil {
 		return verdict{}, false
 	}
 	defer r.worker.Close()

@@ -88,7 +88,8 @@ func (r *run) saveImage(ctx context.Context, to *worker.Item, image, host string
 	}
 	to.Disks[0].Unsettled = !settled && !frozen
 	response, err := r.worker.Call(worker.Request{Describe: image})
-	switch to.Consistency = api.ConsistencyCrash; {
+	to.Consistency = api.ConsistencyCrash
+	switch {
 	case response.Image == nil:
 		return cmp.Or(err, errNoImage)
 	case frozen:
@@ -149,7 +150,8 @@ func (r *run) addSettings(b *api.DataBackup, images []worker.Image) error {
 		return err
 	}
 	for i := range images {
-		settings, metadata := saved[images[i].Disk].Settings, map[string]string{}
+		settings := saved[images[i].Disk].Settings
+		metadata := map[string]string{}
 		maps.Copy(metadata, images[i].Metadata)
 		maps.Copy(metadata, settings.Metadata)
 		settings.Metadata = metadata
@@ -190,7 +192,9 @@ func (r *run) listImages(context.Context) (all []*item, err error) {
 func (r *run) imageItem(image string) *item {
 	i := &item{kind: spec.DataRBD, id: image, name: image}
 	if pool, name := path.Split(image); pool == spec.ServicePool+"/" {
-		i.kind, i.id, i.name = spec.DataService, name, name
+		i.kind = spec.DataService
+		i.id = name
+		i.name = name
 	}
 	i.isLost = func(context.Context) (bool, error) { return r.isImageLost(image) }
 	i.replace = func(ctx context.Context, b *api.DataBackup) error {

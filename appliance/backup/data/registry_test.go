@@ -199,7 +199,8 @@ func TestImageWithoutBackupIsReported(t *testing.T) {
 }
 
 func TestDamagedBlobIsNotSaved(t *testing.T) {
-	s, v3 := newShop(t), must(random.Image(layerSize, 1))
+	s := newShop(t)
+	v3 := must(random.Image(layerSize, 1))
 	before := s.newestBackup(webRepository).ID
 	s.push(webRepository+":3", v3)
 	layer := must(v3.Layers())[0]

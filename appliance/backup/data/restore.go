@@ -62,17 +62,20 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 	if err != nil {
 		return nil, err
 	}
-	request, detail := *in, "all that is lost"
+	request := *in
+	detail := "all that is lost"
 	job := &api.BackupJob{By: by.Name, State: api.Running, Step: "waiting", Restore: &request}
 	if !in.All {
 		b, err := all.Find(in.Backup)
 		if err != nil {
 			return nil, err
 		}
-		if job.Notes, err = m.precheck(ctx, in, b); err != nil {
+		job.Notes, err = m.precheck(ctx, in, b)
+		if err != nil {
 			return nil, err
 		}
-		job.Backup, request.Backup = b.ID, itemOf(b).String()
+		job.Backup = b.ID
+		request.Backup = itemOf(b).String()
 		detail = fmt.Sprintf("backup %s of %s as %s", b.ID, itemOf(b), cmp.Or(in.Name, b.Name))
 		if in.Replace {
 			detail += ", in its place"

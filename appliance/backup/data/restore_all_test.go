@@ -18,10 +18,13 @@ var everything = api.DataRestoreRequest{All: true}
 // withHistory returns a site whose claim was last saved by a run three days ago, and whose last run has only saved the
 // site. It had deleted an image before both.
 func withHistory(t *testing.T, files map[string]string) *site {
-	s, now, day := withBackups(t), time.Now(), 24*time.Hour
+	s := withBackups(t)
+	now := time.Now()
+	day := 24 * time.Hour
 	names := []string{siteFile, itemsFile, workloadsFile}
 	s.with(func() {
-		s.files, s.backups = files, []api.DataBackup{
+		s.files = files
+		s.backups = []api.DataBackup{
 			{ID: "claim", Kind: "claim", Item: "pv", Name: "shop/db", Time: now.Add(time.Hour - 3*day)},
 			{ID: "deleted", Kind: "rbd", Item: "volumes/gone", Name: "volumes/gone", Time: now.Add(-300 * day)},
 			{ID: "last", Kind: "site", Item: "site", Time: now, Files: names},

@@ -15,7 +15,8 @@ import (
 
 // withBackups returns a site after its first run, whose target lists backups of present and former items.
 func withBackups(t *testing.T) *site {
-	s, now := newSite(t), time.Now()
+	s := newSite(t)
+	now := time.Now()
 	s.configure(settings())
 	s.await(ended)
 	s.with(func() {
@@ -104,7 +105,8 @@ func TestOtherSitesCredentialsAreNotStored(t *testing.T) {
 }
 
 func TestRestoreInterruptsBackup(t *testing.T) {
-	s, saving := withBackups(t), make(chan struct{})
+	s := withBackups(t)
+	saving := make(chan struct{})
 	s.with(func() {
 		s.onSave = func(ctx context.Context, _ *worker.Item) error {
 			select {
@@ -156,7 +158,8 @@ func TestWeeklyTest(t *testing.T) {
 }
 
 func TestReadOnly(t *testing.T) {
-	s, only := newSite(t), settings()
+	s := newSite(t)
+	only := settings()
 	only.ReadOnly = true
 	s.configure(only)
 	s.await(ended)
@@ -189,7 +192,8 @@ func TestRestoreInRestoredStoreIsNotRepeated(t *testing.T) {
 }
 
 func TestUnusedExclusionIsReported(t *testing.T) {
-	s, typo := newSite(t), settings()
+	s := newSite(t)
+	typo := settings()
 	typo.Exclude = []string{"vm/test-*", "claim/shpo", "claim/shop/nfs", "bucket", "image/*"}
 	s.configure(typo)
 	s.await(ended)

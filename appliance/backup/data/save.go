@@ -72,7 +72,8 @@ func (r *run) hasDone(at time.Time) bool {
 }
 
 func (r *run) sweep(in *worker.Sweep) (err error) {
-	if in.Pools, _ = r.pools(); r.site.Ceph != nil {
+	in.Pools, _ = r.pools()
+	if r.site.Ceph != nil {
 		_, err = r.worker.Call(worker.Request{Sweep: in})
 	}
 	return cmp.Or(err, r.sweepFiles())
@@ -136,7 +137,8 @@ func (r *run) saveSite(ctx context.Context, sweep *worker.Sweep) error {
 // retire removes all snapshots and then the record, after the setting was removed.
 func (r *run) retire(ctx context.Context) (err error) {
 	if r.site != nil && r.site.Ceph != nil {
-		if r.worker, err = r.config.Start(ctx, worker.Config{}, true); err == nil {
+		r.worker, err = r.config.Start(ctx, worker.Config{}, true)
+		if err == nil {
 			err = r.sweep(&worker.Sweep{})
 			r.worker.Close()
 		}

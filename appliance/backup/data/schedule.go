@@ -43,7 +43,8 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 		stop() // a job starts again with changed settings
 		group.Wait()
-		if current = next; next == nil {
+		current = next
+		if next == nil {
 			return
 		}
 		var job context.Context
@@ -71,7 +72,8 @@ func (m *Manager) reconcile(ctx context.Context, epoch int64) (next *run, err er
 }
 
 func (m *Manager) step(tx *store.Tx) *run {
-	revision, stored := m.config.Site(tx), store.DataBackups().Get(tx, kind)
+	revision := m.config.Site(tx)
+	stored := store.DataBackups().Get(tx, kind)
 	if revision == nil {
 		return nil
 	}
@@ -97,7 +99,8 @@ func (m *Manager) step(tx *store.Tx) *run {
 	switch job, action := next(tx, status); {
 	case action != ActionRestore && m.config.Check(tx) != nil:
 	case job != nil:
-		r.job, r.action = *job, action
+		r.job = *job
+		r.action = action
 		return r
 	case err != nil && stored != nil && stored.ReadOnly:
 		store.DataBackups().Delete(tx, kind)

@@ -37,8 +37,10 @@ type stateSite struct {
 }
 
 func newStateSite(t *testing.T) *stateSite {
-	s, dir := &stateSite{site: newRealSite(t, newRealTarget(t))}, t.TempDir()
-	s.till, s.spare = filepath.Join(dir, "till"), filepath.Join(dir, "spare")
+	s := &stateSite{site: newRealSite(t, newRealTarget(t))}
+	dir := t.TempDir()
+	s.till = filepath.Join(dir, "till")
+	s.spare = filepath.Join(dir, "spare")
 	at := func(name string) string { return filepath.Join(s.till, name) }
 	s.check(os.MkdirAll(at("a/empty"), 0o750), os.WriteFile(at("a.db"), []byte("sales"), 0o640),
 		os.WriteFile(at("a/\xff%\n"+strings.Repeat("n", 200)), nil, 0o600), os.Link(at("a.db"), at("a/link")),
@@ -92,7 +94,8 @@ func (s *stateSite) describe(dir string) string {
 		if info.Mode().IsRegular() {
 			content = must(os.ReadFile(path))
 		}
-		stat, value := info.Sys().(*syscall.Stat_t), make([]byte, 8)
+		stat := info.Sys().(*syscall.Stat_t)
+		value := make([]byte, 8)
 		target, _ := os.Readlink(path)
 		n, _ := unix.Lgetxattr(path, "user.key", value)
 		lines = append(lines, fmt.Sprintf("%q %v %d:%d %d %v %s %q %q", strings.TrimPrefix(path, dir), info.Mode(),
@@ -116,7 +119,8 @@ func (s *stateSite) reinstall() {
 
 func TestStateReturnsToNewDisk(t *testing.T) {
 	s := newStateSite(t)
-	want, item := s.describe(s.till), s.newestBackup("c1"+s.till).Item
+	want := s.describe(s.till)
+	item := s.newestBackup("c1" + s.till).Item
 	s.reinstall()
 	if _, job := s.restore(api.DataRestoreRequest{All: true}); job.State != api.Done || len(job.Notes) != 1 {
 		t.Fatalf("%+v", job)
@@ -140,7 +144,8 @@ func TestBackupOfNewDiskDoesNotHideLoss(t *testing.T) {
 	s := newStateSite(t)
 	want := s.describe(s.till)
 	s.reinstall()
-	if s.runAgain(); !strings.Contains(s.lastFailure(), "restore --all") {
+	s.runAgain()
+	if !strings.Contains(s.lastFailure(), "restore --all") {
 		t.Errorf("the run reports %q", s.lastFailure())
 	}
 	s.restore(api.DataRestoreRequest{All: true})
@@ -149,7 +154,8 @@ func TestBackupOfNewDiskDoesNotHideLoss(t *testing.T) {
 
 func TestDirectoryThatIsNotRestoredBecomesNewItem(t *testing.T) {
 	s := newStateSite(t)
-	old, former := s.describe(s.till), s.newestBackup("c1"+s.till)
+	old := s.describe(s.till)
+	former := s.newestBackup("c1" + s.till)
 	s.reinstall()
 	id := fmt.Append(nil, time.Now().Add(-restoreWindow).Unix(), "-0123456789abcdef")
 	s.check(unix.Setxattr(s.till, "user.roost.item", id, 0))
@@ -157,7 +163,8 @@ func TestDirectoryThatIsNotRestoredBecomesNewItem(t *testing.T) {
 		s.check(unix.Setxattr(s.till, "trusted.roost.item", id, 0))
 	}
 	fresh := s.describe(s.till)
-	if s.runAgain(); s.lastFailure() != "" {
+	s.runAgain()
+	if s.lastFailure() != "" {
 		t.Error(s.lastFailure())
 	}
 	s.restore(api.DataRestoreRequest{All: true})
@@ -169,7 +176,8 @@ func TestDirectoryThatIsNotRestoredBecomesNewItem(t *testing.T) {
 
 func TestRestoreOneDirectory(t *testing.T) {
 	s := newStateSite(t)
-	want, name := s.describe(s.till), "c1"+s.till
+	want := s.describe(s.till)
+	name := "c1" + s.till
 	s.check(os.Remove(s.till + "/a.db"))
 	for to, want := range map[string]string{name: "is not empty", "c1/etc": "no host", "c2" + s.till: "no host"} {
 		if _, job := s.restore(api.DataRestoreRequest{Backup: name, Name: to}); !strings.Contains(reason(&job), want) {
@@ -180,7 +188,8 @@ func TestRestoreOneDirectory(t *testing.T) {
 	s.has(s.spare, want)
 	s.restore(api.DataRestoreRequest{Backup: "state/" + name, Replace: true})
 	s.has(s.till, want)
-	if s.runAgain(); s.lastFailure() != "" {
+	s.runAgain()
+	if s.lastFailure() != "" {
 		t.Error(s.lastFailure())
 	}
 

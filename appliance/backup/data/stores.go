@@ -113,7 +113,8 @@ func (a *Agent) useStore(ctx context.Context, o *storeOrder) (out storeResult, e
 	s := a.Stores[o.Kind]
 	switch o.Action {
 	case actionSize:
-		if out.Size, err = s.Size(ctx, o.ID); errors.Is(err, fs.ErrNotExist) {
+		out.Size, err = s.Size(ctx, o.ID)
+		if errors.Is(err, fs.ErrNotExist) {
 			return storeResult{Missing: true}, nil
 		}
 		return out, err
@@ -158,7 +159,8 @@ func upload(ctx context.Context, site Transfers, o *storeOrder, read func(io.Wri
 	})
 	err := read(to)
 	to.Close() // without a trailer, the stream is invalid
-	if sending.Wait(); failure != nil {
+	sending.Wait()
+	if failure != nil {
 		failure = fmt.Errorf("%w: %v", sparse.ErrInterrupted, failure)
 	}
 	return cmp.Or(err, failure)

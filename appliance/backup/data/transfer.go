@@ -128,7 +128,8 @@ func (r *run) transfer(ctx context.Context, h host, o storeOrder, request func(s
 	defer os.RemoveAll(dir)
 	t := &transfer{connected: make(chan struct{}), mayEnd: make(chan bool, 1)}
 	defer close(t.mayEnd)
-	if t.listener, err = net.Listen("unix", filepath.Join(dir, "socket")); err != nil {
+	t.listener, err = net.Listen("unix", filepath.Join(dir, "socket"))
+	if err != nil {
 		return err
 	}
 	defer t.listener.Close()

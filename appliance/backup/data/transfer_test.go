@@ -103,7 +103,9 @@ func TestTransfer(t *testing.T) {
 		agent := &Agent{Site: h, Stores: map[string]Store{"claim": h}}
 		agent.Connect = func() (Transfers, error) { return h, nil }
 		running.Go(func() { agent.Run(ctx) })
-		r, c1, o := &run{Manager: h.m, worker: streamWorker(fails[1])}, host{"id-1", "c1"}, storeOrder{Kind: "claim"}
+		r := &run{Manager: h.m, worker: streamWorker(fails[1])}
+		c1 := host{"id-1", "c1"}
+		o := storeOrder{Kind: "claim"}
 		var restoreErr error
 		s.executeRestore(r, func(ctx context.Context) error {
 			restoreErr = r.restoreToHost(ctx, c1, o, worker.Transfer{})

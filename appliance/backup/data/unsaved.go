@@ -126,7 +126,8 @@ func (r *run) reportUnsaved(ctx context.Context, listed inventory) (err error) {
 	probes := r.probes(listed.items)
 	complete := listed.complete
 	if complete {
-		if found, complete, err = r.runProbes(ctx, probes); err != nil {
+		found, complete, err = r.runProbes(ctx, probes)
+		if err != nil {
 			return err
 		}
 	}

@@ -60,7 +60,8 @@ func read(r io.Reader) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	a, missing := &Archive{Series: series}, []string{"contents.json", "ovn-nb.db", "mariadb.sql"}
+	a := &Archive{Series: series}
+	missing := []string{"contents.json", "ovn-nb.db", "mariadb.sql"}
 	for {
 		entry, err := unpacked.entries.Next()
 		if errors.Is(err, io.EOF) {
@@ -122,7 +123,8 @@ func readResources(r io.Reader, size int64) ([]Resource, error) {
 	if size > maxContents {
 		return nil, fmt.Errorf("it is larger than %d MiB", maxContents>>20)
 	}
-	list, lines := []Resource{}, bufio.NewScanner(r)
+	list := []Resource{}
+	lines := bufio.NewScanner(r)
 	for lines.Scan() {
 		var in Resource
 		if len(lines.Bytes()) == 0 {

@@ -61,7 +61,8 @@ func newSite(t *testing.T) *site {
 		},
 	})
 	s.place(func(p *api.Placement) {
-		p.OpenStack, p.Databases.Series = api.Instances{{Host: "a", Name: "a"}}, "2025.1"
+		p.OpenStack = api.Instances{{Host: "a", Name: "a"}}
+		p.Databases.Series = "2025.1"
 	})
 	return s
 }
@@ -115,7 +116,8 @@ func wantError(t *testing.T, err error, want string) {
 }
 
 func TestFailedDumpKeepsTheLastOne(t *testing.T) {
-	s, good := newSite(t), dumptest.New("db")
+	s := newSite(t)
+	good := dumptest.New("db")
 	wantError(t, s.Refresh(t.Context()), "a does not respond") // at once
 	s.connect().dumps <- bytes.NewReader(good)
 	if err := s.Refresh(t.Context()); err != nil {
@@ -132,7 +134,8 @@ func TestFailedDumpKeepsTheLastOne(t *testing.T) {
 }
 
 func TestSlowDumpContinues(t *testing.T) {
-	s, dump := newSite(t).connect(), dumptest.New("db")
+	s := newSite(t).connect()
+	dump := dumptest.New("db")
 	wantError(t, s.refresh(t.Context(), time.Millisecond), "it continues")
 	r := s.last
 	wantError(t, s.refresh(t.Context(), time.Millisecond), "it continues")
@@ -160,7 +163,10 @@ func TestSinceSnapshot(t *testing.T) {
 }
 
 func TestRestore(t *testing.T) {
-	s, ctx, dump, from := newSite(t).connect(), t.Context(), dumptest.New("db"), api.CloudDump{Series: "2025.1"}
+	s := newSite(t).connect()
+	ctx := t.Context()
+	dump := dumptest.New("db")
+	from := api.CloudDump{Series: "2025.1"}
 	s.dumps <- iotest.ErrReader(errors.New("MariaDB is down"))
 	if plan, err := s.Plan(ctx, from, bytes.NewReader(dump)); err != nil || plan.ListError != "a: MariaDB is down" {
 		t.Errorf("%+v, %v", plan, err)
@@ -198,7 +204,8 @@ func TestRestore(t *testing.T) {
 }
 
 func TestRefusedRestores(t *testing.T) {
-	s, from := newSite(t).connect(), api.CloudDump{Series: "2025.1"}
+	s := newSite(t).connect()
+	from := api.CloudDump{Series: "2025.1"}
 	restore := func(from api.CloudDump, dump []byte) error {
 		_, err := s.Restore(t.Context(), store.Actor{}, from, bytes.NewReader(dump))
 		return err

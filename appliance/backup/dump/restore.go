@@ -89,7 +89,8 @@ func (m *Manager) Restore(
 // Seed stages a dump for the restore with an ID, in the directory of a manager that does not run yet. It also becomes
 // the latest dump, so that backups contain it until the restore has ended.
 func Seed(dir, id string, at time.Time, dump io.Reader) error {
-	staged, latest := filepath.Join(dir, stagedPrefix+id), filepath.Join(dir, latestName)
+	staged := filepath.Join(dir, stagedPrefix+id)
+	latest := filepath.Join(dir, latestName)
 	if err := save(staged, dump, at); err != nil {
 		return err
 	}

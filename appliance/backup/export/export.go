@@ -98,7 +98,8 @@ func writeFiles(ctx context.Context, r *repository.Repository, b *repository.Bac
 	}
 	names := b.Files
 	if b.Tree != nil {
-		names, err = append(slices.Clone(names), repository.IndexFile), writeTree(ctx, r, b, dir)
+		names = append(slices.Clone(names), repository.IndexFile)
+		err = writeTree(ctx, r, b, dir)
 	}
 	for _, name := range names {
 		err = errors.Join(err, write(name, func(file *os.File) error {

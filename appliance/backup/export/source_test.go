@@ -37,7 +37,8 @@ type owner struct {
 }
 
 func newOwner(t *testing.T) *owner {
-	key, own := must(certificate.NewKey()), must(certificate.NewKey())
+	key := must(certificate.NewKey())
+	own := must(certificate.NewKey())
 	root := must(trust.NewRoot("harbour", key, time.Now()))
 	chain := must(root.Intermediate(own.Public(), "host", time.Now()))
 	o := &owner{t: t, key: key, controller: must(trust.OpenAuthority([]byte(chain+root.RootPEM()), own))}
@@ -94,7 +95,8 @@ func (o *owner) list(want string, args ...string) {
 func TestRepositoryProvesItsSite(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	const accept, password = "--accept-unsigned", "the site's password"
-	o, dir := newOwner(t), t.TempDir()
+	o := newOwner(t)
+	dir := t.TempDir()
 	signature := must(provenance.Sign(password, o.controller))
 
 	o.write(dir, password, nil) // as release 0.4
@@ -121,7 +123,8 @@ func TestRepositoryProvesItsSite(t *testing.T) {
 func TestSubstitutedRepositoryIsRefused(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	const accept, password, forged = "--accept-unsigned", "the site's password", "another password"
-	o, dir := newOwner(t), t.TempDir()
+	o := newOwner(t)
+	dir := t.TempDir()
 	kitFile := o.kit(dir, password)
 
 	o.write(dir, forged, nil) // without a signature, it looks like one of release 0.4

@@ -60,13 +60,15 @@ func (t *tree) note(name repository.Bytes, err error) error {
 	if err == nil || errors.Is(err, filesystem.ErrFull) {
 		return err
 	}
-	t.failed, t.first = t.failed+1, cmp.Or(t.first, fmt.Errorf("%.200q: %w", name, err))
+	t.failed = t.failed + 1
+	t.first = cmp.Or(t.first, fmt.Errorf("%.200q: %w", name, err))
 	return nil
 }
 
 // writeObject writes an object to a file with a name like its key.
 func (t *tree) writeObject(e *repository.Entry, content io.Reader) error {
-	name, parts := ".", strings.Split(string(e.Path), "/")
+	name := "."
+	parts := strings.Split(string(e.Path), "/")
 	for _, part := range parts[:len(parts)-1] {
 		name = path.Join(name, objectName(part))
 		if info, err := t.root.Lstat(name); err == nil && !info.IsDir() { // the bucket has both "a" and "a/b"

@@ -72,9 +72,11 @@ func (t *tree) Link(name, existing repository.Bytes) error {
 // Finish implements [repository.Destination].
 func (t *tree) Finish(e *repository.Entry) error {
 	return t.note(e.Path, t.at(string(e.Path), func(dir int, name string) error {
-		mode, err := e.Mode&0o7777, unix.Fchownat(dir, name, int(e.UID), int(e.GID), unix.AT_SYMLINK_NOFOLLOW)
+		mode := e.Mode & 0o7777
+		err := unix.Fchownat(dir, name, int(e.UID), int(e.GID), unix.AT_SYMLINK_NOFOLLOW)
 		if err != nil {
-			mode, err = mode&^(unix.S_ISUID|unix.S_ISGID), permitted(err)
+			mode = mode &^ (unix.S_ISUID | unix.S_ISGID)
+			err = permitted(err)
 		}
 		for _, a := range e.Attributes {
 			if strings.HasPrefix(string(a.Name), "ceph.dir.") { // another CephFS has other pools and ranks

@@ -42,7 +42,8 @@ func treeOf(entries []repository.Entry) *repository.Tree {
 	return &repository.Tree{
 		Entries: func(yield func(*repository.Entry, error) bool) {
 			for _, e := range entries {
-				if e.Size = int64(len(e.Version)); !yield(&e, nil) {
+				e.Size = int64(len(e.Version))
+				if !yield(&e, nil) {
 					return
 				}
 			}
@@ -52,8 +53,11 @@ func treeOf(entries []repository.Entry) *repository.Tree {
 }
 
 func TestExportFiles(t *testing.T) {
-	parent, uid, gid := t.TempDir(), uint32(os.Getuid()), uint32(os.Getgid())
-	sparse, when := "a"+strings.Repeat("\x00", 8<<20), [2]int64{1e9, 123456789}
+	parent := t.TempDir()
+	uid := uint32(os.Getuid())
+	gid := uint32(os.Getgid())
+	sparse := "a" + strings.Repeat("\x00", 8<<20)
+	when := [2]int64{1e9, 123456789}
 	note := []repository.Attribute{{Name: "user.note", Value: "\xff\x00"}}
 	entries := []repository.Entry{
 		{Mode: unix.S_IFDIR | 0o755},
@@ -65,7 +69,9 @@ func TestExportFiles(t *testing.T) {
 		{Path: "\xff%41\n", Mode: unix.S_IFREG | 0o4711, Inode: 7, Version: "linked"},
 	}
 	for i := range entries {
-		entries[i].UID, entries[i].GID, entries[i].ModTime = uid, gid, when
+		entries[i].UID = uid
+		entries[i].GID = gid
+		entries[i].ModTime = when
 	}
 	if err := exportTree(t, parent, "claim/1", entries...); err != nil {
 		t.Fatal(err)
@@ -110,7 +116,8 @@ func TestExportStaysInside(t *testing.T) {
 }
 
 func TestExportObjects(t *testing.T) {
-	parent, up := t.TempDir(), repository.PortableName("..")
+	parent := t.TempDir()
+	up := repository.PortableName("..")
 	if err := exportTree(t, parent, "bucket/b", repository.Entry{Path: "../../x", Version: "1"},
 		repository.Entry{Path: "a", Version: "2"}, repository.Entry{Path: "a/"},
 		repository.Entry{Path: "a/b", Version: "3"}); err != nil {

@@ -21,7 +21,8 @@ import (
 // TestWindowsExport runs roost.exe backup export under Wine.
 func TestWindowsExport(t *testing.T) {
 	scenario.Require(t, "quickstart/clients")
-	dir, disk := t.TempDir(), "data"+strings.Repeat("\x00", repository.ChunkSize)
+	dir := t.TempDir()
+	disk := "data" + strings.Repeat("\x00", repository.ChunkSize)
 	wine.Go(t, "windows/amd64", "build", "-o", dir, "roost")
 	type entry = repository.Entry
 	const file, directory, object = unix.S_IFREG | 0o644, unix.S_IFDIR | 0o755, repository.TypeObject

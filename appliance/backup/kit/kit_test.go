@@ -37,7 +37,8 @@ type site struct {
 
 func newSite(name string) *site {
 	now := time.Date(2027, 1, 5, 2, 0, 0, 0, time.UTC)
-	key, own := must(certificate.NewKey()), must(certificate.NewKey())
+	key := must(certificate.NewKey())
+	own := must(certificate.NewKey())
 	root := must(trust.NewRoot(name, key, now))
 	chain := must(root.Intermediate(own.Public(), "host", now))
 	share := &spec.SMBShare{Server: "nas", Share: "backups", Path: "data", Username: "roost", Password: "of-the-share"}
@@ -56,7 +57,8 @@ func TestRootKeyOpensKit(t *testing.T) {
 	s := newSite("harbour")
 	file := must(s.kit.Seal(s.controller))
 	mailed := append([]byte("Keep this.\r\n"), bytes.ReplaceAll(file, []byte("\n"), []byte("\r\n"))...)
-	spaces, collapsed := bytes.ReplaceAll(file, []byte("\n"), []byte(" ")), bytes.Join(bytes.Fields(file), []byte(" "))
+	spaces := bytes.ReplaceAll(file, []byte("\n"), []byte(" "))
+	collapsed := bytes.Join(bytes.Fields(file), []byte(" "))
 	for _, text := range [][]byte{file, mailed, spaces, collapsed} {
 		if got, err := kit.Open(text, s.key); err != nil || !reflect.DeepEqual(*got, s.kit) {
 			t.Errorf("got %+v, %v; want %+v", got, err, s.kit)
@@ -96,8 +98,10 @@ func (s *site) imitateRoot() string {
 }
 
 func TestOpenRefuses(t *testing.T) {
-	s, other := newSite("harbour"), newSite("lyon")
-	file, key := must(s.kit.Seal(s.controller)), must(trust.EncodeKey(s.key))
+	s := newSite("harbour")
+	other := newSite("lyon")
+	file := must(s.kit.Seal(s.controller))
+	key := must(trust.EncodeKey(s.key))
 	block, _ := pem.Decode(file)
 	block.Bytes[100] ^= 1
 	newer := s.kit

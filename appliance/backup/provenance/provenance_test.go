@@ -21,7 +21,8 @@ func must[T any](value T, err error) T {
 
 // FuzzVerify checks that nothing but the site's signature of a password is accepted for it.
 func FuzzVerify(f *testing.F) {
-	key, own := must(certificate.NewKey()), must(certificate.NewKey())
+	key := must(certificate.NewKey())
+	own := must(certificate.NewKey())
 	root := must(trust.NewRoot("harbour", key, time.Now()))
 	chain := must(root.Intermediate(own.Public(), "host", time.Now()))
 	controller := must(trust.OpenAuthority([]byte(chain+root.RootPEM()), own))

@@ -11,7 +11,8 @@ import (
 type failingWriter struct{ at, writes int64 }
 
 func (d *failingWriter) WriteAt(p []byte, offset int64) (int, error) {
-	if d.writes++; offset == d.at {
+	d.writes++
+	if offset == d.at {
 		return 0, syscall.EIO
 	}
 	return len(p), nil
@@ -19,7 +20,8 @@ func (d *failingWriter) WriteAt(p []byte, offset int64) (int, error) {
 
 func TestFailedWriteEndsRestore(t *testing.T) {
 	const chunks = 3
-	s, data := inDirectory(t), make([]byte, chunks*testChunk)
+	s := inDirectory(t)
+	data := make([]byte, chunks*testChunk)
 	s.random.Read(data)
 	disk := Disk{Name: "disk", Size: int64(len(data)), Data: bytes.NewReader(data)}
 	b := must(s.Save(t.Context(), &Item{Name: "vm/1", Disks: []Disk{disk}}))

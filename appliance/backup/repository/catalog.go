@@ -71,7 +71,8 @@ func (r *Repository) loadCatalog(ctx context.Context) error {
 			err = c.addContent(data)
 		}
 		if err != nil {
-			c.unreadable, c.cause = append(c.unreadable, id), err
+			c.unreadable = append(c.unreadable, id)
+			c.cause = err
 			return
 		}
 		c.loaded[id] = true

@@ -28,7 +28,8 @@ func (c *clock) now() time.Time {
 	if pinned := c.pinned.Load(); pinned != nil {
 		return *pinned
 	}
-	wall, least := c.wall().Round(0), time.Unix(c.watermark.Load()+1, 0).Add(time.Since(c.opened))
+	wall := c.wall().Round(0)
+	least := time.Unix(c.watermark.Load()+1, 0).Add(time.Since(c.opened))
 	if wall.Before(least) {
 		return least
 	}

@@ -88,7 +88,8 @@ func twoBackups(t *testing.T) (s *site, index, packs []string) {
 	s = inDirectory(t)
 	s.fill(8 * testChunk)
 	s.save(s.item(day))
-	index, packs = s.find(indexFiles), s.find(packFiles)
+	index = s.find(indexFiles)
+	packs = s.find(packFiles)
 	s.change(0, 4*testChunk, false)
 	s.save(s.item(day.AddDate(0, 0, 1)))
 	return s, index, packs
@@ -136,11 +137,13 @@ func TestDamagedIndexIsRead(t *testing.T) {
 			harm(s)
 			before := files(s.config.Target.Directory)
 			s.config.ReadOnly = true
-			if s.reopen(); s.compareAll() != 3 || !maps.Equal(before, files(s.config.Target.Directory)) {
+			s.reopen()
+			if s.compareAll() != 3 || !maps.Equal(before, files(s.config.Target.Directory)) {
 				t.Error("a backup is lost, or the target has changed")
 			}
 			s.config.ReadOnly = false
-			if s.reopen(); s.countWithKopia() != 3 {
+			s.reopen()
+			if s.countWithKopia() != 3 {
 				t.Error("the repair was not stored")
 			}
 		})
@@ -154,7 +157,8 @@ func TestReadRepairsIndex(t *testing.T) {
 	_, session, _ := strings.Cut(string(s.locate(t.Context(), first.root).pack), "-")
 	s.remove(s.find("x/*/*-" + session + "-c1.f")[0])
 	s.config.ReadOnly = true
-	if s.reopen(); s.compareAll() != 2 {
+	s.reopen()
+	if s.compareAll() != 2 {
 		t.Error("a backup is lost")
 	}
 }
@@ -253,7 +257,8 @@ func TestForgetDamaged(t *testing.T) {
 // withKopia opens the repository as the program kopia and release 0.4 do.
 func (s *site) withKopia(now func() time.Time, use func(context.Context, repo.DirectRepositoryWriter) error) {
 	s.t.Helper()
-	ctx, config := s.t.Context(), filepath.Join(s.t.TempDir(), "config")
+	ctx := s.t.Context()
+	config := filepath.Join(s.t.TempDir(), "config")
 	storage := must(filesystem.New(ctx, &filesystem.Options{Path: s.config.Target.Directory}, false))
 	options := &repo.ConnectOptions{ClientOptions: repo.ClientOptions{Username: userName, Hostname: hostName}}
 	check(s.t, repo.Connect(ctx, config, storage, s.config.Password, options))
@@ -274,7 +279,8 @@ func (s *site) countWithKopia() (count int) {
 
 func TestKopiaMaintainsRepository(t *testing.T) {
 	t.Parallel()
-	s, o := inDirectory(t), manyObjects(30)
+	s := inDirectory(t)
+	o := manyObjects(30)
 	for range 2 {
 		s.save(o.item())
 		check(t, s.Prune(t.Context(), Retention{}))
@@ -293,7 +299,8 @@ func TestKopiaMaintainsRepository(t *testing.T) {
 func TestNights(t *testing.T) {
 	t.Parallel()
 	s := inDirectory(t)
-	random, keep := rand.New(s.random), Retention{Daily: 3}
+	random := rand.New(s.random)
+	keep := Retention{Daily: 3}
 	s.fill(16 * testChunk)
 	for night := range 24 {
 		harmed := night < 18 && night%3 == 2

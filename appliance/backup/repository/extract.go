@@ -41,7 +41,8 @@ func (r *Repository) copyIndex(ctx context.Context, b *Backup, to io.Writer) (er
 	}
 	segments := []object.IndirectObjectEntry{{Object: id}}
 	if list, indirect := id.IndexObjectID(); indirect {
-		if segments, err = object.LoadIndexObject(ctx, r.contents, list); err != nil {
+		segments, err = object.LoadIndexObject(ctx, r.contents, list)
+		if err != nil {
 			return err
 		}
 	}

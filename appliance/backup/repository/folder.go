@@ -85,7 +85,8 @@ func (f *folders) add(ctx context.Context, e *Entry) error {
 	case e.Type() == TypeDirectory:
 		f.current().self = dirEntry(f.current().self.Name, e)
 	case e.Type() == TypeSymlink:
-		entry.Type, entry.FileSize = snapshot.EntryTypeSymlink, int64(len(e.Target))
+		entry.Type = snapshot.EntryTypeSymlink
+		entry.FileSize = int64(len(e.Target))
 		return f.insert(ctx, entry)
 	case e.hasContent() && (name != "" || e.Size > 0): // an empty object "a/" only marks a directory
 		return f.insert(ctx, entry)
@@ -97,8 +98,11 @@ func (f *folders) insert(ctx context.Context, e *snapshot.DirEntry) error {
 	dir := f.current()
 	if len(dir.first.names) < f.saver.maxEntries {
 		dir.first.add(e)
-	} else if dir.part.add(e); len(dir.part.names) == partEntries {
-		return f.savePart(ctx, dir)
+	} else {
+		dir.part.add(e)
+		if len(dir.part.names) == partEntries {
+			return f.savePart(ctx, dir)
+		}
 	}
 	return nil
 }
@@ -114,15 +118,19 @@ func (f *folders) savePart(ctx context.Context, dir *folder) error {
 // save writes the current directory, and returns its entry.
 func (f *folders) save(ctx context.Context) (*snapshot.DirEntry, error) {
 	dir := f.current()
-	if f.open[len(f.open)-1], f.open = nil, f.open[:len(f.open)-1]; len(dir.part.names) > 0 {
+	f.open[len(f.open)-1] = nil
+	f.open = f.open[:len(f.open)-1]
+	if len(dir.part.names) > 0 {
 		if err := f.savePart(ctx, dir); err != nil {
 			return nil, err
 		}
 	}
 	self := dir.self
 	entry, err := f.saver.saveDirectory(ctx, self.Name, dir.first.manifest.Build(self.ModTime, ""))
-	entry.Permissions, entry.ModTime = self.Permissions, self.ModTime
-	entry.UserID, entry.GroupID = self.UserID, self.GroupID
+	entry.Permissions = self.Permissions
+	entry.ModTime = self.ModTime
+	entry.UserID = self.UserID
+	entry.GroupID = self.GroupID
 	return entry, err
 }
 

@@ -46,7 +46,8 @@ func TestGrowingCopyIsNotForgotten(t *testing.T) {
 	arrivals[0]()
 	s.refuseForget()
 	arrivals[1]()
-	if s.reopen(); s.compareAll() != 2 {
+	s.reopen()
+	if s.compareAll() != 2 {
 		t.Error("a backup is lost")
 	}
 }
@@ -71,7 +72,8 @@ func TestAbsentTargetIsNotForgotten(t *testing.T) {
 			return nil
 		})
 		s.refuseForget()
-		if s.reopen(); s.compareAll() != 2 {
+		s.reopen()
+		if s.compareAll() != 2 {
 			t.Errorf("%s: a backup is lost", leavesAt)
 		}
 	}

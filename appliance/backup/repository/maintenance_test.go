@@ -14,7 +14,8 @@ import (
 // prune keeps the newest backup, and frees the space of the others at once, with a clock that is some minutes ahead.
 func (s *site) prune(ahead time.Duration) error {
 	s.reopen()
-	s.safety, s.clock.wall = maintenance.SafetyNone, func() time.Time { return time.Now().Add(ahead * time.Minute) }
+	s.safety = maintenance.SafetyNone
+	s.clock.wall = func() time.Time { return time.Now().Add(ahead * time.Minute) }
 	return s.Prune(s.t.Context(), Retention{})
 }
 
@@ -35,7 +36,8 @@ func TestClockIsSetBack(t *testing.T) {
 	copy(s.data, first) // its chunk has been deleted
 	s.save(s.item(day))
 	wantError(t, s.Prune(t.Context(), Retention{}), "correct the clock")
-	if s.reopen(); s.compareAll() != 2 {
+	s.reopen()
+	if s.compareAll() != 2 {
 		t.Error("a backup is lost")
 	}
 }
@@ -53,12 +55,14 @@ func TestClockWasAhead(t *testing.T) {
 
 	s.reopen()
 	s.save(s.item(day)) // repairs it
-	if s.reopen(); len(must(s.loadDamage(t.Context())).contents) != 0 {
+	s.reopen()
+	if len(must(s.loadDamage(t.Context())).contents) != 0 {
 		t.Error("the record of the damage remains")
 	}
 	s.safety = maintenance.SafetyNone
 	check(t, s.Prune(t.Context(), Retention{}))
-	if s.reopen(); s.compareAll() != 1 {
+	s.reopen()
+	if s.compareAll() != 1 {
 		t.Error("the expired backup remains")
 	}
 	check(t, s.Prune(t.Context(), Retention{})) // the watermark is not in the future

@@ -86,7 +86,8 @@ func TestTargetIsAway(t *testing.T) {
 			for range 100 {
 				err = to.PutBlob(ctx, "p", &buffer{}, blob.PutOptions{})
 			}
-			if end(&err); want == "" {
+			end(&err)
+			if want == "" {
 				check(t, err)
 			} else {
 				wantError(t, err, want)
@@ -185,7 +186,8 @@ func TestSMBServerRestarts(t *testing.T) {
 		return nil
 	})
 	s.fill(3 * testChunk)
-	if s.compare(s.save(s.item(day))); !restarted.Load() || refusals.Load() >= 0 {
+	s.compare(s.save(s.item(day)))
+	if !restarted.Load() || refusals.Load() >= 0 {
 		t.Error("the server has not restarted")
 	}
 }
@@ -242,13 +244,15 @@ func TestProgress(t *testing.T) {
 	s := inDirectory(t)
 	var calls atomic.Int64
 	s.config.Progress = func() { calls.Add(1) }
-	if s.reopen(); calls.Swap(0) == 0 {
+	s.reopen()
+	if calls.Swap(0) == 0 {
 		t.Error("requests are no progress")
 	}
 	s.resize(1000 * testChunk) // zeros cause no request
 	item := s.item(day)
 	item.Disks[0].Changes = nil
-	if s.save(item); calls.Load() < 1000 {
+	s.save(item)
+	if calls.Load() < 1000 {
 		t.Errorf("1000 chunks made %d calls", calls.Load())
 	}
 }

@@ -73,14 +73,17 @@ func (o *owner) refusal() error {
 // writeOwner assigns a repository to a site. The password has opened it.
 func writeOwner(ctx context.Context, to blob.Storage, c *Config) (err error) {
 	o := owner{Site: c.Site, Format: map[blob.ID][]byte{}}
-	if o.Root, err = c.Root.Bytes(); err != nil {
+	o.Root, err = c.Root.Bytes()
+	if err != nil {
 		return err
 	}
-	if o.Password, err = seal.For(sealPurpose, []byte(c.Password), c.Root); err != nil {
+	o.Password, err = seal.For(sealPurpose, []byte(c.Password), c.Root)
+	if err != nil {
 		return err
 	}
 	for _, id := range []blob.ID{format.KopiaRepositoryBlobID, format.KopiaBlobCfgBlobID} {
-		if o.Format[id], err = readBlob(ctx, to, id); err != nil {
+		o.Format[id], err = readBlob(ctx, to, id)
+		if err != nil {
 			return err
 		}
 	}
@@ -109,7 +112,8 @@ func (r *Repository) Sign(ctx context.Context, password, signer string, signatur
 	case o.Signer == signer:
 		return nil
 	}
-	o.Signer, o.Signature = signer, signature
+	o.Signer = signer
+	o.Signature = signature
 	return o.write(ctx, r.target, password)
 }
 

@@ -129,7 +129,8 @@ func (w *window) endsBefore(next place) bool {
 func (w *window) add(p place, extra int) {
 	w.size += itemSize + int64(extra)
 	if p.length > 0 && !w.places[p] {
-		w.places[p], w.packs[p.pack] = true, true
+		w.places[p] = true
+		w.packs[p.pack] = true
 		w.size += p.length
 	}
 }
@@ -142,7 +143,8 @@ func (r *Repository) fetch(ctx context.Context, places []place) (prefetched, err
 	reading.SetLimit(parallelRequests)
 	for s := range spans(places) {
 		reading.Go(func() error {
-			first, last := s.places[0], s.places[len(s.places)-1]
+			first := s.places[0]
+			last := s.places[len(s.places)-1]
 			err := r.target.GetBlob(ctx, first.pack, first.offset, last.end()-first.offset, s)
 			mu.Lock()
 			defer mu.Unlock()
@@ -192,7 +194,8 @@ func spans(places []place) iter.Seq[*span] {
 func (s *span) Length() int { return int(s.received) }
 
 func (s *span) Reset() {
-	s.received, s.next = 0, 0
+	s.received = 0
+	s.next = 0
 	clear(s.data)
 }
 

@@ -192,7 +192,8 @@ func (x *reindexing) suspects(ctx context.Context, packs []blob.ID) (out []blob.
 		return nil, err
 	}
 	var damage error
-	if x.entries, damage, err = x.indexStore().read(ctx, inUse.sets); damage != nil || err != nil {
+	x.entries, damage, err = x.indexStore().read(ctx, inUse.sets)
+	if damage != nil || err != nil {
 		return nil, cmp.Or(damage, err)
 	}
 	withDeletions := map[blob.ID]bool{}

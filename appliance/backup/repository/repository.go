@@ -94,11 +94,14 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 	r.view = &view{target: r.target, readOnly: c.ReadOnly, overlay: map[blob.ID][]byte{}}
 	r.contents = &contents{Repository: r}
 	r.catalog = newCatalog()
-	r.maxEntries, r.clock.wall, r.clock.opened = maxEntries, time.Now, time.Now()
+	r.maxEntries = maxEntries
+	r.clock.wall = time.Now
+	r.clock.opened = time.Now()
 	if c.Limit > 0 {
 		r.target.limiter = rate.NewLimiter(rate.Limit(c.Limit), burst)
 	}
-	if r.scratch, err = os.MkdirTemp("", "repository"); err == nil {
+	r.scratch, err = os.MkdirTemp("", "repository")
+	if err == nil {
 		err = r.open(ctx, &c)
 	}
 	if err != nil {

@@ -101,15 +101,18 @@ func (s *site) reopen() {
 	}
 	r, err := Open(s.t.Context(), s.config)
 	check(s.t, err)
-	s.Repository, s.faults = r, &faults{Storage: r.target.Storage}
+	s.Repository = r
+	s.faults = &faults{Storage: r.target.Storage}
 	s.faults.room.Store(1 << 60)
-	r.target.Storage, r.chunkSize = s.faults, testChunk
+	r.target.Storage = s.faults
+	r.chunkSize = testChunk
 }
 
 // change overwrites a range, with zeros if it discards.
 func (s *site) change(offset, length int, discard bool) {
 	part := s.data[offset:min(offset+length, len(s.data))]
-	if clear(part); !discard {
+	clear(part)
+	if !discard {
 		s.random.Read(part)
 	}
 	s.writes = append(s.writes, [2]int64{int64(offset), int64(len(part))})
@@ -194,7 +197,8 @@ func packs(dir string) []string { return must(filepath.Glob(dir + "/p/*/*.f")) }
 func TestFiftyBackups(t *testing.T) {
 	t.Parallel()
 	s := inDirectory(t)
-	random, killed := rand.New(s.random), 0
+	random := rand.New(s.random)
+	killed := 0
 	s.resize(600 * testChunk)
 	for i := range 50 {
 		if random.IntN(5) == 0 {
@@ -264,7 +268,8 @@ func TestFullRead(t *testing.T) {
 		item := s.item(day)
 		change(&item.Disks[0])
 		b := s.save(item)
-		if s.compare(b); b.Read != int64(len(s.data)) {
+		s.compare(b)
+		if b.Read != int64(len(s.data)) {
 			t.Errorf("%s: read %d bytes", name, b.Read)
 		}
 		s.forgot = 0
@@ -315,7 +320,8 @@ func TestFailedJobIsResumed(t *testing.T) {
 	if _, err := s.Save(t.Context(), item); !errors.Is(err, syscall.ESTALE) || s.compareAll() != 0 {
 		t.Fatal(err)
 	}
-	if s.compare(s.save(s.item(day))); s.faults.sent.Load() > int64(len(s.data)/4) {
+	s.compare(s.save(s.item(day)))
+	if s.faults.sent.Load() > int64(len(s.data)/4) {
 		t.Errorf("sent %d bytes", s.faults.sent.Load())
 	}
 }
@@ -338,7 +344,8 @@ func TestFlippedBits(t *testing.T) {
 		}
 	}
 	for _, s.config.ReadOnly = range []bool{true, false} {
-		if s.reopen(); s.compareAll() != 1 {
+		s.reopen()
+		if s.compareAll() != 1 {
 			t.Fatal("the backup is lost")
 		}
 	}
@@ -383,7 +390,8 @@ func TestKeys(t *testing.T) {
 	s := inDirectory(t)
 	s.fill(testChunk)
 	s.save(s.item(day))
-	before, other := files(s.config.Target.Directory), must(ecdsa.GenerateKey(elliptic.P256(), nil))
+	before := files(s.config.Target.Directory)
+	other := must(ecdsa.GenerateKey(elliptic.P256(), nil))
 
 	_, err := Unlock(t.Context(), s.config.Target, other)
 	wantError(t, err, `the root key of the site "harbor"`)
@@ -436,7 +444,8 @@ func TestFullOrVanishedTarget(t *testing.T) {
 	}
 	check(t, errors.Join(os.Remove(dir), os.Rename(dir+".away", dir))) // it is still empty
 	s.reopen()
-	if s.save(s.item(day)); s.compareAll() != 2 {
+	s.save(s.item(day))
+	if s.compareAll() != 2 {
 		t.Error("a backup is lost")
 	}
 }

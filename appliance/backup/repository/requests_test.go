@@ -35,7 +35,8 @@ func (s *site) count(work func()) map[byte]int {
 
 func TestEachPackIsReadOnce(t *testing.T) {
 	t.Parallel()
-	s, o := inDirectory(t), objects{}
+	s := inDirectory(t)
+	o := objects{}
 	data := make([]byte, 8<<10)
 	for i := range 5000 {
 		s.random.Read(data)
@@ -110,7 +111,8 @@ func TestManyItems(t *testing.T) {
 
 func TestLargeCheckpoint(t *testing.T) {
 	t.Parallel()
-	s, entries := inDirectory(t), index.Builder{}
+	s := inDirectory(t)
+	entries := index.Builder{}
 	hash := make([]byte, 16)
 	for i := range shardEntries + 1 {
 		s.random.Read(hash)
@@ -161,7 +163,8 @@ func TestCheckpointsStayFew(t *testing.T) {
 // TestSpans delivers random places of a pack in random pieces.
 func TestSpans(t *testing.T) {
 	source := rand.NewChaCha8([32]byte{})
-	random, pack := rand.New(source), make([]byte, 20*maxGap)
+	random := rand.New(source)
+	pack := make([]byte, 20*maxGap)
 	source.Read(pack)
 	for range 100 {
 		var places []place
@@ -213,7 +216,8 @@ func FuzzLayout(f *testing.F) {
 			}
 		}
 		l := parseLayout(blobs)
-		if l.hasGap(); len(l.superseded(day, l)) > 0 {
+		l.hasGap()
+		if len(l.superseded(day, l)) > 0 {
 			t.Error("a blob in use is superseded")
 		}
 	})

@@ -20,13 +20,15 @@ func (keep Retention) expired(backups []*Backup) (out []*Backup) {
 	for i, b := range backups {
 		kept := i == 0 || b.Item != backups[i-1].Item
 		if kept {
-			seen, newest = [3]map[string]bool{{}, {}, {}}, b.Time
+			seen = [3]map[string]bool{{}, {}, {}}
+			newest = b.Time
 		}
 		kept = kept || newest.Sub(b.Time).Abs() < keep.Recent
 		periods := [3]string{b.Time.Format(time.DateOnly), fmt.Sprint(b.Time.ISOWeek()), b.Time.Format("2006-01")}
 		for rule, count := range [3]int{keep.Daily, keep.Weekly, keep.Monthly} {
 			if !seen[rule][periods[rule]] && len(seen[rule]) < count {
-				seen[rule][periods[rule]], kept = true, true
+				seen[rule][periods[rule]] = true
+				kept = true
 			}
 		}
 		if !kept {

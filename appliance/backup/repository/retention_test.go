@@ -54,11 +54,13 @@ func TestPruneFreesSpace(t *testing.T) {
 	}
 	s.safety = maintenance.SafetyNone
 	for i := 0; slices.Contains(packs(s.config.Target.Directory), old); i++ { // kopia's times are whole seconds
-		if check(t, s.Prune(t.Context(), Retention{})); i == 1000 {
+		check(t, s.Prune(t.Context(), Retention{}))
+		if i == 1000 {
 			t.Fatal("the pack of the expired backup remains")
 		}
 	}
-	if s.compare(newest); s.compareAll() != 1 {
+	s.compare(newest)
+	if s.compareAll() != 1 {
 		t.Error("the expired backup remains")
 	}
 }

@@ -87,9 +87,11 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 	s.chunks.New = func() any { return new(make([]byte, r.chunkSize)) }
 	b := &Backup{Schema: schema, Sequence: 1, Labels: item.Labels, ChunkSize: r.chunkSize}
 	if len(earlier) > 0 {
-		s.last, b.Sequence = earlier[0], earlier[0].Sequence+1
+		s.last = earlier[0]
+		b.Sequence = earlier[0].Sequence + 1
 	}
-	if s.damage, err = r.loadDamage(ctx); err != nil {
+	s.damage, err = r.loadDamage(ctx)
+	if err != nil {
 		return nil, err
 	}
 	m := &snapshot.Manifest{Source: sourceOf(item.Name), StartTime: s.time}
@@ -98,7 +100,8 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 		if err := r.mergeIndex(ctx, maxLoose); err != nil {
 			return err
 		}
-		if m.RootEntry, err = s.saveItem(ctx, item, b); err == nil && item.Confirm != nil {
+		m.RootEntry, err = s.saveItem(ctx, item, b)
+		if err == nil && item.Confirm != nil {
 			err = item.Confirm(ctx)
 		}
 		if err != nil {
@@ -110,9 +113,11 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 		for _, d := range item.Disks {
 			b.Disks = append(b.Disks, SavedDisk{Name: d.Name, Size: d.Size, Version: d.Version})
 		}
-		b.Files, b.Read = slices.Sorted(maps.Keys(item.Files)), s.read.Load()
+		b.Files = slices.Sorted(maps.Keys(item.Files))
+		b.Read = s.read.Load()
 		text, _ := json.Marshal(b) // these types always encode
-		m.Description, m.EndTime = string(text), fs.UTCTimestampFromTime(w.Time())
+		m.Description = string(text)
+		m.EndTime = fs.UTCTimestampFromTime(w.Time())
 		m.Stats.TotalFileSize = m.RootEntry.FileSize
 		if _, err := snapshot.SaveSnapshot(ctx, w, m); err != nil {
 			return err
@@ -208,7 +213,8 @@ func (s *saver) plan(ctx context.Context, d *Disk) (base directory, changed func
 	}
 	base, since := s.baseOf(ctx, d)
 	if err = d.Changes(ctx, since, report); errors.Is(err, ErrUnknownVersion) {
-		base, err = nil, d.Changes(ctx, "", report)
+		base = nil
+		err = d.Changes(ctx, "", report)
 	}
 	return base, func(index int64) bool { return bitmap.Bit(int(index)) == 1 }, err
 }
@@ -220,9 +226,11 @@ func (s *saver) saveDisk(ctx context.Context, d *Disk) (*snapshot.DirEntry, erro
 	}
 	var groups snapshotfs.DirManifestBuilder
 	for first := int64(0); first*s.chunkSize < d.Size; first += groupSize {
-		name, g := numbered(first/groupSize), group{disk: d, first: first, changed: changed}
+		name := numbered(first / groupSize)
+		g := group{disk: d, first: first, changed: changed}
 		if base[name] != nil {
-			if g.base, err = s.readDirectory(ctx, base[name].ObjectID); err != nil {
+			g.base, err = s.readDirectory(ctx, base[name].ObjectID)
+			if err != nil {
 				g.changed = func(int64) bool { return true }
 			}
 		}

@@ -42,8 +42,10 @@ func connectSMB(ctx context.Context, guard egress.Guard, to *spec.SMBShare, crea
 	if err != nil {
 		return nil, err
 	}
-	s, root := &smbStorage{guard: guard, to: to}, cmp.Or(to.Path, ".")
-	if s.share.Store(share); !create { // kopia would create the file
+	s := &smbStorage{guard: guard, to: to}
+	root := cmp.Or(to.Path, ".")
+	s.share.Store(share)
+	if !create { // kopia would create the file
 		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 		defer cancel()
 		_, err = s.GetMetadataFromPath(ctx, root, path.Join(root, sharded.ParametersFile))
@@ -159,7 +161,8 @@ func putFile(share *smb2.Share, dir, name string, data blob.Bytes) error {
 	file, err := share.Create(temporary)
 	if errors.Is(err, fs.ErrNotExist) {
 		mkdirErr := share.MkdirAll(dir, 0o700) // it may fail because another upload does the same
-		if file, err = share.Create(temporary); err != nil {
+		file, err = share.Create(temporary)
+		if err != nil {
 			err = cmp.Or(mkdirErr, err)
 		}
 	}
@@ -183,7 +186,8 @@ func (s *smbStorage) DeleteBlobInPath(ctx context.Context, _, name string) error
 func (s *smbStorage) ReadDir(ctx context.Context, dir string) (entries []os.FileInfo, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if dir = path.Clean(dir); dir == "." {
+	dir = path.Clean(dir)
+	if dir == "." {
 		dir = ""
 	}
 	err = s.do(ctx, func(share *smb2.Share) (err error) {

@@ -44,7 +44,8 @@ func (s *saver) saveStream(ctx context.Context, item *Item, root *snapshotfs.Dir
 		}
 		d := &streamedDisk{saver: s, name: name, size: size, groups: directory{}, index: -1}
 		d.running.SetLimit(workers)
-		current, all = d, append(all, Disk{Name: name})
+		current = d
+		all = append(all, Disk{Name: name})
 		return writerAt(func(p []byte, offset int64) error { return d.write(ctx, p, offset) }), nil
 	})
 	if err != nil && current != nil {
@@ -78,7 +79,8 @@ func (d *streamedDisk) write(ctx context.Context, p []byte, offset int64) error 
 			return err
 		}
 		n := copy((*d.buffer)[offset%d.chunkSize:], p)
-		p, offset = p[n:], offset+int64(n)
+		p = p[n:]
+		offset = offset + int64(n)
 	}
 	return nil
 }
@@ -88,16 +90,20 @@ func (d *streamedDisk) seek(ctx context.Context, index int64) (err error) {
 	if index == d.index {
 		return nil
 	}
-	if d.flushChunk(ctx); index < d.index || d.index < 0 || index/groupSize != d.index/groupSize {
+	d.flushChunk(ctx)
+	if index < d.index || d.index < 0 || index/groupSize != d.index/groupSize {
 		if err := cmp.Or(d.flushGroup(ctx), d.loadGroup(ctx, index/groupSize)); err != nil {
 			return err
 		}
 	}
 	d.mu.Lock()
-	saved, err := d.chunks[numbered(index)], d.failure
+	saved := d.chunks[numbered(index)]
+	err = d.failure
 	d.mu.Unlock()
-	d.index, d.buffer = index, d.saver.chunks.Get().(*[]byte)
-	if clear(*d.buffer); saved == nil || err != nil {
+	d.index = index
+	d.buffer = d.saver.chunks.Get().(*[]byte)
+	clear(*d.buffer)
+	if saved == nil || err != nil {
 		return err
 	}
 	reader, err := d.writer.OpenObject(ctx, saved.ObjectID)
@@ -114,7 +120,9 @@ func (d *streamedDisk) flushChunk(ctx context.Context) {
 	if d.index < 0 {
 		return
 	}
-	name, buffer, size := numbered(d.index), d.buffer, min(d.chunkSize, d.size-d.index*d.chunkSize)
+	name := numbered(d.index)
+	buffer := d.buffer
+	size := min(d.chunkSize, d.size-d.index*d.chunkSize)
 	d.running.Go(func() (err error) {
 		defer d.saver.chunks.Put(buffer)
 		var entry *snapshot.DirEntry
@@ -123,7 +131,8 @@ func (d *streamedDisk) flushChunk(ctx context.Context) {
 		}
 		d.mu.Lock()
 		defer d.mu.Unlock()
-		d.chunks[name], d.failure = entry, cmp.Or(d.failure, err)
+		d.chunks[name] = entry
+		d.failure = cmp.Or(d.failure, err)
 		return err
 	})
 }
@@ -133,8 +142,10 @@ func (d *streamedDisk) flushGroup(ctx context.Context) (err error) {
 	if err := d.running.Wait(); err != nil || d.index < 0 {
 		return err
 	}
-	name, m := numbered(d.index/groupSize), d.manifest(d.chunks)
-	if d.groups[name] = nil; len(m.Entries) > 0 {
+	name := numbered(d.index / groupSize)
+	m := d.manifest(d.chunks)
+	d.groups[name] = nil
+	if len(m.Entries) > 0 {
 		d.groups[name], err = d.saveDirectory(ctx, name, m)
 	}
 	return err
@@ -142,7 +153,8 @@ func (d *streamedDisk) flushGroup(ctx context.Context) (err error) {
 
 func (d *streamedDisk) loadGroup(ctx context.Context, number int64) error {
 	saved := d.groups[numbered(number)]
-	if d.chunks = (directory{}); saved == nil {
+	d.chunks = (directory{})
+	if saved == nil {
 		return nil
 	}
 	reader, err := d.writer.OpenObject(ctx, saved.ObjectID) // only the writer has it yet

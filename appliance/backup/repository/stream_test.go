@@ -10,7 +10,8 @@ import (
 
 // TestStream sends a disk of several groups in order, and then overwrites and discards ranges in any order.
 func TestStream(t *testing.T) {
-	s, random := inDirectory(t), rand.New(rand.NewPCG(1, 2))
+	s := inDirectory(t)
+	random := rand.New(rand.NewPCG(1, 2))
 	s.fill(2*groupSize*testChunk + 100)
 	var failure error
 	item := &Item{Name: "claim/a", Time: day, Stream: func(open func(string, int64) (io.WriterAt, error)) error {
@@ -28,12 +29,14 @@ func TestStream(t *testing.T) {
 	got := make([]byte, len(s.data))
 	to := writerAt(func(p []byte, at int64) error { copy(got[at:], p); return nil })
 	check(t, s.ReadDisk(t.Context(), b, "b", to))
-	if check(t, s.Verify(t.Context(), b)); !bytes.Equal(got, s.data) || len(b.Disks) != 2 || b.Disks[0].Name != "b" {
+	check(t, s.Verify(t.Context(), b))
+	if !bytes.Equal(got, s.data) || len(b.Disks) != 2 || b.Disks[0].Name != "b" {
 		t.Fatalf("the backup differs: %+v", b)
 	}
 	failure = errors.New("truncated")
 	_, err := s.Save(t.Context(), item)
-	if wantError(t, err, "truncated"); len(must(s.List(t.Context(), ""))) != 1 {
+	wantError(t, err, "truncated")
+	if len(must(s.List(t.Context(), ""))) != 1 {
 		t.Fatal("a stream that has failed has become a backup")
 	}
 }

@@ -119,7 +119,8 @@ func (s *survey) fail(ctx context.Context, n node, failure error) error {
 		return cmp.Or(ctx.Err(), failure)
 	}
 	if failure != nil && s.cause == nil {
-		s.cause, s.victim = failure, n.snapshot
+		s.cause = failure
+		s.victim = n.snapshot
 	}
 	return nil
 }

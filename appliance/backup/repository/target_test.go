@@ -28,7 +28,8 @@ func TestSMB(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := newSite(t, &spec.BackupTarget{SMB: &share})
-		s.chunkSize, s.safety = ChunkSize, maintenance.SafetyNone
+		s.chunkSize = ChunkSize
+		s.safety = maintenance.SafetyNone
 		s.fill(ChunkSize + 5)
 		s.save(s.item(day))
 		s.change(ChunkSize, 1, false)
@@ -37,12 +38,14 @@ func TestSMB(t *testing.T) {
 		check(t, s.Prune(t.Context(), Retention{}))
 		s.compareAll()
 
-		s.config.ReadOnly, share.Share = true, "archive"
+		s.config.ReadOnly = true
+		share.Share = "archive"
 		s.reopen()
 		s.compareAll()
 
 		s.config.Target = &spec.BackupTarget{Directory: filepath.Join(root, path)} // kopia's own backend
-		if s.reopen(); s.compareAll() != 1 {
+		s.reopen()
+		if s.compareAll() != 1 {
 			t.Error("want one backup")
 		}
 	}
@@ -54,7 +57,8 @@ func (discard) PutBlob(context.Context, blob.ID, blob.Bytes, blob.PutOptions) er
 
 func TestRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		limited, start := &target{Storage: discard{}, limiter: rate.NewLimiter(1<<20, burst)}, time.Now()
+		limited := &target{Storage: discard{}, limiter: rate.NewLimiter(1<<20, burst)}
+		start := time.Now()
 		for range 3 {
 			check(t, limited.PutBlob(t.Context(), "p", &buffer{make([]byte, 7<<20)}, blob.PutOptions{}))
 		}

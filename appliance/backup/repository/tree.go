@@ -141,7 +141,8 @@ func (t *treeSaver) saveEntry(ctx context.Context, e *Entry) (err error) {
 		if t.tree.Complete != nil {
 			err = t.tree.Complete(e, last)
 		}
-		if e.Object = last.Object; err != nil || same() {
+		e.Object = last.Object
+		if err != nil || same() {
 			return err
 		}
 	}
@@ -152,7 +153,8 @@ func (t *treeSaver) saveEntry(ctx context.Context, e *Entry) (err error) {
 		})
 	}
 	t.read.Add(e.Size)
-	if t.written++; err == nil && t.written%flushInterval == 0 {
+	t.written++
+	if err == nil && t.written%flushInterval == 0 {
 		err = t.flush(ctx)
 	}
 	return err
@@ -187,7 +189,8 @@ func (t *treeSaver) saveSegment(ctx context.Context) error {
 	data := io.NewSectionReader(bytes.NewReader(t.segment.Bytes()), 0, int64(t.segment.Len()))
 	entry, err := t.saveFileAs(ctx, IndexFile, data, segmentPrefix)
 	entry.FileSize += t.index.FileSize
-	t.index, t.segments = *entry, append(t.segments, entry.ObjectID)
+	t.index = *entry
+	t.segments = append(t.segments, entry.ObjectID)
 	return err
 }
 
@@ -202,7 +205,8 @@ func (r *exactReader) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := r.reader.Read(p[:min(int64(len(p)), r.remaining)])
-	if r.remaining -= int64(n); err == io.EOF && r.remaining > 0 {
+	r.remaining -= int64(n)
+	if err == io.EOF && r.remaining > 0 {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err
@@ -216,7 +220,8 @@ func ordered(entries iter.Seq2[*Entry, error]) iter.Seq2[*Entry, error] {
 			if err == nil && (previous != nil && e.Path <= previous.Path || e.Size < 0) {
 				err = fmt.Errorf("%.200q is out of order, or has a negative size", e.Path)
 			}
-			if previous = e; !yield(e, err) || err != nil {
+			previous = e
+			if !yield(e, err) || err != nil {
 				return
 			}
 		}
@@ -242,7 +247,8 @@ func NewCursor(entries iter.Seq2[*Entry, error]) *Cursor {
 
 // Next moves to the next entry.
 func (c *Cursor) Next() {
-	if c.Entry, c.Err, _ = c.next(); c.Err != nil {
+	c.Entry, c.Err, _ = c.next()
+	if c.Err != nil {
 		c.Entry = nil
 	}
 }

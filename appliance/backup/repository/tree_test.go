@@ -64,12 +64,16 @@ func manyObjects(count int) objects {
 
 func TestTreeIsIncremental(t *testing.T) {
 	t.Parallel()
-	s, o := inDirectory(t), manyObjects(3000)
-	o["large"], s.maxEntries = strings.Repeat("large", ChunkSize/4), 100
+	s := inDirectory(t)
+	o := manyObjects(3000)
+	o["large"] = strings.Repeat("large", ChunkSize/4)
+	s.maxEntries = 100
 	first := s.save(o.item())
 	s.compareObjects(first, o)
 	delete(o, "d0/0")
-	o["d1/1"], o["d1/new"] = "change", "new" // with the same size and time
+	// With the same size and time.
+	o["d1/1"] = "change"
+	o["d1/new"] = "new"
 	item := o.item()
 	item.Time = day.AddDate(0, 0, 1)
 	b := s.save(item)
@@ -87,7 +91,8 @@ func TestTreeIsIncremental(t *testing.T) {
 // TestKopiaRestoresTree uses the code of kopia snapshot restore.
 func TestKopiaRestoresTree(t *testing.T) {
 	t.Parallel()
-	s, dir := inDirectory(t), t.TempDir()
+	s := inDirectory(t)
+	dir := t.TempDir()
 	o := objects{
 		".kopiaignore": "*", "a": "file", "a/b": "nested", "a/marker/": "", "../../up": "up", "/x": "x",
 		"\xff":  "latin",
@@ -100,7 +105,8 @@ func TestKopiaRestoresTree(t *testing.T) {
 	output := &restore.FilesystemOutput{TargetPath: dir, OverwriteDirectories: true, SkipOwners: true}
 	check(t, output.Init(t.Context()))
 	must(restore.Entry(t.Context(), s.kopia, output, root, restore.Options{RestoreDirEntryAtDepth: 1 << 30}))
-	got, up := files(filepath.Join(dir, TreeDirectory)), PortableName("..")
+	got := files(filepath.Join(dir, TreeDirectory))
+	up := PortableName("..")
 	for name, want := range map[string]string{
 		".kopiaignore": "*", "a": "file", "a~/b": "nested", path.Join(up, up, "up"): "up", PortableName("") + "/x": "x",
 		PortableName("\xff"): "latin", "big/7": "7", "big/roost-part-000001/8": "8",
@@ -114,10 +120,12 @@ func TestKopiaRestoresTree(t *testing.T) {
 func TestTreeDamageIsRepaired(t *testing.T) {
 	t.Parallel()
 	for _, prefix := range []string{"", "k", "x", segmentPrefix} { // of files, directories, lists and the index
-		s, o := inDirectory(t), manyObjects(10)
+		s := inDirectory(t)
+		o := manyObjects(10)
 		o["large"] = strings.Repeat("large", ChunkSize/4)
 		first := s.save(o.item())
-		contents, dir := s.kopia.ContentReader(), s.config.Target.Directory
+		contents := s.kopia.ContentReader()
+		dir := s.config.Target.Directory
 		check(t, contents.IterateContents(t.Context(), content.IterateOptions{}, func(c content.Info) error {
 			if id := string(c.PackBlobID); string(c.ContentID.Prefix()) == prefix {
 				pack := must(os.OpenFile(filepath.Join(dir, id[:1], id[1:4], id[4:]+".f"), os.O_WRONLY, 0))
@@ -144,7 +152,8 @@ func TestTreeDamageIsRepaired(t *testing.T) {
 
 func TestUnsteadyTree(t *testing.T) {
 	t.Parallel()
-	s, o := inDirectory(t), objects{"deleted": "1", "replaced": "2", "steady": "3"}
+	s := inDirectory(t)
+	o := objects{"deleted": "1", "replaced": "2", "steady": "3"}
 	item := o.item()
 	open := item.Tree.Open
 	item.Tree.Open = func(e *Entry) (io.Reader, error) {
@@ -152,7 +161,8 @@ func TestUnsteadyTree(t *testing.T) {
 		case e.Path == "deleted":
 			return nil, ErrSkip
 		case e.Path == "replaced" && e.Size == 1:
-			o["replaced"], e.Size = "longer", 6
+			o["replaced"] = "longer"
+			e.Size = 6
 			return nil, ErrChanged
 		}
 		return open(e)
@@ -219,8 +229,12 @@ func (r *ranges) WriteAt(p []byte, offset int64) (int, error) {
 }
 
 func TestCopySparse(t *testing.T) {
-	data, got := make([]byte, 9*holeSize+1), ranges{}
-	data[holeSize], data[3*holeSize-1], data[4*holeSize], data[9*holeSize] = 1, 1, 1, 1
+	data := make([]byte, 9*holeSize+1)
+	got := ranges{}
+	data[holeSize] = 1
+	data[3*holeSize-1] = 1
+	data[4*holeSize] = 1
+	data[9*holeSize] = 1
 	check(t, CopySparse(&got, bytes.NewReader(data), make([]byte, 4*holeSize)))
 	if !slices.Equal(got, ranges{{holeSize, 2 * holeSize}, {4 * holeSize, holeSize}, {9 * holeSize, 1}}) {
 		t.Errorf("wrote %v", got)

@@ -42,7 +42,8 @@ func (v *view) unpin() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if len(v.overlay) == 0 {
-		v.pinned, v.listing = false, nil
+		v.pinned = false
+		v.listing = nil
 	}
 }
 

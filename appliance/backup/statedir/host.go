@@ -85,7 +85,9 @@ func runInUnit(ctx context.Context, in io.Reader, out io.Writer) error {
 		"--property=RuntimeDirectory="+unit, "--property=ExecStopPost="+program+" release-services",
 		program, "directory")
 	var messages strings.Builder
-	command.Stdin, command.Stdout, command.Stderr = in, out, &messages
+	command.Stdin = in
+	command.Stdout = out
+	command.Stderr = &messages
 	command.Cancel = exec.Command("systemctl", "stop", unit).Run
 	err := command.Run()
 	if reason := strings.TrimSpace(messages.String()); err != nil && reason != "" {

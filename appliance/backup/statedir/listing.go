@@ -108,7 +108,8 @@ func (l *lister) add(dir *os.File, child, name string, info fs.FileInfo) (err er
 	path := pathIn(dir, child)
 	target := ""
 	if info.Mode().Type() == fs.ModeSymlink {
-		if target, err = os.Readlink(path); err != nil {
+		target, err = os.Readlink(path)
+		if err != nil {
 			return err
 		}
 	}
@@ -116,8 +117,11 @@ func (l *lister) add(dir *os.File, child, name string, info fs.FileInfo) (err er
 	if err != nil {
 		return err
 	}
-	h.Name, h.AccessTime, h.ChangeTime = name, time.Time{}, time.Time{}
-	if h.PAXRecords, err = readAttributes(path); err != nil {
+	h.Name = name
+	h.AccessTime = time.Time{}
+	h.ChangeTime = time.Time{}
+	h.PAXRecords, err = readAttributes(path)
+	if err != nil {
 		return fmt.Errorf("cannot read the attributes of %.200q: %w", name, err)
 	}
 	if stat := info.Sys().(*syscall.Stat_t); stat.Nlink > 1 && info.Mode().IsRegular() && stat.Dev == l.device {
@@ -154,7 +158,8 @@ func readAttributes(path string) (map[string]string, error) {
 		if name == "" || name == idAttribute() {
 			continue
 		}
-		if n, err = unix.Lgetxattr(path, name, buffer); err != nil {
+		n, err = unix.Lgetxattr(path, name, buffer)
+		if err != nil {
 			return nil, err
 		}
 		records[tarstream.AttributePrefix+name] = string(buffer[:n])

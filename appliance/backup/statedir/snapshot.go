@@ -121,7 +121,8 @@ func (s *snapshot) take(ctx context.Context, services Services) error {
 // copyActive lists the files, and copies the active ones that have no valid copy. It reports whether nothing has
 // changed meanwhile.
 func (s *snapshot) copyActive(ctx context.Context) (stable bool, err error) {
-	if s.files, err = list(ctx, s.root, s.volumes); err != nil {
+	s.files, err = list(ctx, s.root, s.volumes)
+	if err != nil {
 		return false, err
 	}
 	now := s.now()

@@ -105,7 +105,9 @@ func stream(t testing.TB, headers ...tar.Header) []byte {
 	var out bytes.Buffer
 	w := tarstream.NewWriter(&out)
 	for _, h := range append([]tar.Header{{Name: "./", Typeflag: tar.TypeDir}}, headers...) {
-		h.Mode, h.Uid, h.Gid = 0o700, os.Getuid(), os.Getgid()
+		h.Mode = 0o700
+		h.Uid = os.Getuid()
+		h.Gid = os.Getgid()
 		check(t, w.KeepAlive(), w.Add(h, bytes.NewReader(make([]byte, h.Size))))
 	}
 	check(t, w.End())

@@ -22,7 +22,9 @@ func WithRelease(c *cobra.Command, ref, selector string, do func(r *depot.Releas
 	r, err := d.Get(c.Context(), selector)
 	if errors.Is(err, depot.ErrNotFound) && !errors.Is(err, depot.ErrIncomplete) {
 		all := d.Reference()
-		all.Name, all.Version, all.Digest = "", "", ""
+		all.Name = ""
+		all.Version = ""
+		all.Digest = ""
 		return fmt.Errorf("%w; roost release list %s lists the releases", err, all)
 	}
 	if err == nil {

@@ -72,11 +72,13 @@ func (p *Plan) Sign(hub *hubclient.Client) (request api.CampaignRequest, err err
 		if err != nil {
 			return request, err
 		}
-		if request.Orders = append(request.Orders, *signed); p.Out == "" {
+		request.Orders = append(request.Orders, *signed)
+		if p.Out == "" {
 			continue
 		}
 		documents := hub.Fleet.Documents
-		documents.Admission, documents.Order = o.site.Documents.Admission, signed
+		documents.Admission = o.site.Documents.Admission
+		documents.Order = signed
 		text, err := json.Marshal(documents)
 		if err = errors.Join(err, filesystem.MkdirAll(p.Out, 0o700)); err == nil {
 			err = filesystem.WriteFile(filepath.Join(p.Out, o.site.Name+".order"), text, 0o600)

@@ -75,7 +75,8 @@ func (p *Plan) Compute(c *cobra.Command, hub *hubclient.Client, dir, selector st
 		}
 	}
 	p.askSites(c.Context(), hub)
-	if sites, err = hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil); err != nil {
+	sites, err = hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil)
+	if err != nil {
 		return err
 	}
 	groups := map[string]string{}
@@ -179,7 +180,8 @@ func (p *Plan) Print(w io.Writer, format string) error {
 		Sites   []string `json:"sites"`
 		Changes []string `json:"changes"`
 	}
-	plan, sites := []entry{}, map[string][]string{}
+	plan := []entry{}
+	sites := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(p.changes)) {
 		text := strings.Join(display.Lines(p.changes[name], cli.Printable), "\n")
 		sites[text] = append(sites[text], name)

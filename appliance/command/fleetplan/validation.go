@@ -26,7 +26,8 @@ type siteRefusal struct{ error }
 // askSites adds the sites' own plans of their orders. The hub has neither their configurations nor their hosts'
 // addresses. A site that cannot be asked does not keep the others from their orders.
 func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
-	lines, errs := make([][]string, len(p.Orders)), make([]error, len(p.Orders))
+	lines := make([][]string, len(p.Orders))
+	errs := make([]error, len(p.Orders))
 	var group errgroup.Group
 	group.SetLimit(parallelPlans)
 	for i := range p.Orders {
@@ -38,7 +39,8 @@ func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
 	for i, o := range p.Orders {
 		name := o.site.Name
 		if _, refuses := errs[i].(siteRefusal); refuses {
-			if refused = append(refused, name); first == nil {
+			refused = append(refused, name)
+			if first == nil {
 				first = errs[i]
 			}
 			lines[i] = append(lines[i], "refused: "+errs[i].Error())

@@ -45,7 +45,8 @@ func (o *Options) InstallDirectly(c *cobra.Command, path, address string) (site 
 		Log:     &Log{Writer: c.ErrOrStderr()},
 		Connect: func(context.Context) (*client.Client, error) { return own.Client() },
 	}
-	if i.Root, err = rootkey.Open(c, own, keyFile); err != nil {
+	i.Root, err = rootkey.Open(c, own, keyFile)
+	if err != nil {
 		return "", err
 	}
 	grants, err := ledger.ReadGrants(dir, file.Root)

@@ -93,7 +93,8 @@ func (o *Options) InstallPlanned(c *cobra.Command, hub *hubclient.Client, name s
 
 // install installs the site, or completes an installation that has continued without the command.
 func (r *remoteInstall) install(ctx context.Context, await func(func(context.Context) error) error) (string, error) {
-	s, flags := r.site, r.flags
+	s := r.site
+	flags := r.flags
 	if s.Plan == nil {
 		return "", fmt.Errorf("cannot install site %s: it is installed; see roost site replace", s.Name)
 	}
@@ -101,7 +102,8 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 		return r.finish(ctx)
 	}
 	var err error
-	if r.Root, _, err = r.openRoot(); err != nil {
+	r.Root, _, err = r.openRoot()
+	if err != nil {
 		return "", err
 	}
 	if s.Entry.RootKey == "" && flags.Fingerprint == "" {
@@ -126,7 +128,9 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 			"a host of another site", s.Name)
 	}
 	r.Resumes = s.Plan.Machine == r.Machine.Key
-	r.Assign, r.Record, r.Connect = r.assignPlanned, r.recordGrant, s.Connect
+	r.Assign = r.assignPlanned
+	r.Record = r.recordGrant
+	r.Connect = s.Connect
 	if err := r.Run(ctx); err != nil {
 		return "", err
 	}
@@ -134,7 +138,8 @@ func (r *remoteInstall) install(ctx context.Context, await func(func(context.Con
 }
 
 func (r *remoteInstall) assignPlanned(m *setup.Machine) (a *api.Assignment, version images.Version, err error) {
-	s, lease := r.site, ""
+	s := r.site
+	lease := ""
 	if err := setup.CheckProof(s.Plan, r.Machine.Key, m.Proof); err != nil && r.flags.Fingerprint == "" {
 		return nil, "", fmt.Errorf("cannot install site %s: %w; have its fingerprint read to you, and add --machine",
 			s.Name, err)
@@ -146,16 +151,20 @@ func (r *remoteInstall) assignPlanned(m *setup.Machine) (a *api.Assignment, vers
 		return nil, "", fmt.Errorf("cannot install site %s: the machine has no IPv4 lease; give the site an address "+
 			"with roost site add", s.Name)
 	}
-	if r.file, err = setup.SiteFileOf(s.Admission, s.Hub.Fleet.Charter.Admins, lease); err == nil {
+	r.file, err = setup.SiteFileOf(s.Admission, s.Hub.Fleet.Charter.Admins, lease)
+	if err == nil {
 		r.file, a, err = r.flags.assign(m, r.file)
 	}
 	if err != nil {
 		return nil, "", err
 	}
-	a.Operators, version = nil, m.Release.Version // an operator of the site would outlast a removal from the fleet
+	// An operator of the site would outlast a removal from the fleet.
+	a.Operators = nil
+	version = m.Release.Version
 	for _, target := range s.Listed.Target {
 		if target.Name == m.Release.Name && target.Version.Compare(version) > 0 {
-			a.Release, version = target.Digest, target.Version
+			a.Release = target.Digest
+			version = target.Version
 		}
 	}
 	return a, version, nil
@@ -180,11 +189,14 @@ func (r *remoteInstall) recordGrant(ctx context.Context, m *setup.Machine, a *ap
 		s.Retired = append(s.Retired, earlier)
 	}
 	s.Unconfirmed = r.flags.Fingerprint == "" && (s.Unconfirmed || s.Plan.Machine != r.Machine.Key)
-	s.Plan.Machine, s.Plan.Authority, s.Escrow.SiteFile = r.Machine.Key, authority, string(text)
+	s.Plan.Machine = r.Machine.Key
+	s.Plan.Authority = authority
+	s.Escrow.SiteFile = string(text)
 	if err := s.Save(ctx); err != nil {
 		return nil, err
 	}
-	a.Retired, a.Fleet = s.Retired, s.Membership()
+	a.Retired = s.Retired
+	a.Fleet = s.Membership()
 	return nil, nil
 }
 
@@ -193,7 +205,8 @@ func (r *remoteInstall) finish(ctx context.Context) (string, error) {
 	if _, err := r.site.Reload(ctx); err != nil {
 		return "", err
 	}
-	s, plan := r.site, *r.site.Plan
+	s := r.site
+	plan := *r.site.Plan
 	site, err := s.Connect(ctx)
 	if err != nil {
 		return "", fmt.Errorf("cannot complete the installation of site %s: %w; if its machine is dead, install "+

@@ -92,7 +92,8 @@ func (i *Installation) Run(ctx context.Context) error {
 			err = fmt.Errorf("cannot continue: %w, and its disks have changed; repeat the command", ErrRestarted)
 		}
 		request := &setup.Request{Version: version}
-		if approved = disk; err == nil {
+		approved = disk
+		if err == nil {
 			request.Backup, err = i.Record(ctx, m, a)
 		}
 		if err == nil {

@@ -39,7 +39,8 @@ func (o *Options) assign(machine *setup.Machine, site *trust.SiteFile) (*trust.S
 	if err = cmp.Or(err, machine.CheckComponents(&site.Config)); err != nil {
 		return nil, nil, err
 	}
-	file.First.Disk, file.First.Wipe = cmp.Or(o.Disk, file.First.Disk), o.Wipe || file.First.Wipe
+	file.First.Disk = cmp.Or(o.Disk, file.First.Disk)
+	file.First.Wipe = o.Wipe || file.First.Wipe
 	file.Config.SetDefaults()
 	a, err := machine.Assign(file)
 	return file, a, err

@@ -89,7 +89,8 @@ func Find(ctx context.Context, hub *hubclient.Client, name string) (*Site, error
 // Open verifies the hub's record of a site, and prefers the ledger's admission if that is newer.
 func Open(hub *hubclient.Client, listed api.FleetSite, name string) (s *Site, err error) {
 	s = &Site{Hub: hub, Listed: listed}
-	if s.Admission, err = hub.Admission(&listed, name); err != nil {
+	s.Admission, err = hub.Admission(&listed, name)
+	if err != nil {
 		return nil, err
 	}
 	last, err := LastSigned(hub, name)
@@ -103,8 +104,11 @@ func Open(hub *hubclient.Client, listed api.FleetSite, name string) (s *Site, er
 	own := charter.Content[api.Admission](s.Entry.Admission)
 	if own.Version.Compare(s.Version) > 0 && hub.Fleet.HadKey(own.Fleet) {
 		s.Admission = &own
-	} else if s.Entry.Admission = listed.Documents.Admission; own.Site != "" && own.Plan == nil {
-		s.Plan = nil // another admin may have been made to sign an old admission again
+	} else {
+		s.Entry.Admission = listed.Documents.Admission
+		if own.Site != "" && own.Plan == nil {
+			s.Plan = nil // another admin may have been made to sign an old admission again
+		}
 	}
 	return s, nil
 }
@@ -118,16 +122,19 @@ func (s *Site) Reload(ctx context.Context) (changed bool, err error) {
 	if next.Site != s.Site || (next.Plan == nil) != (s.Plan == nil) {
 		return true, fmt.Errorf("cannot continue with site %s: another command has installed or removed it", s.Name)
 	}
-	changed, *s = next.Version != s.Version, *next
+	changed = next.Version != s.Version
+	*s = *next
 	return changed, nil
 }
 
 // Save signs the changed admission, records it, and then sends it to the hub.
 func (s *Site) Save(ctx context.Context) (err error) {
-	if s.Entry.Admission, err = s.Hub.SignAdmission(*s.Admission, s.Version); err != nil {
+	s.Entry.Admission, err = s.Hub.SignAdmission(*s.Admission, s.Version)
+	if err != nil {
 		return err
 	}
-	if *s.Admission = charter.Content[api.Admission](s.Entry.Admission); s.Plan == nil {
+	*s.Admission = charter.Content[api.Admission](s.Entry.Admission)
+	if s.Plan == nil {
 		s.Entry.RootKey = ""
 	}
 	dir, err := Dir()
@@ -144,7 +151,8 @@ func (s *Site) Save(ctx context.Context) (err error) {
 // Documents returns the fleet's documents with the site's admission.
 func (s *Site) Documents() api.FleetDocuments {
 	d := s.Hub.Fleet.Documents
-	if d.Admission = s.Entry.Admission; s.Hub.Fleet.People.Fleet == "" { // its signer is no longer an admin
+	d.Admission = s.Entry.Admission
+	if s.Hub.Fleet.People.Fleet == "" { // its signer is no longer an admin
 		d.People = nil
 	}
 	return d
@@ -168,7 +176,8 @@ func (s *Site) Connect(ctx context.Context) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	own.Root, own.Retired = s.Root, append(own.Retired, s.Retired...)
+	own.Root = s.Root
+	own.Retired = append(own.Retired, s.Retired...)
 	return own.Client()
 }
 
@@ -180,7 +189,8 @@ func (s *Site) OpenRoot(
 	case rootKey != "":
 		key, _, err = rootkey.Read(c, rootKey)
 	case recoveryKey != "":
-		if key, err = rootkey.ReadFleetKey(recoveryKey); err == nil {
+		key, err = rootkey.ReadFleetKey(recoveryKey)
+		if err == nil {
 			key, err = charter.RootKey(s.Admission, key)
 		}
 	case s.Entry.RootKey != "":
@@ -191,7 +201,8 @@ func (s *Site) OpenRoot(
 	if err != nil {
 		return nil, nil, err
 	}
-	if root, err = trust.OpenAuthority([]byte(s.Root), key); err != nil {
+	root, err = trust.OpenAuthority([]byte(s.Root), key)
+	if err != nil {
 		return nil, nil, fmt.Errorf("cannot use the root key: it is not that of site %s", s.Name)
 	}
 	return root, key, nil

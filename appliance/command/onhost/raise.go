@@ -25,7 +25,8 @@ func raiseCommand(remote Remote) *cobra.Command {
 			"  roost alarm raise slow 'checkout takes 9 s' --entity kubernetes/pod/shop/web",
 		Args: cli.Exact(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			n.Name, n.Text = args[0], args[1]
+			n.Name = args[0]
+			n.Text = args[1]
 			return n.send(c, func(ctx context.Context, site *client.Client) error {
 				a, err := site.RaiseAlarm(ctx, n.remark())
 				if err == nil {

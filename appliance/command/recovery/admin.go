@@ -52,7 +52,8 @@ func (s *Site) Admit(ctx context.Context, w io.Writer, locate func(*client.Conte
 		return err
 	}
 	name := "recovery-" + time.Now().UTC().Format("20060102-150405")
-	if next.Certificate, err = addAdmin(ctx, locate(s.rootContext()), name, next); err != nil {
+	next.Certificate, err = addAdmin(ctx, locate(s.rootContext()), name, next)
+	if err != nil {
 		return fmt.Errorf("cannot add an admin with the root key: %w", err)
 	}
 	if err := next.Save(path); err != nil {

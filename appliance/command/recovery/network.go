@@ -59,7 +59,8 @@ func (r *NetworkRestore) Prepare(c *cobra.Command, config *seed.Config) (err err
 	for _, own := range r.Site.Users.contexts(&r.Site.Key.PublicKey) {
 		config.Controllers = slices.Concat(config.Controllers, []string{own.URL}, own.Controllers)
 	}
-	config.Restore, config.NICs = r.File, r.NIC
+	config.Restore = r.File
+	config.NICs = r.NIC
 	if r.MAC != "" { // a kit needs it; without it, the user has adapted the site file to the new machine
 		if err := r.useBackup(c, config); err != nil {
 			return err
@@ -67,7 +68,8 @@ func (r *NetworkRestore) Prepare(c *cobra.Command, config *seed.Config) (err err
 		if err := config.UseMachine(r.MAC); err != nil {
 			return cli.Usage(c, err)
 		}
-		config.Site.First.Disk, config.Site.First.Wipe = r.Disk, r.Wipe
+		config.Site.First.Disk = r.Disk
+		config.Site.First.Wipe = r.Wipe
 	}
 	config.CheckHub = checkNotLinked(c, r.Site.Users, config.Site)
 	config.TakeOver = r.HostIsOff
@@ -93,7 +95,8 @@ func (r *NetworkRestore) useBackup(c *cobra.Command, config *seed.Config) (err e
 	fetches := r.File == r.Site.path
 	data := ""
 	if fetches {
-		if r.temporary, err = os.MkdirTemp("", "roost-restore-"); err != nil {
+		r.temporary, err = os.MkdirTemp("", "roost-restore-")
+		if err != nil {
 			return err
 		}
 		path, all, err := r.Site.FetchBackup(c.Context(), r.Reader, r.temporary)
@@ -125,7 +128,8 @@ func (r *NetworkRestore) readBackup(path string) error {
 		return fmt.Errorf("cannot restore site %s: %w", r.Site.File.Name, err)
 	}
 	defer file.Close()
-	if r.backup, _, err = CheckBackup(file, r.Site.File.Root); err != nil {
+	r.backup, _, err = CheckBackup(file, r.Site.File.Root)
+	if err != nil {
 		return err
 	}
 	key, err := r.backup.Unlock(r.Site.Key)
@@ -139,7 +143,8 @@ func (r *NetworkRestore) readBackup(path string) error {
 // selectController prefers the controller that has made the backup, because that of a kit may have left the site years
 // ago. Among several hosts, a site file selects one itself.
 func (r *NetworkRestore) selectController(config *seed.Config) error {
-	o, kit := r.origin, r.Site.kit
+	o := r.origin
+	kit := r.Site.kit
 	described := o.Config != nil && len(r.backup.Controllers) > 0
 	switch {
 	case described && (o.Hosts == 1 || kit != nil):

@@ -31,7 +31,8 @@ type Quorum struct {
 
 // Recover checks that no other controller is alive, asks the user, and returns when the controller is active.
 func (r *Quorum) Recover(c *cobra.Command) error {
-	ctx, w := c.Context(), c.OutOrStdout()
+	ctx := c.Context()
+	w := c.OutOrStdout()
 	state, err := r.check(ctx, w)
 	if err != nil {
 		return err

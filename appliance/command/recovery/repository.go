@@ -37,7 +37,8 @@ func UnlockRepository(c *cobra.Command, reader BackupReader, path, keyFile strin
 	if err != nil || from.Password != "" {
 		return from, err
 	}
-	if from.Password, err = reader.Password(c.Context(), &from.Target, key); err != nil {
+	from.Password, err = reader.Password(c.Context(), &from.Target, key)
+	if err != nil {
 		return nil, err
 	}
 	if err := checkOwnership(c, reader, from, key); err != nil {

@@ -61,23 +61,27 @@ func OpenSite(c *cobra.Command, path, keyFile string) (s *Site, err error) {
 		return nil, fmt.Errorf("cannot read the recovery kit %s: %w", path, cmp.Or(err, kit.ErrNotKit))
 	}
 	if sealed == nil {
-		if s.File, s.dir, err = configfile.ReadSite(c, path); err != nil {
+		s.File, s.dir, err = configfile.ReadSite(c, path)
+		if err != nil {
 			return nil, err
 		}
 	}
 	s.keyFile = cmp.Or(keyFile, filepath.Join(s.dir, "root.key"))
-	if s.Key, s.keyText, err = rootkey.Read(c, s.keyFile); errors.Is(err, os.ErrNotExist) && keyFile == "" {
+	s.Key, s.keyText, err = rootkey.Read(c, s.keyFile)
+	if errors.Is(err, os.ErrNotExist) && keyFile == "" {
 		return nil, fmt.Errorf("%w; name it with --root-key", err)
 	} else if err != nil {
 		return nil, err
 	}
 	if sealed != nil {
-		if s.kit, err = kit.Open(sealed, s.Key); err != nil {
+		s.kit, err = kit.Open(sealed, s.Key)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", path, err)
 		}
 		s.File = &s.kit.Site
 	}
-	if s.Root, err = trust.OpenAuthority([]byte(s.File.Root), s.Key); err != nil {
+	s.Root, err = trust.OpenAuthority([]byte(s.File.Root), s.Key)
+	if err != nil {
 		return nil, fmt.Errorf("cannot use %s for site %s: it is not this site's root key", s.keyFile, s.File.Name)
 	}
 	if own, _, err := client.Load(s.File.Name); err == nil && own.Root == s.File.Root {
@@ -114,7 +118,8 @@ func (s *Site) Context() *client.Context {
 		return s.rootContext()
 	}
 	next := s.rootContext()
-	next.Certificate, next.Key = s.own.Certificate, s.own.Key
+	next.Certificate = s.own.Certificate
+	next.Key = s.own.Key
 	return next
 }
 

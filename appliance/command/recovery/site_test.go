@@ -15,10 +15,12 @@ import (
 )
 
 func TestWrongKit(t *testing.T) {
-	s, other := recoverytest.NewSafe(t), recoverytest.NewSafe(t)
+	s := recoverytest.NewSafe(t)
+	other := recoverytest.NewSafe(t)
 	text, err := os.ReadFile(s.Kit)
 	s.Check(err)
-	truncated, foreign := filepath.Join(filepath.Dir(s.Kit), "cut"), filepath.Join(filepath.Dir(s.Kit), "a.kit")
+	truncated := filepath.Join(filepath.Dir(s.Kit), "cut")
+	foreign := filepath.Join(filepath.Dir(s.Kit), "a.kit")
 	alone := filepath.Join(t.TempDir(), "shop.kit")
 	s.Check(errors.Join(os.WriteFile(truncated, text[:len(text)/2], 0o600), os.WriteFile(foreign, []byte("a"), 0o600),
 		os.WriteFile(alone, text, 0o600)))
@@ -36,7 +38,8 @@ func TestWrongKit(t *testing.T) {
 }
 
 func TestBackupWithAnotherRootKey(t *testing.T) {
-	site, other := recoverytest.NewSafe(t), recoverytest.NewSafe(t)
+	site := recoverytest.NewSafe(t)
+	other := recoverytest.NewSafe(t)
 	file := site.BackupBy(site.Retired)
 	b, err := OpenBackup(io.NewSectionReader(bytes.NewReader(file), 0, int64(len(file))), site.Root.RootPEM())
 	site.Check(err)

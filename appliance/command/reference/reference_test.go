@@ -172,7 +172,8 @@ func (f format) try(t *testing.T, path string, value any) (bySchema, byRoost err
 		if err != nil {
 			t.Fatal(err)
 		}
-		schemaErrs, roostErrs = append(schemaErrs, resolved.Validate(doc)), append(roostErrs, f.check(text))
+		schemaErrs = append(schemaErrs, resolved.Validate(doc))
+		roostErrs = append(roostErrs, f.check(text))
 	}
 	if len(roostErrs) == 0 {
 		t.Fatalf("no base document has the parent of %s", path)
@@ -246,18 +247,22 @@ func documentedValues(t *testing.T, f schema.Field) (valid, invalid []any) {
 		if below == 0 && !f.Required { // zero means unset
 			below--
 		}
-		valid, invalid = append(valid, int(*f.Minimum)), append(invalid, below)
+		valid = append(valid, int(*f.Minimum))
+		invalid = append(invalid, below)
 	}
 	if f.Maximum != nil {
-		valid, invalid = append(valid, int(*f.Maximum)), append(invalid, int(*f.Maximum)+1)
+		valid = append(valid, int(*f.Maximum))
+		invalid = append(invalid, int(*f.Maximum)+1)
 	}
 	return valid, invalid
 }
 
 // TestDefaults checks that the documented defaults are exactly those that the code applies.
 func TestDefaults(t *testing.T) {
-	kubernetes, ceph := spec.Kubernetes{}.Defaults(), spec.Ceph{}.Defaults()
-	oidc, ptp := spec.OIDC{}.Defaults(), spec.PTP{}.Defaults()
+	kubernetes := spec.Kubernetes{}.Defaults()
+	ceph := spec.Ceph{}.Defaults()
+	oidc := spec.OIDC{}.Defaults()
+	ptp := spec.PTP{}.Defaults()
 	var shared spec.Shared
 	shared.SetDefaults()
 	applied := map[string]any{

@@ -119,7 +119,8 @@ func (r *Replacement) restoreAll(ctx context.Context, site *client.Client, s *sp
 		if all, err := site.DataBackups(ctx); err == nil && r.saved == nil { // the restore reports the error
 			fmt.Fprintln(r.command.ErrOrStderr(), "Data backup ", recovery.DescribeDataBackups(all))
 		}
-		if job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true}); err != nil {
+		job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true})
+		if err != nil {
 			return err
 		}
 	}

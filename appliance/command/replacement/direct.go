@@ -23,17 +23,21 @@ import (
 // empty.
 func (r *Replacement) Directly(c *cobra.Command, path, address string) (err error) {
 	r.begin(c)
-	if r.lost, err = recovery.OpenSite(c, path, r.Options.RootKey); err != nil {
+	r.lost, err = recovery.OpenSite(c, path, r.Options.RootKey)
+	if err != nil {
 		return err
 	}
 	if _, err := r.lost.ContextPath(); err != nil {
 		return err
 	}
-	if r.grants, err = r.lost.ReadGrants(); err != nil {
+	r.grants, err = r.lost.ReadGrants()
+	if err != nil {
 		return err
 	}
 	file := r.lost.File
-	r.name, r.Root, r.rootKey = file.Name, r.lost.Root, r.lost.Key
+	r.name = file.Name
+	r.Root = r.lost.Root
+	r.rootKey = r.lost.Key
 	r.checkDown = func(ctx context.Context) error {
 		name, _ := r.lost.Users.LinkedName(ctx, file) // the hub may be unreachable
 		if name != "" || responds(ctx, r.lost.Context()) {

@@ -20,7 +20,8 @@ import (
 
 // findSite reads a site of the fleet, and this computer's record of its replacements.
 func (r *Replacement) findSite(ctx context.Context, hub *hubclient.Client, name string) (err error) {
-	if r.site, err = ledger.Find(ctx, hub, name); err != nil {
+	r.site, err = ledger.Find(ctx, hub, name)
+	if err != nil {
 		return err
 	}
 	dir, err := ledger.Dir()
@@ -49,10 +50,12 @@ func (r *Replacement) ThroughHub(c *cobra.Command, hub *hubclient.Client, name s
 		return fmt.Errorf("cannot replace site %s through the hub: its membership does not allow access; use its "+
 			"directory and --backup in its network", s.Name)
 	}
-	if r.Root, r.rootKey, err = s.OpenRoot(c, r.Options.RootKey, r.Options.RecoveryKey); err != nil {
+	r.Root, r.rootKey, err = s.OpenRoot(c, r.Options.RootKey, r.Options.RecoveryKey)
+	if err != nil {
 		return err
 	}
-	r.name, r.checkDown = s.Name, r.checkSilent
+	r.checkDown = r.checkSilent
+	r.name = s.Name
 	r.Connect = func(ctx context.Context) (*client.Client, error) { return r.retiring().Connect(ctx) }
 	err = r.install(ctx, func(ctx context.Context) (*setup.Client, error) {
 		return installation.CallMachine(ctx, hub, s.Name, r.Options.Fingerprint)
@@ -92,7 +95,8 @@ func (r *Replacement) Undo(c *cobra.Command, hub *hubclient.Client, name string)
 	if err := r.findSite(ctx, hub, name); err != nil {
 		return err
 	}
-	s, former := r.site, r.grants.Replacement.Former
+	s := r.site
+	former := r.grants.Replacement.Former
 	if former == "" {
 		return fmt.Errorf("cannot undo the replacement of site %s: this computer has no record of one", s.Name)
 	}

@@ -51,7 +51,8 @@ func TestBackupFromKit(t *testing.T) {
 
 // TestContextOfNamesake refuses a restore that would have to overwrite the only access to another site.
 func TestContextOfNamesake(t *testing.T) {
-	other, s := recoverytest.NewSafe(t), recoverytest.NewSafe(t)
+	other := recoverytest.NewSafe(t)
+	s := recoverytest.NewSafe(t)
 	if own, err := rootkey.Context(&cobra.Command{}, "", s.Key); err != nil || own.Root != s.Root.RootPEM() {
 		t.Errorf("the root key does not find its site in the kit: %v", err)
 	}

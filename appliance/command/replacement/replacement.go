@@ -85,7 +85,8 @@ func (r *Replacement) install(ctx context.Context, dial func(context.Context) (*
 		r.Log.Print("The site ran " + display.Release(r.origin.Release) + ". The spare needs a medium of that release.")
 	}
 	err = r.Options.Await(r.command, func(ctx context.Context) (err error) {
-		if r.Machine = nil; !runs(ctx) {
+		r.Machine = nil
+		if !runs(ctx) {
 			r.Machine, err = dial(ctx)
 		}
 		return err
@@ -95,13 +96,16 @@ func (r *Replacement) install(ctx context.Context, dial func(context.Context) (*
 	}
 	defer r.Machine.Close()
 	r.Resumes = pending
-	r.Assign, r.Approve, r.Record = r.assignSpare, r.approveSpare, r.recordSpare
+	r.Assign = r.assignSpare
+	r.Approve = r.approveSpare
+	r.Record = r.recordSpare
 	return r.Run(ctx)
 }
 
 // openBackup verifies a backup. Whoever has the disk of a retired controller can sign one, and a hub could offer that.
 func (r *Replacement) openBackup(content []byte) (err error) {
-	if r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.Root.Root()); err != nil {
+	r.backup, err = backup.Open(bytes.NewReader(content), int64(len(content)), r.Root.Root())
+	if err != nil {
 		return err
 	}
 	switch {
@@ -114,7 +118,8 @@ func (r *Replacement) openBackup(content []byte) (err error) {
 		return recovery.ErrRetiredSigner(r.backup)
 	}
 	r.grants.Replacement.Backup = images.DigestOf(content)
-	if r.backupKey, err = r.backup.Unlock(r.rootKey); err == nil {
+	r.backupKey, err = r.backup.Unlock(r.rootKey)
+	if err == nil {
 		r.origin, err = r.backup.SoleHost(r.backupKey)
 	}
 	return err
@@ -134,7 +139,8 @@ func (r *Replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 	}
 	first := trust.Selector{Name: r.backup.Host, Personality: string(o.Personality), Wipe: r.Options.Wipe}
 	choice := setup.DiskChoice{System: r.Options.Disk, Ceph: r.CephDisks, Wipe: r.Options.Wipe, Former: o.Disk}
-	if first.Disk, config.Ceph, err = m.MapDisks(config, &o.Hardware, choice); err != nil {
+	first.Disk, config.Ceph, err = m.MapDisks(config, &o.Hardware, choice)
+	if err != nil {
 		return nil, "", err
 	}
 	a, err := m.Assign(&trust.SiteFile{
@@ -143,8 +149,12 @@ func (r *Replacement) assignSpare(m *setup.Machine) (*api.Assignment, images.Ver
 	if err != nil {
 		return nil, "", err
 	}
-	a.Schema, a.Restore, a.Config.Revision, r.nics = 2, true, 0, nics
-	a.Release, a.Repository = o.Release.Digest, o.Release.Name
+	a.Schema = 2
+	a.Restore = true
+	a.Config.Revision = 0
+	r.nics = nics
+	a.Release = o.Release.Digest
+	a.Repository = o.Release.Name
 	return a, o.Release.Version, nil
 }
 
@@ -184,7 +194,8 @@ func describeCephDisks(a *api.Assignment) (text string) {
 }
 
 func (r *Replacement) approveSpare(m *setup.Machine, a *api.Assignment) error {
-	c, w := r.command, r.command.ErrOrStderr()
+	c := r.command
+	w := r.command.ErrOrStderr()
 	r.approved = describeCephDisks(a)
 	fmt.Fprint(w, r.describeBackup(), "\n", installation.DescribeMachine(m, r.Machine.Key), "\n")
 	fmt.Fprint(w, installation.DescribeAssignment(m, a), r.approved)
@@ -230,10 +241,14 @@ func (r *Replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	if err != nil {
 		return nil, err
 	}
-	o, record := r.origin, &r.grants.Replacement
+	o := r.origin
+	record := &r.grants.Replacement
 	a.Retired = ledger.SortedDigests(earlier, o.Retired, []images.Digest{o.Authority})
-	record.Pending, record.Former, record.Retired = true, o.Authority, a.Retired
-	record.CephGeneration, r.grants.Installed = o.CephGeneration, true
+	record.Pending = true
+	record.Former = o.Authority
+	record.Retired = a.Retired
+	record.CephGeneration = o.CephGeneration
+	r.grants.Installed = true
 	if err := r.grants.Save(); err != nil {
 		return nil, err
 	}
@@ -242,10 +257,12 @@ func (r *Replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 			return nil, err
 		}
 		s := r.retiring()
-		if s.Entry.Admission, err = s.Hub.SignAdmission(*s.Admission, s.Version); err != nil {
+		s.Entry.Admission, err = s.Hub.SignAdmission(*s.Admission, s.Version)
+		if err != nil {
 			return nil, err
 		}
-		a.Retired, a.Fleet = s.Retired, s.Membership()
+		a.Retired = s.Retired
+		a.Fleet = s.Membership()
 	}
 	var out bytes.Buffer
 	r.backup.Spare = true
@@ -266,7 +283,8 @@ func (r *Replacement) readBackup(ctx context.Context) (content []byte, err error
 			return nil, err
 		}
 		defer os.RemoveAll(dir)
-		if path, r.saved, err = r.lost.FetchBackup(ctx, r.Reader, dir); err != nil {
+		path, r.saved, err = r.lost.FetchBackup(ctx, r.Reader, dir)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -280,7 +298,8 @@ func (r *Replacement) readBackup(ctx context.Context) (content []byte, err error
 		return nil, fmt.Errorf("cannot read the backup of site %s: %w", r.name, err)
 	}
 	defer from.Close()
-	if content, err = io.ReadAll(io.LimitReader(from, setup.MaxBackup)); len(content) == setup.MaxBackup {
+	content, err = io.ReadAll(io.LimitReader(from, setup.MaxBackup))
+	if len(content) == setup.MaxBackup {
 		return nil, fmt.Errorf("cannot use a backup of more than %s; restore it with roost pxe serve --restore",
 			bytesize.Decimal(setup.MaxBackup))
 	}

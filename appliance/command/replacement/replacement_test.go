@@ -49,7 +49,8 @@ func TestSwappedBackups(t *testing.T) {
 		"damaged":              bytes.Replace(write(root, 1, 0), []byte("shop.example"), []byte("evil.example"), 1),
 	} {
 		r := &Replacement{rootKey: key, grants: &ledger.Grants{}}
-		r.Root, r.site = root, &ledger.Site{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
+		r.Root = root
+		r.site = &ledger.Site{Admission: &api.Admission{Retired: []images.Digest{retired.Fingerprint()}}}
 		err := r.openBackup(content)
 		got := fmt.Sprint(err)
 		if err == nil {
@@ -77,7 +78,8 @@ func TestStepsOfASpare(t *testing.T) {
 		{func() { s.host.Components[0] = api.Component{Name: "ceph", Step: "health", Serving: true} }, stepRestore},
 		{func() { s.awaitsData = false }, ""},
 	} {
-		if step.change(); s.next(7) != step.want {
+		step.change()
+		if s.next(7) != step.want {
 			t.Errorf("step %d is %q, want %q", i, s.next(7), step.want)
 		}
 	}
@@ -86,7 +88,9 @@ func TestStepsOfASpare(t *testing.T) {
 // TestResumedRestore reports the outcome of a restore that an interrupted command has started, and repeats only one
 // that has failed.
 func TestResumedRestore(t *testing.T) {
-	now, all, one := time.Now(), &api.DataRestoreRequest{All: true}, &api.DataRestoreRequest{}
+	now := time.Now()
+	all := &api.DataRestoreRequest{All: true}
+	one := &api.DataRestoreRequest{}
 	for name, test := range map[string]struct {
 		job                 api.BackupJob
 		awaitsData, follows bool

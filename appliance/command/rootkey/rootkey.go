@@ -26,7 +26,8 @@ func Read(c *cobra.Command, path string) (*ecdsa.PrivateKey, []byte, error) {
 		return nil, nil, fmt.Errorf("cannot read the site's root key: %w", err)
 	}
 	if passphrase.IsEncrypted(text) {
-		if text, err = decrypt(c, path, text); err != nil {
+		text, err = decrypt(c, path, text)
+		if err != nil {
 			return nil, nil, err
 		}
 	}
@@ -84,7 +85,8 @@ func Context(c *cobra.Command, name, rootKey string) (*client.Context, error) {
 	if _, err := trust.OpenAuthority([]byte(own.Root), key); err != nil {
 		return nil, fmt.Errorf("cannot use %s for site %s: it is another site's root key", rootKey, own.Site)
 	}
-	own.Certificate, own.Key = own.Root, string(text)
+	own.Certificate = own.Root
+	own.Key = string(text)
 	return own, nil
 }
 

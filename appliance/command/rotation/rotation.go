@@ -46,12 +46,14 @@ type Plan struct {
 
 // Check returns the progress of a host.
 func (p Plan) Check(h *api.Host) Status {
-	sw, k := h.Software, cmp.Or(h.Software.Keys, &api.HostKeys{})
+	sw := h.Software
+	k := cmp.Or(h.Software.Keys, &api.HostKeys{})
 	s := Status{
 		Host: h.Name, Running: p.describe(sw.Running), Fallback: p.describe(sw.Fallback),
 		Loader: p.which(k.Loaders, k.Rescue), Trusts: p.which(k.Release, bootable(k)),
 	}
-	if s.Blocker, s.Remedy = p.blocker(sw); s.Blocker == "" {
+	s.Blocker, s.Remedy = p.blocker(sw)
+	if s.Blocker == "" {
 		return s
 	}
 	if k.Error != "" {
@@ -168,10 +170,13 @@ func (p Plan) describe(r *api.Release) string {
 
 // which returns whether the lists have old keys, new ones or both.
 func (p Plan) which(lists ...[]images.Digest) string {
-	ids, hasOld, hasNew := slices.Concat(lists...), false, false
+	ids := slices.Concat(lists...)
+	hasOld := false
+	hasNew := false
 	for use := range p.New {
 		from, to, _ := p.Replaces(use)
-		hasOld, hasNew = hasOld || slices.Contains(ids, from), hasNew || slices.Contains(ids, to)
+		hasOld = hasOld || slices.Contains(ids, from)
+		hasNew = hasNew || slices.Contains(ids, to)
 	}
 	switch {
 	case hasOld && hasNew:

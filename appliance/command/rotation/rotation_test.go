@@ -29,15 +29,23 @@ func TestCheck(t *testing.T) {
 		"no report":      {func(s *api.Software) { s.Running = nil }, [3]Remedy{Wait, Wait, Wait}},
 		"was off":        {func(s *api.Software) { s.Keys.Release = ids{from} }, [3]Remedy{Update, Trust, Trust}},
 		"old db":         {func(s *api.Software) { s.Keys.DB = nil }, [3]Remedy{Update, Update, Update}},
-		"foreign KEK":    {func(s *api.Software) { s.Keys.DBX, s.Keys.KEK = nil, nil }, [3]Remedy{"", "", Enroll}},
-		"old policy":     {func(s *api.Software) { s.Running.Signers.Policy = from }, [3]Remedy{"", Update, Update}},
-		"old loader":     {func(s *api.Software) { s.Keys.Loaders = ids{from, to} }, [3]Remedy{"", Wait, Wait}},
-		"old rescue":     {func(s *api.Software) { s.Keys.Rescue = ids{from} }, [3]Remedy{"", Wait, Wait}},
-		"old fallback":   {func(s *api.Software) { s.Fallback.Signers.SecureBoot = from }, [3]Remedy{"", "", Update}},
-		"old image":      {func(s *api.Software) { s.Running.Signers.Trusts = ids{from} }, [3]Remedy{"", "", Update}},
-		"not revoked":    {func(s *api.Software) { s.Keys.DBX = nil }, [3]Remedy{"", "", Update}},
+		"foreign KEK": {func(s *api.Software) {
+			s.Keys.DBX = nil
+			s.Keys.KEK = nil
+		}, [3]Remedy{"", "", Enroll}},
+		"old policy":   {func(s *api.Software) { s.Running.Signers.Policy = from }, [3]Remedy{"", Update, Update}},
+		"old loader":   {func(s *api.Software) { s.Keys.Loaders = ids{from, to} }, [3]Remedy{"", Wait, Wait}},
+		"old rescue":   {func(s *api.Software) { s.Keys.Rescue = ids{from} }, [3]Remedy{"", Wait, Wait}},
+		"old fallback": {func(s *api.Software) { s.Fallback.Signers.SecureBoot = from }, [3]Remedy{"", "", Update}},
+		"old image":    {func(s *api.Software) { s.Running.Signers.Trusts = ids{from} }, [3]Remedy{"", "", Update}},
+		"not revoked":  {func(s *api.Software) { s.Keys.DBX = nil }, [3]Remedy{"", "", Update}},
 		"shim": {
-			func(s *api.Software) { s.Keys.MOK, s.Keys.KEK, s.Keys.DB, s.Keys.DBX = s.Keys.DB, nil, nil, nil },
+			func(s *api.Software) {
+				s.Keys.MOK = s.Keys.DB
+				s.Keys.KEK = nil
+				s.Keys.DB = nil
+				s.Keys.DBX = nil
+			},
 			[3]Remedy{"", "", Shim},
 		},
 	} {
@@ -46,7 +54,8 @@ func TestCheck(t *testing.T) {
 		}}}
 		c.change(&h.Software)
 		for i, phase := range []keys.Phase{keys.Introduce, keys.Switch, keys.Retire} {
-			if p.Phase = phase; p.Check(h).Remedy != c.want[i] {
+			p.Phase = phase
+			if p.Check(h).Remedy != c.want[i] {
 				t.Errorf("%s, %s: got %+v, want %q", name, phase, p.Check(h), c.want[i])
 			}
 		}

@@ -194,7 +194,8 @@ func (a *archive) file(name string, content []byte) {
 		return
 	}
 	header := &tar.Header{Name: "support/" + name, Mode: 0o600, Size: int64(len(content)), ModTime: a.Now()}
-	if a.err = a.tar.WriteHeader(header); a.err == nil {
+	a.err = a.tar.WriteHeader(header)
+	if a.err == nil {
 		_, a.err = a.tar.Write(content)
 	}
 }

@@ -50,7 +50,8 @@ func (e *esxi) find(ctx context.Context) error {
 	if len(named) != 1 {
 		return fmt.Errorf("the host has %d VMs of that name; use an ID from vim-cmd vmsvc/getallvms", len(named))
 	}
-	e.id, e.vmx = named[0][1], path.Join(e.volumes, named[0][3], named[0][4])
+	e.id = named[0][1]
+	e.vmx = path.Join(e.volumes, named[0][3], named[0][4])
 	return nil
 }
 
@@ -61,7 +62,8 @@ func (e *esxi) blocker(ctx context.Context) (string, error) {
 		}
 	}
 	state, err := e.text(ctx, "vim-cmd vmsvc/power.getstate "+e.id)
-	switch e.running = !strings.HasSuffix(state, "Powered off"); {
+	e.running = !strings.HasSuffix(state, "Powered off")
+	switch {
 	case err != nil:
 		return "", fmt.Errorf("vim-cmd: %w", err)
 	case strings.HasSuffix(state, "Suspended"):
@@ -98,7 +100,8 @@ func (e *esxi) descriptor(ctx context.Context, from, name string) (string, *desc
 	if !path.IsAbs(name) {
 		name = path.Join(path.Dir(from), name)
 	}
-	if name = path.Clean(name); !strings.HasPrefix(name, e.volumes+"/") {
+	name = path.Clean(name)
+	if !strings.HasPrefix(name, e.volumes+"/") {
 		return "", nil, fmt.Errorf("%s is outside the datastores; leave the disk out with --skip", name)
 	}
 	content, err := e.text(ctx, fmt.Sprintf("dd if=%s bs=%d count=1", quote(name), maxDescriptor))
@@ -123,7 +126,8 @@ func (e *esxi) attach(ctx context.Context, d *Disk) error {
 		if descriptor.parent == "" {
 			break
 		}
-		if name, descriptor, err = e.descriptor(ctx, name, descriptor.parent); err != nil {
+		name, descriptor, err = e.descriptor(ctx, name, descriptor.parent)
+		if err != nil {
 			return err
 		}
 	}
@@ -132,7 +136,9 @@ func (e *esxi) attach(ctx context.Context, d *Disk) error {
 		return fmt.Errorf("%w; export the VM as an OVA, or leave the disk out with --skip", err)
 	}
 	file := &flatFile{shell: e.shell, path: path.Join(path.Dir(name), extent.file)}
-	d.Format, d.Size, d.content = "raw", extent.size, file
+	d.Format = "raw"
+	d.Size = extent.size
+	d.content = file
 	var last text
 	if err := file.read(ctx, []int{d.Chunks() - 1}, &last); err != nil {
 		return err

@@ -104,7 +104,8 @@ func TestESXiFinalCopy(t *testing.T) {
 	w.takeSnapshot()
 	w.write("state", "Powered on")
 	source := w.mustOpen(till)
-	s, want := newSite(source), rawDisk()
+	s := newSite(source)
+	want := rawDisk()
 	copy(want[len(want)-4:], "late")
 	err := s.receive(t.Context(), source, func(report string) {
 		if strings.HasSuffix(report, "power.shutdown 12") {

@@ -31,7 +31,9 @@ type bundle func(name string) (*io.SectionReader, error)
 
 func (s *Source) openFiles(names []string) error {
 	f := &files{bundles: map[string]bundle{}}
-	s.Location, s.origin, s.closer = filepath.Base(names[0]), f, f
+	s.Location = filepath.Base(names[0])
+	s.origin = f
+	s.closer = f
 	extension := filepath.Ext(s.Location)
 	switch strings.ToLower(extension) {
 	case ".ova", ".ovf":
@@ -51,7 +53,9 @@ func (s *Source) openFiles(names []string) error {
 		if err != nil {
 			return err
 		}
-		disk, base, others := fmt.Sprint("disk", i), filepath.Base(name), f.directory(filepath.Dir(name))
+		disk := fmt.Sprint("disk", i)
+		base := filepath.Base(name)
+		others := f.directory(filepath.Dir(name))
 		f.vm.addDisk(disk, "", base)
 		f.bundles[disk] = func(name string) (*io.SectionReader, error) {
 			if name == base {
@@ -91,7 +95,8 @@ func (f *files) describe(context.Context) (*VM, error) { return f.vm, nil }
 
 func (f *files) attach(ctx context.Context, d *Disk) error {
 	if d.Origin == "" {
-		d.Format, d.content = "raw", localDisk{io.NewSectionReader(zeros{}, 0, d.Size)}
+		d.Format = "raw"
+		d.content = localDisk{io.NewSectionReader(zeros{}, 0, d.Size)}
 		return nil
 	}
 	open := func(name string) (*io.SectionReader, error) {
@@ -108,12 +113,14 @@ func (f *files) attach(ctx context.Context, d *Disk) error {
 	header := readText(file, 0, maxDescriptor)
 	if file.Size() < maxDescriptor && strings.Contains(header, "createType") && !strings.HasPrefix(header, "KDMV") {
 		file, err = openExtent(parseDescriptor(header), path.Dir(d.Origin), open)
-		d.Format, d.Capacity = "raw", 0
+		d.Format = "raw"
+		d.Capacity = 0
 	} else {
 		err = inspect(file, d)
 	}
 	if err == nil {
-		d.Size, d.content = file.Size(), localDisk{file}
+		d.Size = file.Size()
+		d.content = localDisk{file}
 	}
 	return err
 }
@@ -142,7 +149,8 @@ func openExtent(d *descriptor, dir string, open bundle) (*io.SectionReader, erro
 // inspect sets the format and the capacity of a disk from its header. It refuses early what the site would refuse after
 // the transfer. The layouts are in QEMU's docs/interop/qcow2.rst and block/vmdk.c.
 func inspect(file io.ReaderAt, d *Disk) (err error) {
-	if d.Format, err = vmimage.Detect(file); err != nil {
+	d.Format, err = vmimage.Detect(file)
+	if err != nil {
 		return err
 	}
 	header := append([]byte(readText(file, 0, 512)), make([]byte, 512)...)

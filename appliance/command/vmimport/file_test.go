@@ -72,7 +72,9 @@ func TestOVA(t *testing.T) {
 	vmdk, _ := os.ReadFile(w.path("vm/disk.vmdk"))
 	for _, name := range []string{"till.OVA", "nested.ova", "vm/till.ovf"} {
 		source := w.mustOpen(name)
-		s, root, blank := newSite(source), source.Disks[0], source.Disks[1]
+		s := newSite(source)
+		root := source.Disks[0]
+		blank := source.Disks[1]
 		if err := s.receive(t.Context(), source, nil); err != nil || !bytes.Equal(s.disks["disk0"], vmdk) ||
 			root.Format != "vmdk" || root.Capacity != int64(len(rawDisk())) || blank.Size != 5<<20 ||
 			s.takeWrites() != "disk0:0:true" {
@@ -181,7 +183,8 @@ func FuzzFile(f *testing.F) {
 	f.Add([]byte("QFI\xfb\x00\x00\x00\x03"))
 	f.Add([]byte("KDMV\nRW 1 SPARSE \"a\""))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		file, d := io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content))), &Disk{}
+		file := io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))
+		d := &Disk{}
 		if err := inspect(file, d); err == nil && d.Capacity < 0 {
 			t.Errorf("got %+v", d)
 		}

@@ -61,7 +61,8 @@ func (w *workspace) run(script string) string {
 // newHost returns a workspace that ssh reaches as the host source, through OpenSSH's server on a pipe. Its commands
 // are those in bin, and then those in path.
 func newHost(t *testing.T, path string) *workspace {
-	programs, w := scenario.Programs(t, "sshd"), newWorkspace(t)
+	programs := scenario.Programs(t, "sshd")
+	w := newWorkspace(t)
 	ssh, err := exec.LookPath("ssh")
 	if err != nil {
 		t.Skip(err)
@@ -179,7 +180,8 @@ func (s *site) takeWrites() string {
 // receive runs a transfer. operator gets its reports, and may be nil.
 func (s *site) receive(ctx context.Context, source *Source, operator func(report string)) error {
 	t := Transfer{Source: source, Site: s, Pause: time.Millisecond, Progress: func(string, int64, int64) {}}
-	if t.Report = operator; operator == nil {
+	t.Report = operator
+	if operator == nil {
 		t.Report = func(string) {}
 	}
 	_, err := t.Run(ctx)
@@ -189,7 +191,8 @@ func (s *site) receive(ctx context.Context, source *Source, operator func(report
 // summary returns a plan as one line.
 func summary(vm *VM, o Options) string {
 	for i := range vm.Disks {
-		vm.Disks[i].Size, vm.Disks[i].Format = 1, "raw"
+		vm.Disks[i].Size = 1
+		vm.Disks[i].Format = "raw"
 	}
 	p, err := (&Source{VM: vm, Location: "source"}).Plan(o)
 	if err != nil {

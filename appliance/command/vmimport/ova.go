@@ -75,7 +75,8 @@ func readOVA(file *io.SectionReader) (members map[string]*io.SectionReader, ovf 
 				"file", name)
 		}
 		offset, _ := file.Seek(0, io.SeekCurrent) // it cannot fail
-		if members[name] = io.NewSectionReader(file, offset, header.Size); strings.EqualFold(path.Ext(name), ".ovf") {
+		members[name] = io.NewSectionReader(file, offset, header.Size)
+		if strings.EqualFold(path.Ext(name), ".ovf") {
 			ovf = cmp.Or(ovf, name)
 		}
 	}
@@ -95,15 +96,18 @@ func (f *files) openOVF(open bundle, name string) error {
 	if err != nil {
 		return err
 	}
-	if f.vm, err = parseOVF(readText(file, 0, maxText)); err != nil {
+	f.vm, err = parseOVF(readText(file, 0, maxText))
+	if err != nil {
 		return err
 	}
-	stem, dir := strings.TrimSuffix(name, path.Ext(name)), path.Dir(name)
+	stem := strings.TrimSuffix(name, path.Ext(name))
+	dir := path.Dir(name)
 	f.vm.Name = cmp.Or(f.vm.Name, path.Base(stem))
 	for _, d := range f.vm.Disks {
 		f.bundles[d.Name] = func(name string) (*io.SectionReader, error) { return open(path.Join(dir, name)) }
 	}
-	if file, err = open(stem + ".mf"); err == nil {
+	file, err = open(stem + ".mf")
+	if err == nil {
 		f.digests = parseManifest(readText(file, 0, maxText))
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -133,7 +137,8 @@ func (m manifest) verify(ctx context.Context, name string, file *io.SectionReade
 	} else if newHash == nil {
 		return fmt.Errorf("the manifest has an invalid digest for %s; export the VM again", name)
 	}
-	sum, content := newHash(), io.NewSectionReader(file, 0, file.Size())
+	sum := newHash()
+	content := io.NewSectionReader(file, 0, file.Size())
 	var err error
 	for err == nil {
 		_, err = io.CopyN(sum, content, api.VMChunkSize)

@@ -102,7 +102,8 @@ func parseOVF(content string) (*VM, error) {
 	if len(system.Properties) > 0 {
 		vm.note("The guest does not get the OVF properties; configure it on its screen.")
 	}
-	items, nics := e.defaultItems(system.Hardware[0].Items), 0
+	items := e.defaultItems(system.Hardware[0].Items)
+	nics := 0
 	for _, item := range items {
 		var err error
 		switch item.ResourceType {
@@ -162,7 +163,8 @@ func (e *envelope) defaultItems(all []ovfItem) (items []ovfItem) {
 func (s *ovfSystem) adapterMAC(n int) string {
 	for _, a := range s.Adapters {
 		if a.Enabled == "true" {
-			if n--; n < 0 {
+			n--
+			if n < 0 {
 				return a.MAC
 			}
 		}
@@ -172,7 +174,9 @@ func (s *ovfSystem) adapterMAC(n int) string {
 
 func (e *envelope) addDisk(vm *VM, item ovfItem, items []ovfItem) (err error) {
 	id := path.Base(item.HostResource) // as in ovf:/disk/vmdisk1 or ovf:/file/file1
-	disk, name, size := ovfDisk{File: id}, "", int64(0)
+	disk := ovfDisk{File: id}
+	name := ""
+	size := int64(0)
 	if i := slices.IndexFunc(e.Disks, func(d ovfDisk) bool { return d.ID == id }); i >= 0 {
 		disk = e.Disks[i]
 	}
@@ -188,7 +192,8 @@ func (e *envelope) addDisk(vm *VM, item ovfItem, items []ovfItem) (err error) {
 	}
 	vm.addDisk(fmt.Sprint("disk", len(vm.Disks)), vm.ovfBus(item.Parent, items), name)
 	added := &vm.Disks[len(vm.Disks)-1]
-	if added.Size = size; name != "" {
+	added.Size = size
+	if name != "" {
 		added.Capacity, _ = ovfBytes(disk.Capacity, disk.Units) // optional
 	}
 	return err

@@ -82,7 +82,8 @@ func (p *Plan) mapDisks(vm *VM, o Options) {
 	hasBIOS := p.Firmware == "bios"
 	p.Machine = either(vm.I440FX && hasBIOS, "pc", "q35")
 	for _, d := range vm.Disks {
-		switch d.Bus = cmp.Or(o.DiskBus, d.Bus, either(p.OS == "windows", "sata", "scsi")); {
+		d.Bus = cmp.Or(o.DiskBus, d.Bus, either(p.OS == "windows", "sata", "scsi"))
+		switch {
 		case d.Bus == "ide" && hasBIOS:
 			p.Machine = "pc"
 		case d.Bus == "ide" && o.DiskBus == "":
@@ -95,7 +96,8 @@ func (p *Plan) mapDisks(vm *VM, o Options) {
 
 // chooseNICModel takes the model of the first NIC, because nova has one for all.
 func (p *Plan) chooseNICModel(vm *VM, o Options) {
-	if p.NICModel = o.NICModel; p.NICModel != "" {
+	p.NICModel = o.NICModel
+	if p.NICModel != "" {
 		return
 	}
 	p.NICModel = either(p.OS == "windows", "e1000e", "virtio")
@@ -121,7 +123,8 @@ func (p *Plan) mapNICs(vm *VM, o Options) error {
 		mac := cmp.Or(normalMAC(macs[i]), either(o.NewMACs, "", nic.MAC))
 		out := api.VMImportNIC{Network: networks[i], MAC: mac, Address: addresses[i]}
 		if out.Network == "" {
-			if out.VLAN = nic.VLAN; nic.VLAN == 0 && !slices.Contains(unmapped, nic.Network) {
+			out.VLAN = nic.VLAN
+			if nic.VLAN == 0 && !slices.Contains(unmapped, nic.Network) {
 				unmapped = append(unmapped, nic.Network)
 			}
 		}
@@ -139,11 +142,13 @@ func (p *Plan) mapNICs(vm *VM, o Options) error {
 
 // assign returns the value of a flag for each NIC. One for its name precedes one for its network.
 func assign(flag string, values []string, nics []NIC) ([]string, error) {
-	given, out := map[string]string{}, make([]string, len(nics))
+	given := map[string]string{}
+	out := make([]string, len(nics))
 	for _, value := range values {
 		from := ""
 		if i := strings.LastIndex(value, "="); i >= 0 {
-			from, value = value[:i], value[i+1:]
+			from = value[:i]
+			value = value[i+1:]
 		}
 		switch {
 		case from != "" && !slices.ContainsFunc(nics, func(n NIC) bool { return n.Name == from || n.Label() == from }):

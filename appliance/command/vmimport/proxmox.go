@@ -59,7 +59,8 @@ func (p *proxmox) attach(ctx context.Context, d *Disk) (err error) {
 	v := &proxmoxVolume{host: p, path: d.Origin, format: d.Format}
 	if !path.IsAbs(d.Origin) {
 		v.id = d.Origin
-		if v.path, err = p.text(ctx, inC+quote("pvesm", "path", v.id)); err != nil {
+		v.path, err = p.text(ctx, inC+quote("pvesm", "path", v.id))
+		if err != nil {
 			return fmt.Errorf("pvesm path: %w; enable its storage, or leave the disk out with --skip", err)
 		}
 	}
@@ -67,7 +68,8 @@ func (p *proxmox) attach(ctx context.Context, d *Disk) (err error) {
 	if err := v.run(ctx, "size", nil, &size); err != nil {
 		return fmt.Errorf("%w; check its storage, or leave the disk out with --skip", err)
 	}
-	d.Format, d.content = "raw", v
+	d.Format = "raw"
+	d.content = v
 	d.Size, err = strconv.ParseInt(strings.TrimSpace(size.String()), 10, 64)
 	return err
 }
@@ -171,7 +173,8 @@ func parseQM(output string) (*VM, error) {
 }
 
 func (vm *VM) addQMDisk(name string, drive settings, controller string) {
-	volume, bus := cmp.Or(drive["file"], drive["volume"]), strings.TrimRight(name, "0123456789")
+	volume := cmp.Or(drive["file"], drive["volume"])
+	bus := strings.TrimRight(name, "0123456789")
 	switch {
 	case qmCloudInit.MatchString(volume):
 		vm.note("The cloud-init drive is not imported; disable cloud-init in the guest, or it resets the network " +
@@ -196,7 +199,8 @@ func (vm *VM) addQMNIC(name string, net settings) (err error) {
 	nic := NIC{Name: name, Model: net["model"], MAC: net["macaddr"], Network: net["bridge"]}
 	for _, key := range slices.Sorted(maps.Keys(net)) {
 		if key != "macaddr" && macAddress.MatchString(net[key]) { // as in virtio=BC:24:11:00:00:01
-			nic.Model, nic.MAC = key, net[key]
+			nic.Model = key
+			nic.MAC = net[key]
 		}
 	}
 	if net["trunks"] != "" {

@@ -107,7 +107,8 @@ func TestProxmoxFinalCopy(t *testing.T) {
 	defer input.Close()
 	output.Read(make([]byte, 1)) // its prompt
 	source := w.mustOpen("proxmox://source/100")
-	s, before := newSite(source), ""
+	s := newSite(source)
+	before := ""
 	const state = `sha256sum raw volume "it's, a disk" config`
 	err := s.receive(t.Context(), source, func(report string) {
 		if !strings.HasSuffix(report, "qm shutdown 100") {
@@ -131,7 +132,8 @@ func TestProxmoxFinalCopy(t *testing.T) {
 	if got := s.takeWrites(); got != "scsi0:0:false scsi0:1:true" {
 		t.Errorf("the final copy has sent %s", got)
 	}
-	if source.Close(); w.run("test ! -e device; "+state) != before {
+	source.Close()
+	if w.run("test ! -e device; "+state) != before {
 		t.Error("the source has changed")
 	}
 }
@@ -171,7 +173,8 @@ func TestInterruptedWait(t *testing.T) {
 				cancel()
 			}
 		})
-		if cancel(); !strings.Contains(fmt.Sprint(err), want) || s.committed {
+		cancel()
+		if !strings.Contains(fmt.Sprint(err), want) || s.committed {
 			t.Errorf("got %v, want %s", err, want)
 		}
 	}

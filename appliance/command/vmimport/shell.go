@@ -106,7 +106,8 @@ func (s *shell) copyOutput(w io.Writer) error {
 		if _, err := w.Write(data); err != nil {
 			return err
 		}
-		if s.output.Discard(len(data)); found {
+		s.output.Discard(len(data))
+		if found {
 			s.output.Discard(len(end))
 			return nil
 		}

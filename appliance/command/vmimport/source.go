@@ -111,14 +111,17 @@ func (s *Source) connect(ctx context.Context, locations []string, datastores str
 		return errors.New("remove the password from the URL; ssh asks for it")
 	}
 	name := u.Path[1:]
-	if s.Location = locations[0]; u.Scheme == "proxmox" && strings.Trim(name, "0123456789") != "" {
+	s.Location = locations[0]
+	if u.Scheme == "proxmox" && strings.Trim(name, "0123456789") != "" {
 		return errors.New("want the number of the VM; qm list on the host shows it")
 	}
 	sh, err := dial(ctx, u)
 	if err != nil {
 		return err
 	}
-	if s.closer, s.origin = sh, (&esxi{shell: sh, name: name, volumes: datastores}); u.Scheme == "proxmox" {
+	s.closer = sh
+	s.origin = (&esxi{shell: sh, name: name, volumes: datastores})
+	if u.Scheme == "proxmox" {
 		s.origin = &proxmox{shell: sh, id: name}
 	}
 	return nil
@@ -142,7 +145,8 @@ func (s *Source) load(ctx context.Context) error {
 			return fmt.Errorf("disk %s: %w", vm.Disks[i].Name, err)
 		}
 	}
-	s.VM, s.Running = vm, blocker != ""
+	s.VM = vm
+	s.Running = blocker != ""
 	return nil
 }
 
@@ -183,7 +187,8 @@ func (vm *VM) addNIC(nic NIC, connected bool) {
 		vm.note("%s is disconnected, and is not imported; roost vm nic add adds a NIC.", nic.Name)
 		return
 	}
-	nic.Model, nic.MAC = strings.ToLower(nic.Model), normalMAC(nic.MAC)
+	nic.Model = strings.ToLower(nic.Model)
+	nic.MAC = normalMAC(nic.MAC)
 	vm.NICs = append(vm.NICs, nic)
 }
 

@@ -50,7 +50,8 @@ type Transfer struct {
 // Run copies the disks, and commits the import. If the source runs, it waits after a first copy until the operator has
 // stopped that, and then copies the changes.
 func (t *Transfer) Run(ctx context.Context) (*api.VMOperation, error) {
-	if t.Pause = cmp.Or(t.Pause, 2*time.Second); t.Source.Running {
+	t.Pause = cmp.Or(t.Pause, 2*time.Second)
+	if t.Source.Running {
 		if _, err := t.copyDisks(ctx, false); err != nil {
 			return nil, err
 		}
@@ -86,7 +87,8 @@ func (t *Transfer) copyStopped(ctx context.Context) ([]string, error) {
 
 // awaitStop waits until the disks of the source no longer change, and opens them again.
 func (t *Transfer) awaitStop(ctx context.Context) error {
-	s, before := t.Source, t.Source.VM
+	s := t.Source
+	before := t.Source.VM
 	failures := 0
 	options := follow.Options{MinPause: t.Pause, MaxPause: t.Pause}
 	err := follow.Until(ctx, reporter(t.Report), options, func(ctx context.Context) (follow.Progress, error) {
@@ -131,7 +133,9 @@ func (report reporter) Write(line []byte) (int, error) {
 
 // copyDisks sends the chunks that differ, and returns the digest of each disk. In the final copy, none may change.
 func (t *Transfer) copyDisks(ctx context.Context, final bool) (digests []string, err error) {
-	start, sent, total := time.Now(), int64(0), int64(0)
+	start := time.Now()
+	sent := int64(0)
+	total := int64(0)
 	for _, d := range t.Source.Disks {
 		var all []string
 		for first := 0; first < d.Chunks(); first += api.VMChunksPerPage {
@@ -141,10 +145,12 @@ func (t *Transfer) copyDisks(ctx context.Context, final bool) (digests []string,
 			} else if err != nil {
 				return nil, fmt.Errorf("disk %s: %w", d.Name, err)
 			}
-			all, sent = append(all, p.digests...), sent+p.sent
+			all = append(all, p.digests...)
+			sent = sent + p.sent
 			t.Progress(d.Name, min(int64(len(all))*api.VMChunkSize, d.Size), d.Size)
 		}
-		digests, total = append(digests, api.VMDiskDigest(all)), total+d.Size
+		digests = append(digests, api.VMDiskDigest(all))
+		total = total + d.Size
 	}
 	name := either(final, either(t.waited, "final copy", "copy"), "first copy")
 	t.Report(fmt.Sprintf("The %s has sent %d of %d MiB in %s.", name,
@@ -197,7 +203,8 @@ type page struct {
 }
 
 func (p *page) copy(ctx context.Context) error {
-	t, indexes := p.transfer, []int{}
+	t := p.transfer
+	indexes := []int{}
 	for i := range min(api.VMChunksPerPage, p.disk.Chunks()-p.first) {
 		indexes = append(indexes, p.first+i)
 	}
@@ -205,7 +212,8 @@ func (p *page) copy(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if p.digests, err = p.disk.content.digests(ctx, indexes); err != nil {
+	p.digests, err = p.disk.content.digests(ctx, indexes)
+	if err != nil {
 		return err
 	}
 	if len(p.digests) != len(indexes) || len(have) != len(indexes) {
@@ -220,7 +228,8 @@ func (p *page) copy(ctx context.Context) error {
 }
 
 func (p *page) sendPending(ctx context.Context) error {
-	t, start := p.transfer, time.Now()
+	t := p.transfer
+	start := time.Now()
 	group, sending := errgroup.WithContext(ctx)
 	group.SetLimit(parallelChunks)
 	p.send = func(index int, chunk []byte) error {
@@ -229,7 +238,8 @@ func (p *page) sendPending(ctx context.Context) error {
 				return t.Site.WriteVMChunk(ctx, t.Operation, p.disk.Name, index, chunk)
 			})
 		})
-		if p.sent += int64(len(chunk)); t.Rate > 0 {
+		p.sent += int64(len(chunk))
+		if t.Rate > 0 {
 			sleep.For(sending, time.Duration(p.sent)*time.Second/time.Duration(t.Rate)-time.Since(start))
 		}
 		t.Progress(p.disk.Name, int64(index)*api.VMChunkSize, p.disk.Size)
@@ -253,12 +263,16 @@ func (p *page) Write(data []byte) (int, error) {
 		index := p.pending[0]
 		missing := p.disk.ChunkSize(index) - len(p.chunk)
 		n := min(missing, len(rest))
-		if p.chunk, rest = append(slices.Grow(p.chunk, missing), rest[:n]...), rest[n:]; n < missing {
+		p.chunk = append(slices.Grow(p.chunk, missing), rest[:n]...)
+		rest = rest[n:]
+		if n < missing {
 			break
 		}
 		chunk := p.chunk
 		p.changed = p.changed || p.final && api.VMChunkDigest(chunk) != p.digests[index-p.first]
-		if p.chunk, p.pending = nil, p.pending[1:]; api.IsZeroChunk(chunk) {
+		p.chunk = nil
+		p.pending = p.pending[1:]
+		if api.IsZeroChunk(chunk) {
 			chunk = nil
 		}
 		if err := p.send(index, chunk); err != nil {

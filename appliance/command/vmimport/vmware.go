@@ -25,10 +25,12 @@ func parseSettings(content string) settings {
 	out := settings{}
 	for line := range strings.Lines(content) {
 		key, value, found := strings.Cut(line, "=")
-		if value = strings.TrimSpace(value); strings.HasPrefix(value, `"`) {
+		value = strings.TrimSpace(value)
+		if strings.HasPrefix(value, `"`) {
 			value, _, _ = strings.Cut(value[1:], `"`)
 		}
-		if key = strings.ToLower(strings.TrimSpace(key)); found {
+		key = strings.ToLower(strings.TrimSpace(key))
+		if found {
 			out[key] = vmxEscape.ReplaceAllStringFunc(value, func(code string) string {
 				b, _ := strconv.ParseUint(code[1:], 16, 8) // it has two digits
 				return string([]byte{byte(b)})
@@ -89,7 +91,8 @@ func parseVMX(content string) (*VM, error) {
 
 func (vm *VM) addVMXDisk(device string, config settings) {
 	controller, _, _ := strings.Cut(device, ":")
-	name, file := strings.Replace(device, ":", "-", 1), config[device+".filename"]
+	name := strings.Replace(device, ":", "-", 1)
+	file := config[device+".filename"]
 	switch bus := strings.TrimRight(controller, "0123456789"); {
 	case strings.Contains(strings.ToLower(config[device+".devicetype"]), "cdrom"):
 		vm.note("The CD-ROM %s is not imported.", name)

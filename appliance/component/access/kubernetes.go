@@ -30,7 +30,8 @@ func NewKubernetesRequest() (key []byte, join api.CredentialRequest, err error) 
 // Kubeconfig returns a self-contained kubeconfig for a site's cluster, with the server address, CA, client certificate
 // and key. Each alternative server gets a context of its own, named SITE-ADDRESS.
 func Kubeconfig(site string, material *api.Credentials, key []byte) ([]byte, error) {
-	authority, cert := material.Authorities[KubernetesCA], material.Certificates[KubernetesOperator]
+	authority := material.Authorities[KubernetesCA]
+	cert := material.Certificates[KubernetesOperator]
 	if material.Address == "" || authority == "" || cert == "" {
 		return nil, errors.New("cannot create kubeconfig: the site's response has no address, CA or certificate")
 	}

@@ -20,7 +20,8 @@ func NewOpenStack(site string, material *api.Credentials) (*OpenStack, error) {
 	c := &OpenStack{site: site, root: material.Authorities["site"]}
 	for name, secret := range material.Secrets {
 		if user, ok := strings.CutPrefix(name, KeystoneUser); ok {
-			c.user, c.password = user, string(secret)
+			c.user = user
+			c.password = string(secret)
 		}
 	}
 	if material.Address == "" || c.root == "" || c.password == "" {

@@ -23,7 +23,8 @@ func TestAccountStep(t *testing.T) {
 		{"another coordinator", 5, 1, "ben", false, false},
 		{"its return", 6, 1, "ben", true, true},
 	} {
-		b.Coordinates, b.Placement = c.coordinates, &api.Placement{
+		b.Coordinates = c.coordinates
+		b.Placement = &api.Placement{
 			Revision: c.revision, Generation: c.generation,
 			Accounts: &api.Accounts{Users: []api.Account{{User: c.user}}},
 		}

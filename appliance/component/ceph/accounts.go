@@ -175,7 +175,8 @@ func (gw *gatewayDaemon) syncGatewayKeys(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot list the keys of the object gateway: %w", err)
 	}
-	own, indexed := gw.gatewayKeys(keys), strings.Fields(string(index))
+	own := gw.gatewayKeys(keys)
+	indexed := strings.Fields(string(index))
 	working := slices.DeleteFunc(slices.Clone(have), func(k objectKey) bool {
 		return slices.Contains(own, k) && !slices.Contains(indexed, k.Access)
 	})
@@ -183,7 +184,8 @@ func (gw *gatewayDaemon) syncGatewayKeys(ctx context.Context) error {
 		if slices.Equal(have, next) {
 			continue
 		}
-		if user.Data["keys"], err = json.Marshal(next); err != nil {
+		user.Data["keys"], err = json.Marshal(next)
+		if err != nil {
 			return err
 		}
 		if err := gw.putGatewayUser(ctx, user.Data); err != nil {

@@ -34,12 +34,22 @@ func TestFiles(t *testing.T) {
 		Placement: placement, MonHost: placement.MonHost(), Roles: plan.RolesOf(placement, "id-one"), HasMonitor: true}
 	for name, change := range map[string]func(*plan.Plan){
 		"controller": func(*plan.Plan) {},
-		"worker":     func(p *plan.Plan) { p.HasMonitor, p.Roles = false, plan.Roles{} },
-		"services":   func(p *plan.Plan) { p.Spec.Files, p.Spec.Objects = true, true },
+		"worker": func(p *plan.Plan) {
+			p.HasMonitor = false
+			p.Roles = plan.Roles{}
+		},
+		"services": func(p *plan.Plan) {
+			p.Spec.Files = true
+			p.Spec.Objects = true
+		},
 		"one-copy": func(p *plan.Plan) {
-			p.Spec.Copies, p.Spec.Pools, p.Memory = 1, []string{"a", "b"}, 8<<30
+			p.Spec.Copies = 1
+			p.Spec.Pools = []string{"a", "b"}
+			p.Memory = 8 << 30
 			p.Address = netip.MustParseAddr("fd00::2")
-			p.Own, p.ClusterAddr, p.MonHost = p.Address, p.Address, api.MonitorAddress(p.Address)
+			p.Own = p.Address
+			p.ClusterAddr = p.Address
+			p.MonHost = api.MonitorAddress(p.Address)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -123,7 +133,8 @@ func TestCrash(t *testing.T) {
 			w := cephtest.NewWorld(t)
 			w.Disks["/dev/b"] = append([]byte("XFSB"), make([]byte, 8<<20)...)
 			c := cephtest.ThreeDisks()
-			c.Ceph.Disks[1].Wipe, c.Ceph.Disks[2].Encrypt = true, true
+			c.Ceph.Disks[1].Wipe = true
+			c.Ceph.Disks[2].Encrypt = true
 			w.Left = n
 			err := w.Ensure(w.NewAgent(), c)
 			if err == nil {
@@ -139,7 +150,8 @@ func TestCrash(t *testing.T) {
 			if err := w.Ensure(w.NewAgent(), c); err != nil {
 				t.Fatalf("died before act %d of %v, then: %v", n, w.Acts, err)
 			}
-			if checkMarkedOut(w); len(w.OSDs) != 3 || len(w.Pools) != 1 {
+			checkMarkedOut(w)
+			if len(w.OSDs) != 3 || len(w.Pools) != 1 {
 				t.Errorf("died before act %d: OSDs %v, pools %v", n, w.OSDs, w.Pools)
 			}
 		}

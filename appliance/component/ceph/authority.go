@@ -48,9 +48,11 @@ func (a Authority) issue(
 		return nil, &api.Problem{Kind: api.Conflict, Detail: "cannot access Ceph: the site has no monitor",
 			Hint: "restore the monitors with roost ceph rebuild"}
 	}
-	master, objects := cephx.KeyOf(have[cephx.SecretSeed], cephx.AccountKeys), by.Config.Ceph != nil &&
+	master := cephx.KeyOf(have[cephx.SecretSeed], cephx.AccountKeys)
+	objects := by.Config.Ceph != nil &&
 		by.Config.Ceph.Objects
-	if objects = objects && (manages(by) || cephx.UsesObjects(by.Role)); objects {
+	objects = objects && (manages(by) || cephx.UsesObjects(by.Role))
+	if objects {
 		out.Authorities = map[string]string{"site": a.Signer.RootPEM()}
 		out.Secrets[cephx.SecretEndpoint] = []byte(endpointOf(by))
 	}
@@ -59,7 +61,8 @@ func (a Authority) issue(
 		out.Personal = true
 		out.Secrets[cephx.AccountPrefix+by.Account.User] = []byte(key)
 		if objects {
-			out.Secrets[cephx.SecretAccess], out.Secrets[cephx.SecretSecret] = []byte(access), []byte(secret)
+			out.Secrets[cephx.SecretAccess] = []byte(access)
+			out.Secrets[cephx.SecretSecret] = []byte(secret)
 		}
 		return out, a.certify(out, by, join, now)
 	}
@@ -89,8 +92,8 @@ func (a Authority) issue(
 	}
 	for _, suffix := range []string{"", cephx.RetiredSuffix} {
 		if access, secret := cephx.ObjectKeys(have[cephx.SecretSeed], suffix); objects {
-			out.Secrets[cephx.SecretAccess+suffix], out.Secrets[cephx.SecretSecret+suffix] = []byte(access),
-				[]byte(secret)
+			out.Secrets[cephx.SecretAccess+suffix] = []byte(access)
+			out.Secrets[cephx.SecretSecret+suffix] = []byte(secret)
 		}
 	}
 	if err := a.certify(out, by, join, now); err != nil {
@@ -113,7 +116,8 @@ func (a Authority) certify(
 		if name != certGateway || !manages(by) || !by.Config.Ceph.Objects {
 			return api.Denied.Errorf("cannot issue certificate %q of Ceph: the requester is not authorized", name)
 		}
-		if out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now); err != nil {
+		out.Certificates[name], err = a.Signer.Service(request, by.Host.Name, by.Served(), now)
+		if err != nil {
 			return err
 		}
 	}
@@ -141,7 +145,8 @@ func endpointOf(by component.Requester) string {
 
 // usersOfHost returns the users that the personality and the placement of a host call for.
 func usersOfHost(by component.Requester) []string {
-	roles, personality := plan.RolesOf(by.Placement, by.Host.ID), by.Host.Personality
+	roles := plan.RolesOf(by.Placement, by.Host.ID)
+	personality := by.Host.Personality
 	list := roles.UserNames(by.Host.Name)
 	if runsDaemons(by) {
 		list = append(list, cephx.UserBootstrap)

@@ -21,14 +21,16 @@ import (
 
 // TestAuthority makes secrets once and gives each requester the keys of their own.
 func TestAuthority(t *testing.T) {
-	have, site := component.Secrets{}, &api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
+	have := component.Secrets{}
+	site := &api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
 	a := ceph.Authority{Signer: componenttest.NewSigner(t)}
 	for _, want := range []bool{true, false} {
 		if added, err := a.EnsureSecrets(have, site, time.Now()); added != want || err != nil {
 			t.Errorf("added %v, %v", added, err)
 		}
 	}
-	wants, not := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"}), &spec.Config{}
+	wants := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"})
+	not := &spec.Config{}
 	theirs := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a", Host: "one"})
 	objects := &spec.Config{
 		Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Files: true, Objects: true}}},
@@ -96,7 +98,8 @@ func TestAuthority(t *testing.T) {
 		p.Managers = append(p.Managers, api.Instance{Host: "id-two", Address: "10.77.0.3", State: api.Joined})
 		p.Monitors = append(p.Monitors, api.Instance{Host: "id-three", Address: "10.77.0.4", State: api.Joining},
 			api.Instance{Host: "id-two", Address: "10.77.0.3", State: api.Leaving})
-		test.by.Site, test.by.Placement = site, p
+		test.by.Site = site
+		test.by.Placement = p
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1}, time.Now())
 		if err != nil {
 			if test.want != "denied" || !api.Denied.In(err) {
@@ -139,8 +142,8 @@ func TestAuthority(t *testing.T) {
 
 // TestDiskKeys gives each host a key of its own for its encrypted disks, and the same when it is installed anew.
 func TestDiskKeys(t *testing.T) {
-	have, site := component.Secrets{cephx.SecretSeed: []byte("seed")},
-		&api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
+	have := component.Secrets{cephx.SecretSeed: []byte("seed")}
+	site := &api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
 	key := func(id, name string) string {
 		by := component.Requester{Site: site, Host: &api.Host{ID: id, Name: name, Personality: "worker"},
 			Config: cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"}), Placement: cephtest.PlacedOn("id-one")()}
@@ -157,8 +160,8 @@ func TestDiskKeys(t *testing.T) {
 
 // TestCertificate gives the gateway's certificate to the controller of a site that has a gateway, and to nobody else.
 func TestCertificate(t *testing.T) {
-	have, site := component.Secrets{cephx.SecretSeed: []byte("seed")},
-		&api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
+	have := component.Secrets{cephx.SecretSeed: []byte("seed")}
+	site := &api.Site{Name: "edge", Controllers: []string{"https://10.77.0.2:7443"}}
 	a := ceph.Authority{Signer: componenttest.NewSigner(t)}
 	_, request, err := certificate.NewRequest()
 	if err != nil {
@@ -166,8 +169,8 @@ func TestCertificate(t *testing.T) {
 	}
 	one := &api.Host{ID: "id-one", Name: "one", Personality: "controller"}
 	two := &api.Host{Name: "two", Personality: "worker"}
-	objects, blocks := &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Objects: true}}}},
-		&spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}}}}
+	objects := &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{Objects: true}}}}
+	blocks := &spec.Config{Shared: spec.Shared{Components: spec.Components{Ceph: &spec.Ceph{}}}}
 	for name, test := range map[string]struct {
 		by      component.Requester
 		name    string
@@ -184,7 +187,8 @@ func TestCertificate(t *testing.T) {
 			"gateway", request, api.Denied,
 		},
 	} {
-		test.by.Site, test.by.Placement = site, cephtest.PlacedOn("id-one")()
+		test.by.Site = site
+		test.by.Placement = cephtest.PlacedOn("id-one")()
 		out, err := a.Issue(have, test.by, &api.CredentialRequest{Schema: 1,
 			Requests: map[string]string{test.name: test.request}}, time.Now())
 		if test.kind != "" && !test.kind.In(err) || test.kind == "" && (err != nil ||
@@ -196,7 +200,8 @@ func TestCertificate(t *testing.T) {
 
 // TestMonitorKey changes with each rebuild.
 func TestMonitorKey(t *testing.T) {
-	p, seen := cephtest.MonitorsOn("one"), map[string]bool{}
+	p := cephtest.MonitorsOn("one")
+	seen := map[string]bool{}
 	for p.Generation = 0; p.Generation < 3; p.Generation++ {
 		by := component.Requester{Host: &api.Host{ID: "id-one", Name: "one"}, Config: cephtest.ThreeDisks(),
 			Placement: p}

@@ -105,7 +105,8 @@ func (mds *fileSystemDaemon) hasFileSystem(ctx context.Context) error {
 	}
 	state := "none is running"
 	for _, s := range c.Files.Servers {
-		if state = s.Status; strings.HasPrefix(state, "up:active") {
+		state = s.Status
+		if strings.HasPrefix(state, "up:active") {
 			return nil
 		}
 	}

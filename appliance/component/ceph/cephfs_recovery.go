@@ -50,7 +50,8 @@ func (mds *fileSystemDaemon) completeRecovery(ctx context.Context) error {
 		if err := mds.client.RaiseFileSystemEpoch(ctx, pool.FileSystem, min(logged-epoch, 200)); err != nil {
 			return err
 		}
-		if c, err = mds.cache.Recent(ctx, 0); err != nil {
+		c, err = mds.cache.Recent(ctx, 0)
+		if err != nil {
 			return err
 		}
 		if c.Files.Epoch == epoch {

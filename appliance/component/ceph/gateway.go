@@ -237,7 +237,8 @@ func sign(r *http.Request, access, secret string, now time.Time) {
 		return m.Sum(nil)
 	}
 	timestamp := now.UTC().Format("20060102T150405Z")
-	day, empty := timestamp[:8], hash("")
+	day := timestamp[:8]
+	empty := hash("")
 	scope := day + "/" + region + "/s3/aws4_request"
 	canonical := r.Method + "\n/\n\nhost:" + r.URL.Host + "\nx-amz-content-sha256:" + empty + "\nx-amz-date:" +
 		timestamp + "\n\n" + headers + "\n" + empty

@@ -16,7 +16,8 @@ import (
 func TestChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := cephtest.NewWorld(t)
-		h, config := w.NewAgent(), cephtest.AllServices()
+		h := w.NewAgent()
+		config := cephtest.AllServices()
 		run := func(config *spec.Config) (text string) {
 			time.Sleep(time.Minute) // what the cluster said before is old
 			for _, check := range h.Checks() {
@@ -68,7 +69,8 @@ func TestChecks(t *testing.T) {
 		if err := w.Records().Save(&o); err != nil {
 			t.Fatal(err)
 		}
-		w.Units["ceph-osd@0.service"], w.OSDs[0].Up = "active", 0
+		w.Units["ceph-osd@0.service"] = "active"
+		w.OSDs[0].Up = 0
 		if got := run(config); got != down+"OSD 0 of disk "+path+" is not up\n" {
 			t.Errorf("with a disk that hangs there is %s", got)
 		}

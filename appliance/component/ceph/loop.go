@@ -42,7 +42,8 @@ func (l *dataLoop) configure(c *spec.Config, p *api.Placement) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if c != l.config || p != l.placement {
-		l.config, l.placement = c, p
+		l.config = c
+		l.placement = p
 		if l.wake != nil {
 			close(l.wake)
 			l.wake = nil
@@ -58,7 +59,8 @@ func (l *dataLoop) currentConfig() *spec.Config {
 
 // run runs the loop until ctx is canceled.
 func (l *dataLoop) run(ctx context.Context) {
-	since, logged := l.Now(), ""
+	since := l.Now()
+	logged := ""
 	for ctx.Err() == nil {
 		wake := make(chan struct{})
 		l.mu.Lock()
@@ -81,7 +83,10 @@ func (l *dataLoop) run(ctx context.Context) {
 			l.Log.Warn("cannot maintain the data in Ceph", "error", err)
 		}
 		if !busy && err == nil {
-			since, logged, wait = l.Now(), "", 5*time.Second // an idle pass uses the cached status
+			// An idle pass uses the cached status.
+			since = l.Now()
+			logged = ""
+			wait = 5 * time.Second
 		}
 		select {
 		case <-within.Done():

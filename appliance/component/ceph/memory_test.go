@@ -20,7 +20,8 @@ func TestMemoryByHost(t *testing.T) {
 		{32, 2, true, "", 4096, 12390}, {32, 3, true, "", 2560, 11776}, {64, 4, false, "auto", 4096, 22220},
 		{128, 24, true, "", 2048, 61542}, {64, 1, false, "10GiB", 10240, 14848},
 	} {
-		c, total := &spec.Config{}, test.installed*gib/100*97
+		c := &spec.Config{}
+		total := test.installed * gib / 100 * 97
 		c.Ceph = &spec.Ceph{Disks: make([]spec.CephDisk, test.osds), Files: true, OSDMemory: test.setting}
 		target := budgetOf(*c.Ceph, test.fits, "one", total).osdTarget >> 20
 		reserved := Memory(c, &api.Placement{AutoOSDMemory: test.fits}, "one", true, total) >> 20

@@ -14,7 +14,8 @@ import (
 func TestThreeYears(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := cephtest.NewWorld(t)
-		h, seen := w.NewAgent(), map[time.Time]bool{}
+		h := w.NewAgent()
+		seen := map[time.Time]bool{}
 		for end := time.Now().AddDate(3, 0, 0); time.Now().Before(end); time.Sleep(7 * 24 * time.Hour) {
 			if err := w.Ensure(h, cephtest.AllServices()); err != nil {
 				t.Fatalf("%s: %v", time.Now().Format(time.DateOnly), err)

@@ -41,7 +41,8 @@ func TestBrokenOSDBlocksNoDaemon(t *testing.T) {
 
 func TestRecreateOSD(t *testing.T) {
 	cephtest.WithSite(t, cephtest.ThreeDisks(), func(s *cephtest.Site) {
-		name, before := client.OSDName(s.IdOf("/dev/b")), slices.Clone(s.Disks["/dev/b"])
+		name := client.OSDName(s.IdOf("/dev/b"))
+		before := slices.Clone(s.Disks["/dev/b"])
 		s.WantRepair(api.RecreateOSD, name, "it is up")
 		s.WantRepair(api.RecreateOSD, "/dev/d", "no such OSD")
 		unit := s.Damage("/dev/b")
@@ -54,7 +55,8 @@ func TestRecreateOSD(t *testing.T) {
 			t.Fatalf("refused and expired repairs did %q", s.Acts)
 		}
 		s.WantRepair(api.RecreateOSD, name, "")
-		if s.Converge(); len(s.OSDs) != 3 || strings.Contains(fmt.Sprint(s.OSDs), s.Damaged) {
+		s.Converge()
+		if len(s.OSDs) != 3 || strings.Contains(fmt.Sprint(s.OSDs), s.Damaged) {
 			t.Errorf("OSDs %v", s.OSDs)
 		}
 	})
@@ -69,7 +71,8 @@ func TestRecreateCrash(t *testing.T) {
 			s.Left = n
 			done = s.Agent.Repair(s.T.Context(), s.Config, s.Placement.Repair) == nil
 			s.Reboot()
-			if s.Converge(); len(s.OSDs) != 3 || strings.Contains(fmt.Sprint(s.OSDs), s.Damaged) || n > 20 {
+			s.Converge()
+			if len(s.OSDs) != 3 || strings.Contains(fmt.Sprint(s.OSDs), s.Damaged) || n > 20 {
 				s.T.Fatalf("died before action %d: OSDs %v", n, s.OSDs)
 			}
 		})
@@ -84,7 +87,8 @@ func TestResetMonitor(t *testing.T) {
 				api.Instance{Host: "id-" + name, Name: name, Address: "10.77.0.3", State: api.Joined})
 		}
 		s.WantRepair(api.ResetMonitor, "", "needs no repair")
-		s.Maps.Quorum, s.Peers.Quorum = []string{"b", "c"}, true
+		s.Maps.Quorum = []string{"b", "c"}
+		s.Peers.Quorum = true
 		s.WantRepair(api.ResetMonitor, "", "")
 		if _, err := os.Stat(filepath.Join(s.Root, units.MonitorDir("one")+".damaged")); err != nil ||
 			!slices.Contains(s.Acts, "run ceph-mon-join.service") {
@@ -108,10 +112,12 @@ func TestPrune(t *testing.T) {
 			list, _ := filepath.Glob(filepath.Join(s.Root, units.DataDir, "*/*"))
 			return list
 		}
-		if s.Converge(); len(remaining()) != 4+ceph.KeptCrashDumps || !strings.Contains(remaining()[0], "01-15T") {
+		s.Converge()
+		if len(remaining()) != 4+ceph.KeptCrashDumps || !strings.Contains(remaining()[0], "01-15T") {
 			t.Errorf("without a request, %q remain", remaining())
 		}
-		if s.WantRepair(api.PruneCeph, "", ""); len(remaining()) != 2 || s.OwnMap() == nil {
+		s.WantRepair(api.PruneCeph, "", "")
+		if len(remaining()) != 2 || s.OwnMap() == nil {
 			t.Errorf("%q remain", remaining())
 		}
 	})

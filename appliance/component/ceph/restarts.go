@@ -18,7 +18,8 @@ func Restarts(h *api.Host, placement *api.Placement, before, after *spec.Config)
 	if have := component.ExpectedAddresses(h, before); len(have) > 0 {
 		own = have[0]
 	}
-	old, next := predict(h, placement, before, own), predict(h, placement, after, own)
+	old := predict(h, placement, before, own)
+	next := predict(h, placement, after, own)
 	osds := component.Unit{Name: "ceph-osd@*.service", Reads: []string{units.SettingsFile}}
 	if before.Ceph != nil && len(before.Ceph.On(h.Name)) > 0 {
 		old.Units = append(old.Units, osds)
@@ -48,16 +49,19 @@ func predict(h *api.Host, placement *api.Placement, c *spec.Config, own netip.Ad
 		return out
 	}
 	p := plan.Plan{Spec: c.Ceph.Defaults(), Node: h.Name, Placement: &api.Placement{}}
-	p.Manages, p.HasMonitor = placement.Managers.Has(h.ID), placement.Monitors.Has(h.ID)
+	p.Manages = placement.Managers.Has(h.ID)
+	p.HasMonitor = placement.Monitors.Has(h.ID)
 	if address, found := c.RoleAddress(spec.RoleManagement); found {
 		own = address
 	}
-	if p.Own = own; !p.Manages && !p.HasMonitor {
+	p.Own = own
+	if !p.Manages && !p.HasMonitor {
 		p.Own = netip.Addr{}
 	}
 	p.Storage, _ = c.RoleAddress(spec.RoleStorage)
 	_ = p.Bind(component.ExpectedAddresses(h, c)) // the host reports a missing address
-	out.Files, out.Units = plannedFiles(p, nil), managerUnits(p)
+	out.Files = plannedFiles(p, nil)
+	out.Units = managerUnits(p)
 	if p.HasMonitor {
 		out.Units = append([]component.Unit{monitor.Unit(p)}, out.Units...)
 	}

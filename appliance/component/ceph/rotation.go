@@ -94,7 +94,8 @@ func (uk *userKeeper) rotateUsers(ctx context.Context) error {
 func planUsers(
 	p plan.Plan, have []client.User, c *client.Status, keys map[string]string,
 ) (changed string, obsolete []string) {
-	last, want := p.LastGeneration(), map[string]string{}
+	last := p.LastGeneration()
+	want := map[string]string{}
 	for _, user := range cephx.WorkloadUsers() {
 		if key := keys[cephx.InGeneration(last, user)]; key != "" {
 			changed += cephx.Keyring(component.CephUser(user, last), key, cephx.CapsOf(user, nil))

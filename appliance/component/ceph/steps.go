@@ -88,7 +88,9 @@ const osdGrace = time.Minute
 // tolerate returns a step that passes despite a broken OSD while the others serve all data. [reconciler.lastSteps]
 // report that OSD.
 func (r *reconciler) tolerate(step component.Step) component.Step {
-	check, apply, applied := step.Check, step.Apply, step.Apply == nil
+	check := step.Check
+	apply := step.Apply
+	applied := step.Apply == nil
 	filter := func(ctx context.Context, err error) error {
 		if err != nil && applied && r.mayOmitOSDs(ctx) {
 			return nil
@@ -125,7 +127,8 @@ func (r *reconciler) osdGates() (started, up component.Step) {
 func (r *reconciler) osdSteps(wrap func(component.Step) component.Step) []component.Step {
 	osds, up := r.osdGates()
 	if !r.Manages { // other hosts serve the data while a disk is down
-		osds.Serves, up.Serves = r.cache.Available, component.Always
+		osds.Serves = r.cache.Available
+		up.Serves = component.Always
 	}
 	steps := []component.Step{wrap(osds),
 		{Name: "restart OSDs", Check: r.restarter.HasCurrentOSDs, Apply: r.restarter.RestartOSDs,
@@ -170,7 +173,8 @@ func (r *reconciler) lastSteps() []component.Step {
 func (r *reconciler) isHealthy(ctx context.Context) (err error) {
 	if r.Alone() {
 		var c *client.Status
-		if c, err = r.cache.Status(ctx); err == nil && len(c.Crush.Hosts()) < 2 {
+		c, err = r.cache.Status(ctx)
+		if err == nil && len(c.Crush.Hosts()) < 2 {
 			err = c.Healthy()
 		}
 	}

@@ -30,7 +30,8 @@ func (a *Agent) restartImpact(ctx context.Context, c *spec.Config, current bool)
 	r := a.reconciler(p)
 	facts := restart.State{Monitor: p.HasMonitor, Monitors: p.Placement.Monitors, Imminent: current}
 	facts.OnlyManager = p.Manages && len(p.Placement.Managers) == 1
-	if facts.Creating, err = r.osds.OSDsInCreation(ctx); err != nil {
+	facts.Creating, err = r.osds.OSDsInCreation(ctx)
+	if err != nil {
 		return api.RestartImpact{}, err
 	}
 	records, err := r.records.All()

@@ -24,9 +24,11 @@ type mirror struct {
 
 func withMirror(t *testing.T, test func(*mirror)) {
 	config := cephtest.WithDisks(spec.CephDisk{Path: "/dev/a"})
-	config.Ceph.Copies, config.Ceph.Pools = 1, []string{"a", "b"}
+	config.Ceph.Copies = 1
+	config.Ceph.Pools = []string{"a", "b"}
 	cephtest.WithSite(t, config, func(s *cephtest.Site) {
-		s.Config.Ceph.Copies, s.Config.Ceph.SingleCopyWrites = 2, true
+		s.Config.Ceph.Copies = 2
+		s.Config.Ceph.SingleCopyWrites = true
 		s.Grow(1)
 		if data := s.Converge().Data; data.MinReplicas != 1 || s.Pools[0].MinSize != 2 {
 			t.Fatalf("the report is %+v, and the pools are %+v", data, s.Pools)
@@ -42,7 +44,8 @@ func (m *mirror) lowered() bool {
 // place publishes the fenced server and the one that stops by plan; -1 is none.
 func (m *mirror) place(fenced, stopping int) {
 	m.Depart()
-	m.Placement.Isolations, m.Placement.CephStopping = nil, ""
+	m.Placement.Isolations = nil
+	m.Placement.CephStopping = ""
 	if fenced >= 0 {
 		m.Placement.Isolations = []api.Isolation{
 			{Fence: fmt.Sprint(m.Placement.Revision), Name: m.HostOf(fenced), State: api.Blocklisting},
@@ -59,8 +62,11 @@ func (m *mirror) ceph() {
 	for id := range m.dead {
 		if !m.dead[id] {
 			m.OSDs[id].Up = 1
-		} else if m.Maps.Silent = append(m.Maps.Silent, client.OSDName(id)); !m.OSDs[id].HasNodown() {
-			m.OSDs[id].Up = 0
+		} else {
+			m.Maps.Silent = append(m.Maps.Silent, client.OSDName(id))
+			if !m.OSDs[id].HasNodown() {
+				m.OSDs[id].Up = 0
+			}
 		}
 	}
 	m.Acts = append(m.Acts, "a new OSD map")
@@ -82,7 +88,9 @@ func (m *mirror) ceph() {
 		case m.stale[id]:
 			m.T.Fatalf("the stale OSD %d serves alone after %q", id, m.Acts)
 		default:
-			m.Groups, m.stale[1-id], m.peered[1-id] = "active+undersized+degraded", true, false
+			m.Groups = "active+undersized+degraded"
+			m.stale[1-id] = true
+			m.peered[1-id] = false
 		}
 	}
 }
@@ -92,7 +100,8 @@ func (m *mirror) passes(n, commands int) {
 	for range n {
 		m.ceph()
 		time.Sleep(time.Minute) // the cached status expires
-		m.Left, m.Agent.Complete = commands, func(api.Isolation) {}
+		m.Left = commands
+		m.Agent.Complete = func(api.Isolation) {}
 		m.Agent.Pass(m.T.Context(), m.Config)
 		m.Left = -1
 		m.ceph()
@@ -115,11 +124,19 @@ func TestSurvivor(t *testing.T) {
 			{"its restart must wait", func() { m.place(-1, 0) }, true, "only one has all data"},
 			{"recovery ends", func() { m.stale[1] = false }, true, ""},
 			{"it restarts", func() { m.dead[0] = true }, true, "only b has all data"},
-			{"it recovers", func() { m.dead[0], m.stale[0] = false, false; m.place(-1, -1) }, false, ""},
+			{"it recovers", func() {
+				m.dead[0] = false
+				m.stale[0] = false
+				m.place(-1, -1)
+			}, false, ""},
 			{"b is locked", func() { m.place(-1, 1) }, true, ""},
 			{"the survivor's OSD dies", func() { m.dead[0] = true }, false, "one, because it is neither fenced"},
 			{"its host is locked instead", func() { m.place(-1, 0) }, true, "only b has all data"},
-			{"it is repaired", func() { m.dead[0], m.stale[0] = false, false; m.place(-1, -1) }, false, ""},
+			{"it is repaired", func() {
+				m.dead[0] = false
+				m.stale[0] = false
+				m.place(-1, -1)
+			}, false, ""},
 			{"b is locked and off", func() { m.dead[1] = true; m.place(-1, 1) }, true, "only one has all data"},
 			{"the setting is removed", func() { m.Config.Ceph.SingleCopyWrites = false }, false, "ceph-stopped"},
 		} {
@@ -161,9 +178,11 @@ func TestStaleOSDsNeverServeAlone(t *testing.T) {
 			if lost < 0 {
 				lost = round % 2
 			}
-			m.dead[lost], m.dead[1-lost] = true, false
+			m.dead[lost] = true
+			m.dead[1-lost] = false
 			m.place(lost, -1)
-			if m.passes(5, -1); m.Groups != "active+undersized+degraded" {
+			m.passes(5, -1)
+			if m.Groups != "active+undersized+degraded" {
 				t.Fatalf("round %d: the data is %s, with pools %v and OSDs %v", round, m.Groups, m.Pools, m.OSDs)
 			}
 		}

@@ -63,7 +63,8 @@ func (s seriesGuard) inherited(p *api.Placement) images.Version {
 	if p.Ceph.Series != "" || s.Series.Compare(api.FirstCephSeries) <= 0 || s.opened() != api.FirstCephSeries {
 		return ""
 	}
-	root, markers := filepath.Join("/", s.Root), map[string]bool{}
+	root := filepath.Join("/", s.Root)
+	markers := map[string]bool{}
 	paths, _ := filepath.Glob(filepath.Join(root, units.DataDir, "osd/ceph-*/require_osd_release")) // a valid pattern
 	for _, path := range append(paths, filepath.Join(root, units.MonitorDir(s.node), "min_mon_release")) {
 		text, _ := os.ReadFile(path) // without a marker, the host holds its daemons
@@ -151,7 +152,8 @@ func (r *reconciler) upgradeSteps() []component.Step {
 		if version.Stage != api.CephCompleting {
 			stages[api.CephMonitors] = append(stages[api.CephMonitors], r.changeMap("noout", r.noout))
 		}
-		if stages[api.CephMDS] = r.poolSteps(); r.Spec.Files {
+		stages[api.CephMDS] = r.poolSteps()
+		if r.Spec.Files {
 			stages[api.CephMDS] = append(stages[api.CephMDS], r.fileSystem.cephFSSteps()...)
 		}
 		if r.Spec.Objects {
@@ -182,7 +184,8 @@ func (r *reconciler) completes(stage api.State) component.Step {
 // the placement has lost the upgrade, from which the site learns of it.
 func (a *Agent) reportUpgrade(status *api.ServiceStatus) {
 	p := a.Placement()
-	if status.CephInherited = a.version().inherited(p); a.version().upgrades(p) {
+	status.CephInherited = a.version().inherited(p)
+	if a.version().upgrades(p) {
 		status.CephStage = a.history.completedStage()
 	} else if a.version().holds(p) && a.version().opened() == a.Series && a.Series != api.FirstCephSeries {
 		status.CephStage = api.CephMonitors
@@ -197,7 +200,8 @@ func (r *reconciler) changeMap(name string, needs func(*client.OSDMap) client.Co
 		}
 		return nil
 	})
-	step.Limit, step.Serves = time.Minute, r.cache.Available
+	step.Limit = time.Minute
+	step.Serves = r.cache.Available
 	step.Apply = func(ctx context.Context) error {
 		c, err := r.cache.Recent(ctx, 0)
 		if err != nil || needs(&c.OSDMap) == nil {

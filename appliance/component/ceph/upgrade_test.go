@@ -22,9 +22,11 @@ import (
 func upgraded(w *cephtest.World, version *api.CephVersion) *ceph.Agent {
 	w.PowerCut()
 	h := w.NewAgent()
-	h.Series, h.Placement = "20", func() *api.Placement {
+	h.Series = "20"
+	h.Placement = func() *api.Placement {
 		p := cephtest.PlacedOn("id-one")()
-		p.Founder, p.Ceph = "", *version
+		p.Founder = ""
+		p.Ceph = *version
 		return p
 	}
 	return h
@@ -35,7 +37,8 @@ func worldWithData(t *testing.T) *cephtest.World {
 	if err := errors.Join(w.Ensure(w.NewAgent(), cephtest.AllServices()), w.CheckServices()); err != nil {
 		t.Fatal(err)
 	}
-	w.Acts, w.Maps.Release = nil, "reef"
+	w.Acts = nil
+	w.Maps.Release = "reef"
 	return w
 }
 
@@ -85,15 +88,19 @@ func TestUpgradeStages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := worldWithData(t)
 		for n, cut := 0, true; cut; n++ {
-			version, seen := api.CephVersion{Series: "20"}, map[string]bool{}
+			version := api.CephVersion{Series: "20"}
+			seen := map[string]bool{}
 			h := upgraded(w, &version)
-			w.Maps.Release, w.Left, cut = "reef", n, false
+			w.Maps.Release = "reef"
+			w.Left = n
+			cut = false
 			var got []string
 			for _, version.Stage = range api.CephStages() {
 				w.Acts = nil
 				err := w.Ensure(h, cephtest.AllServices())
 				if err != nil && !cut && stageOf(h) != version.Stage {
-					h, cut = upgraded(w, &version), true
+					h = upgraded(w, &version)
+					cut = true
 					err = w.Ensure(h, cephtest.AllServices())
 				}
 				if err != nil || stageOf(h) != version.Stage {
@@ -102,7 +109,8 @@ func TestUpgradeStages(t *testing.T) {
 				for _, act := range w.Acts {
 					act, _, _ = strings.Cut(act, "@")
 					if !seen[act] && (strings.HasPrefix(act, "start ") || strings.HasPrefix(act, "ceph osd ")) {
-						seen[act], got = true, append(got, string(version.Stage)+": "+act)
+						seen[act] = true
+						got = append(got, string(version.Stage)+": "+act)
 					}
 				}
 			}
@@ -124,7 +132,8 @@ func TestUpgradeStages(t *testing.T) {
 // backup from before the upgrade.
 func TestConvertedHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, version := worldWithData(t), api.CephVersion{Series: "20", Stage: api.CephMonitors}
+		w := worldWithData(t)
+		version := api.CephVersion{Series: "20", Stage: api.CephMonitors}
 		earlier := images.Declare([]images.Component{{Name: "ceph", Version: "18.2.7"}})
 		h := upgraded(w, &version)
 		if err := errors.Join(h.CheckRelease(earlier), w.Ensure(h, cephtest.AllServices())); err != nil {
@@ -155,7 +164,8 @@ func TestInheritedData(t *testing.T) {
 		{units.DataDir + "/osd/ceph-0/require_osd_release", "18\n", "20", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w, version := worldWithData(t), api.CephVersion{}
+			w := worldWithData(t)
+			version := api.CephVersion{}
 			path := filepath.Join(w.Root, c.marker)
 			err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(c.text), 0o600))
 			if err != nil {
@@ -163,16 +173,21 @@ func TestInheritedData(t *testing.T) {
 			}
 			var h *ceph.Agent
 			for boot := range 2 { // the site may not record it before the next boot
-				h, w.Acts = upgraded(w, &version), nil
-				h.Series, h.OnTrial = c.series, func() bool { return true }
-				err, status := w.Ensure(h, cephtest.AllServices()), api.ServiceStatus{}
+				h = upgraded(w, &version)
+				w.Acts = nil
+				h.Series = c.series
+				h.OnTrial = func() bool { return true }
+				err := w.Ensure(h, cephtest.AllServices())
+				status := api.ServiceStatus{}
 				h.Report(cephtest.AllServices(), &status)
 				if err != nil || status.CephInherited != c.reported || status.CephStage != "" ||
 					(len(w.Acts) > 0) != (c.series == c.reported) {
 					t.Fatalf("%+v, boot %d: %v, %q, %+v", c, boot, err, w.Acts, status)
 				}
 			}
-			if version.Series, w.Acts = c.reported, nil; c.series == c.reported {
+			version.Series = c.reported
+			w.Acts = nil
+			if c.series == c.reported {
 				if err := w.Ensure(h, cephtest.AllServices()); err != nil || len(w.Acts) > 0 || h.Opened() != c.series {
 					t.Errorf("%+v, once the site has it: %v, %q, version %s", c, err, w.Acts, h.Opened())
 				}

@@ -39,7 +39,8 @@ func (uk *userKeeper) importUser(ctx context.Context, user string) error {
 		return err
 	}
 	text := cephx.Keyring(user, keys[user], cephx.CapsOf(user, nil))
-	file, digest := user+".imported", fmt.Sprintf("%x %d\n", sha256.Sum256([]byte(text)), uk.Placement.Generation)
+	file := user + ".imported"
+	digest := fmt.Sprintf("%x %d\n", sha256.Sum256([]byte(text)), uk.Placement.Generation)
 	if again := uk.history.remember("start " + user); string(uk.issued.Read(file)) == digest &&
 		(!again || !uk.isMember(ctx)) {
 		return nil

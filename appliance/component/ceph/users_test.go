@@ -15,7 +15,8 @@ import (
 // TestUpdateGrantsSnapshots checks that hypervisors may write images in a cluster whose pools exist already.
 func TestUpdateGrantsSnapshots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, c := cephtest.NewWorld(t), cephtest.ThreeDisks()
+		w := cephtest.NewWorld(t)
+		c := cephtest.ThreeDisks()
 		c.OpenStack = &spec.OpenStack{}
 		if err := w.Ensure(w.NewAgent(), c); err != nil {
 			t.Fatal(err)
@@ -35,7 +36,8 @@ func TestUpdateGrantsSnapshots(t *testing.T) {
 // TestOperatorsLoseServicePool checks that a new daemon replaces the capabilities that release 0.4 has granted.
 func TestOperatorsLoseServicePool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, c := cephtest.NewWorld(t), cephtest.ThreeDisks()
+		w := cephtest.NewWorld(t)
+		c := cephtest.ThreeDisks()
 		c.Ceph.Pools = []string{"a", spec.ServicePool}
 		if err := w.Ensure(w.NewAgent(), c); err != nil {
 			t.Fatal(err)

@@ -71,12 +71,14 @@ func (a *Agent) reconcile(ctx context.Context) error {
 		return a.uninstall(ctx)
 	}
 	p := planOf(a.ID, placement, a.atStart)
-	p.upstream, p.contained = c.NTP, a.Contained
+	p.upstream = c.NTP
+	p.contained = a.Contained
 	if len(p.upstream) == 0 {
 		state, _ := os.ReadFile(a.path("run/systemd/netif/state")) // missing until the network is up
 		p.upstream = leasedServers(string(state))
 	}
-	if p.ptp = linux.Exists(a.path(linux.PTPFile)); p.ptp {
+	p.ptp = linux.Exists(a.path(linux.PTPFile))
+	if p.ptp {
 		p.younger = nil
 	}
 	unit := p.unit()

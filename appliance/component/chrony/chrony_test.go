@@ -86,7 +86,8 @@ func (m *machine) UnitStarted(_ context.Context, unit string) (time.Time, error)
 }
 
 func (m *machine) StartUnit(_ context.Context, unit string) error {
-	m.started[unit], m.starts = time.Now(), m.starts+1
+	m.started[unit] = time.Now()
+	m.starts = m.starts + 1
 	return nil
 }
 
@@ -103,8 +104,10 @@ func (m *machine) Run(context.Context, []byte, string, ...string) ([]byte, error
 
 func TestReconcile(t *testing.T) {
 	m := &machine{started: map[string]time.Time{}, sources: "^,?,192.0.2.1,0,7,0,4294967295,0.0,0.0,0.0\n"}
-	config, placement := &spec.Config{}, placementOf("a")
-	config.Ceph, config.NTP = &spec.Ceph{}, []string{"192.0.2.1"}
+	config := &spec.Config{}
+	placement := placementOf("a")
+	config.Ceph = &spec.Ceph{}
+	config.NTP = []string{"192.0.2.1"}
 	h := &Agent{
 		Root: t.TempDir(), Machine: m, ID: "a", atStart: placement,
 		Config:    func() (*spec.Config, error) { return config, nil },

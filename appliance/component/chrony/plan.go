@@ -83,7 +83,8 @@ func (p plan) settings() component.File {
 	if !p.contained {
 		lines = append(lines, "rtcsync")
 	}
-	upstream, site := "", " trust prefer"
+	upstream := ""
+	site := " trust prefer"
 	if p.serves {
 		upstream, site = site, upstream
 		lines = append(lines, "allow", fmt.Sprintf("local stratum %d", min(firstStratum+2*len(p.older), maxStratum)))
@@ -106,9 +107,11 @@ func (p plan) settings() component.File {
 }
 
 func (p plan) unit() component.Unit {
-	program, capabilities := "/usr/sbin/chronyd -n -U", "CAP_NET_BIND_SERVICE CAP_SYS_TIME"
+	program := "/usr/sbin/chronyd -n -U"
+	capabilities := "CAP_NET_BIND_SERVICE CAP_SYS_TIME"
 	if p.contained || p.ptp {
-		program, capabilities = program+" -x", "CAP_NET_BIND_SERVICE"
+		program = program + " -x"
+		capabilities = "CAP_NET_BIND_SERVICE"
 	}
 	lines := []string{
 		"Type=exec", "Restart=always", "RestartSec=2", "AmbientCapabilities=" + capabilities,

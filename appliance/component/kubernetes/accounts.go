@@ -55,7 +55,8 @@ func (g grant) object() kube.Object {
 	for _, s := range g.subjects {
 		subjects = append(subjects, kube.Object{"apiGroup": rbacGroup, "kind": s.Kind, "name": s.Name})
 	}
-	kind, metadata := "ClusterRoleBinding", kube.Object{"name": g.name}
+	kind := "ClusterRoleBinding"
+	metadata := kube.Object{"name": g.name}
 	if g.namespace != "" {
 		kind = "RoleBinding"
 		metadata["namespace"] = g.namespace

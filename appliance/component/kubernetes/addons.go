@@ -88,7 +88,8 @@ func (r *reconciler) outdatedAddons(ctx context.Context, client *kube.Client) (o
 		case applied[digestAnnotation] == annotationsOf(o)[digestAnnotation] || have.isForeign(o):
 			continue
 		case others == nil:
-			if others, err = r.otherRevisions(ctx, client); err != nil {
+			others, err = r.otherRevisions(ctx, client)
+			if err != nil {
 				return nil, err
 			}
 		}

@@ -101,14 +101,18 @@ func (a *Agent) plan(c *spec.Config) (plan, error) {
 	if err != nil {
 		return p, err
 	}
-	p.address, p.localDriver = address.String(), a.runsLocalDriver(c.Kubernetes)
-	if p.space, err = a.Machine.Space(); err != nil {
+	p.address = address.String()
+	p.localDriver = a.runsLocalDriver(c.Kubernetes)
+	p.space, err = a.Machine.Space()
+	if err != nil {
 		return p, err
 	}
-	if p.runtime, err = a.runtimeSettings(p.spec); err != nil {
+	p.runtime, err = a.runtimeSettings(p.spec)
+	if err != nil {
 		return p, err
 	}
-	p.ingress, p.aligned = p.control && a.hasIngress(c.Kubernetes), p.aligned && a.canAlign()
+	p.ingress = p.control && a.hasIngress(c.Kubernetes)
+	p.aligned = p.aligned && a.canAlign()
 	p.ingressAddress = a.ingressAddressOf(c.Kubernetes)
 	_, err = a.Keys.Read(cpuLayoutFile)
 	p.cpuManaged = p.reservedCPUs != "" || err == nil
@@ -126,9 +130,11 @@ func (a *Agent) configured(c *spec.Config, memory int64) plan {
 		reserved: a.reserve(c, memory), siteAddresses: component.SiteAddresses(c), reservedCPUs: string(c.CPU.Platform),
 		volumes: a.hasVolumes(c), shared: a.hasVolumes(c) && c.Ceph.Files,
 		snapshots: a.hasVolumes(c) && a.hasPart(snapshotsPart), aligned: len(c.Devices.For(spec.ForPods)) > 0}
-	p.protection, p.egress = a.protectionOf(c, memory), egressEnvironment(c)
+	p.protection = a.protectionOf(c, memory)
+	p.egress = egressEnvironment(c)
 	if machines := string(c.CPU.Machines); c.OpenStack != nil && a.RunsWorkloads && machines != "" {
-		p.reservedCPUs, p.strictCPUs = p.reservedCPUs+","+machines, true
+		p.reservedCPUs = p.reservedCPUs + "," + machines
+		p.strictCPUs = true
 	}
 	return p
 }

@@ -40,9 +40,20 @@ func TestFiles(t *testing.T) {
 	p := plan{spec: spec.Kubernetes{}.Defaults(), node: "one", address: "10.77.0.2", host: "h1",
 		roles: roles{control: true, member: true}, dns: "10.96.0.10", security: spec.Baseline}
 	for name, change := range map[string]func(*plan){
-		"controller": func(*plan) {}, "worker": func(p *plan) { p.roles, p.witness = roles{}, true },
-		"divided": func(p *plan) { p.roles, p.reservedCPUs, p.cpuManaged = roles{}, "0-1,8", true },
-		"volumes": func(p *plan) { p.volumes, p.snapshots, p.elect = true, true, true },
+		"controller": func(*plan) {}, "worker": func(p *plan) {
+			p.roles = roles{}
+			p.witness = true
+		},
+		"divided": func(p *plan) {
+			p.roles = roles{}
+			p.reservedCPUs = "0-1,8"
+			p.cpuManaged = true
+		},
+		"volumes": func(p *plan) {
+			p.volumes = true
+			p.snapshots = true
+			p.elect = true
+		},
 		"ingress": func(p *plan) { p.ingress = true },
 		"settings": func(p *plan) {
 			p.spec.Kubelet = &spec.Kubelet{
@@ -252,7 +263,8 @@ func (c *cluster) serve(secrets component.Secrets) {
 		ClientAuth: tls.RequireAndVerifyClientCert}
 	c.server.StartTLS()
 	ctx, end := context.WithCancel(context.Background())
-	c.gone, c.leave = ctx.Done(), func() {
+	c.gone = ctx.Done()
+	c.leave = func() {
 		end()
 		c.server.Close()
 	}
@@ -422,7 +434,10 @@ func TestVersions(t *testing.T) {
 		{"1.36.0", "cannot change Kubernetes from 1.38.0 to 1.36.0: first install a release with 1.37"},
 		{"1.39.0", ""},
 	} {
-		h.Image[0].Version, m.acts, m.started = x.version, nil, map[string]time.Time{} // it started again
+		// It started again.
+		h.Image[0].Version = x.version
+		m.acts = nil
+		m.started = map[string]time.Time{}
 		err := ensure(t, h, wanted())
 		if x.want == "" && err != nil || x.want != "" && (err == nil || !strings.Contains(err.Error(), x.want) ||
 			slices.Contains(m.acts, "start kube-apiserver.service")) {
@@ -497,7 +512,8 @@ func TestBringUp(t *testing.T) {
 func TestDivide(t *testing.T) {
 	h, m := newHost(t)
 	follow(t, h)
-	state, online := filepath.Join(m.root, cpuState), filepath.Join(m.root, "sys/devices/system/cpu/online")
+	state := filepath.Join(m.root, cpuState)
+	online := filepath.Join(m.root, "sys/devices/system/cpu/online")
 	for _, dir := range []string{filepath.Dir(state), filepath.Dir(online)} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			t.Fatal(err)
@@ -543,7 +559,8 @@ func TestShare(t *testing.T) {
 		{true, &spec.OpenStack{}, 2048, 3072 + 2048}} {
 		h.RunsWorkloads = test.carries
 		config := wanted()
-		config.OpenStack, config.Memory.Machines = test.openstack, test.machines
+		config.OpenStack = test.openstack
+		config.Memory.Machines = test.machines
 		p, err := h.plan(config)
 		if err != nil || p.reserved != test.want {
 			t.Errorf("%+v: got %d, %v", test, p.reserved, err)
@@ -565,7 +582,8 @@ func TestStorage(t *testing.T) {
 	}{{false, 0, 0}, {false, 4096, 4096 + 1024}, {false, 15000, 8192}, {true, 4096, 3072 + 3072 + 5120}} {
 		h.Storage = func(*spec.Config, int64) int64 { return test.storage << 20 }
 		config := wanted()
-		if h.RunsWorkloads = test.machines; test.machines {
+		h.RunsWorkloads = test.machines
+		if test.machines {
 			config.OpenStack = &spec.OpenStack{}
 		}
 		p, err := h.plan(config)
@@ -588,7 +606,8 @@ func TestApart(t *testing.T) {
 	config := wanted()
 	config.CPU = spec.CPUAllocation{Platform: "0", Machines: "2-3"}
 	for _, carries := range []bool{false, true} {
-		h.RunsWorkloads, config.OpenStack = carries, &spec.OpenStack{}
+		h.RunsWorkloads = carries
+		config.OpenStack = &spec.OpenStack{}
 		p, err := h.plan(config)
 		if err != nil {
 			t.Fatal(err)

@@ -92,7 +92,8 @@ func RunProxy(ctx context.Context, path, keys string, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the cluster's CA: %w", err)
 	}
-	forwarder, check := proxy.New(log), readiness(authority, cert)
+	forwarder := proxy.New(log)
+	check := readiness(authority, cert)
 	var following sync.WaitGroup
 	defer following.Wait()
 	following.Go(func() {

@@ -54,13 +54,15 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 			continue
 		}
 		added = true
-		if have[ca+".crt"], have[ca+".key"], err = newAuthority("Kubernetes "+ca, site.Name, now); err != nil {
+		have[ca+".crt"], have[ca+".key"], err = newAuthority("Kubernetes "+ca, site.Name, now)
+		if err != nil {
 			return false, err
 		}
 	}
 	if have[accountKey] == nil {
 		added = true
-		if have[accountKey], err = newKey(); err != nil {
+		have[accountKey], err = newKey()
+		if err != nil {
 			return false, err
 		}
 	}
@@ -137,9 +139,11 @@ func (Authority) Issue(
 			return nil, api.Denied.Errorf("cannot issue certificates of Kubernetes: it is not configured for host %s",
 				by.Host.Name)
 		}
-		profiles, control = hostCertificates(), by.Host.Personality.RunsControlPlane()
+		profiles = hostCertificates()
+		control = by.Host.Personality.RunsControlPlane()
 	} else if servers := operatorServers(by); len(servers) > 0 {
-		out.Address, out.Alternatives = servers[0], servers[1:]
+		out.Address = servers[0]
+		out.Alternatives = servers[1:]
 		out.Personal = true
 	} else {
 		return nil, api.Busy.Errorf("cannot reach Kubernetes: no controller runs it yet; see 'roost site status'")
@@ -147,8 +151,9 @@ func (Authority) Issue(
 	for name, request := range join.Requests {
 		if name == certCSR && control {
 			life := time.Duration(min(join.Seconds, int64(lifeCSR/time.Second))) * time.Second
-			if out.Certificates[name], err = signCSR(request, life, have[clusterCA+".crt"], have[clusterCA+".key"],
-				now); err != nil {
+			out.Certificates[name], err = signCSR(request, life, have[clusterCA+".crt"], have[clusterCA+".key"],
+				now)
+			if err != nil {
 				return nil, api.Invalid.Errorf("cannot sign certificate request: %v", err)
 			}
 			continue
@@ -162,8 +167,9 @@ func (Authority) Issue(
 		if err != nil {
 			return nil, err
 		}
-		if out.Certificates[name], err = signAs(request, subject, have[kind.ca+".crt"], have[kind.ca+".key"],
-			now); err != nil {
+		out.Certificates[name], err = signAs(request, subject, have[kind.ca+".crt"], have[kind.ca+".key"],
+			now)
+		if err != nil {
 			return nil, api.Invalid.Errorf("cannot issue certificate %q of Kubernetes: %v", name, err)
 		}
 		out.Authorities[kind.ca] = string(have[kind.ca+".crt"])
@@ -173,7 +179,8 @@ func (Authority) Issue(
 		out.Secrets[protectionMarker] = mark
 	}
 	if control {
-		out.Secrets[accountKey], out.Secrets[encryptionKey] = have[accountKey], have[encryptionKey]
+		out.Secrets[accountKey] = have[accountKey]
+		out.Secrets[encryptionKey] = have[encryptionKey]
 		for _, optional := range []string{securityMarker, encryptionFile} {
 			if have[optional] != nil {
 				out.Secrets[optional] = have[optional]

@@ -101,7 +101,8 @@ func TestNode(t *testing.T) {
 	} {
 		text := fmt.Sprintf(`{"metadata": {%s}, "spec": {%s}, "status": {"conditions": [%s]}}`,
 			test.meta, test.spec, test.conditions)
-		node, f := &nodeState{}, collect()
+		node := &nodeState{}
+		f := collect()
 		if err := json.Unmarshal([]byte(text), node); err != nil {
 			t.Fatal(err)
 		}
@@ -135,7 +136,8 @@ func TestLockedNodes(t *testing.T) {
 
 // TestVolumes judges volumes as a kubelet describes them. Two pods share one.
 func TestVolumesFull(t *testing.T) {
-	stats, f := &volumeStats{}, collect()
+	stats := &volumeStats{}
+	f := collect()
 	loadAnswer(t, "summary.json", stats)
 	stats.report(f)
 	const want = `minor kubernetes-volume-full kubernetes/volume/shop/data: volume data in shop is 90 % full
@@ -160,7 +162,9 @@ func answerNames(t *testing.T, conn net.Conn) {
 			t.Error("the question cannot be read")
 			return
 		}
-		question.Response, question.RCode, question.Additionals = true, dnsmessage.RCodeNameError, nil
+		question.Response = true
+		question.RCode = dnsmessage.RCodeNameError
+		question.Additionals = nil
 		reply, err := question.Pack()
 		if err != nil {
 			t.Error(err)

@@ -74,9 +74,13 @@ func ParseClaim(definition []byte) (*Claim, error) {
 	if err = cmp.Or(err, json.Unmarshal(c.objects.Volume, &pv)); err != nil {
 		return nil, fmt.Errorf("cannot read the definition of a persistent volume: %w", err)
 	}
-	c.Namespace, c.Name, c.Volume = pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name, pv.Metadata.Name
-	c.Handle, c.Format = pv.Spec.CSI.VolumeHandle, cmp.Or(pv.Spec.CSI.FSType, "ext4")
-	c.Size, c.ReadOnly = pv.Spec.Capacity.Bytes(), slices.Contains(pv.Spec.Modes, "ReadOnlyMany")
+	c.Namespace = pv.Spec.ClaimRef.Namespace
+	c.Name = pv.Spec.ClaimRef.Name
+	c.Volume = pv.Metadata.Name
+	c.Handle = pv.Spec.CSI.VolumeHandle
+	c.Format = cmp.Or(pv.Spec.CSI.FSType, "ext4")
+	c.Size = pv.Spec.Capacity.Bytes()
+	c.ReadOnly = slices.Contains(pv.Spec.Modes, "ReadOnlyMany")
 	if pv.Spec.VolumeMode == "Block" {
 		c.Format = "Block"
 	}
@@ -84,7 +88,8 @@ func ParseClaim(definition []byte) (*Claim, error) {
 	case driver == local.Driver:
 		var v localvolume.PersistentVolume
 		_ = json.Unmarshal(c.objects.Volume, &v) // without a host, it counts as lost
-		c.Storage, c.Pinned = OnHost, v.Host()
+		c.Storage = OnHost
+		c.Pinned = v.Host()
 	case driver == driverName:
 		c.Storage = storageInCeph(c.Handle)
 	}
@@ -100,7 +105,10 @@ func storageInCeph(handle string) Storage {
 
 // Rename makes a claim describe a new one, with a new volume in the same pool.
 func (c *Claim) Rename(namespace, name, volume string) {
-	c.Namespace, c.Name, c.Volume, c.Handle = namespace, name, volume, path.Join(path.Dir(c.Handle), volume)
+	c.Namespace = namespace
+	c.Name = name
+	c.Volume = volume
+	c.Handle = path.Join(path.Dir(c.Handle), volume)
 }
 
 // Claims is the access of the site's control plane to the cluster's persistent volumes.
@@ -166,7 +174,8 @@ func listClaims(ctx context.Context, client *kube.Client) (all []Claim, err erro
 			Status struct{ Phase string }
 		}
 		_ = json.Unmarshal(volumes[key], &pv) // ParseClaim reports it
-		name, objects := pv.Spec.ClaimRef.Namespace+"/"+pv.Spec.ClaimRef.Name, claimObjects{Volume: volumes[key]}
+		name := pv.Spec.ClaimRef.Namespace + "/" + pv.Spec.ClaimRef.Name
+		objects := claimObjects{Volume: volumes[key]}
 		if pv.Status.Phase == "Bound" {
 			objects.Claim = claims[name]
 		} else if pv.Status.Phase == "Released" && pv.Spec.Policy == "Delete" {
@@ -270,19 +279,21 @@ func (c *Claim) newObjects() (volume, claim kube.Object) {
 	var savedVolume, savedClaim savedObject
 	_ = json.Unmarshal(c.objects.Volume, &savedVolume) // ParseClaim has read it
 	_ = json.Unmarshal(c.objects.Claim, &savedClaim)   // the volume may have had none
-	size, pv := kube.Object{"storage": formatSize(c.Size)}, kube.Object{}
+	size := kube.Object{"storage": formatSize(c.Size)}
+	pv := kube.Object{}
 	maps.Copy(pv, savedVolume.Spec)
 	csi, _ := pv["csi"].(kube.Object)
 	pv["csi"] = kube.Object{"driver": csi["driver"], "fsType": csi["fsType"], "volumeHandle": c.Handle}
-	pv["capacity"], pv["claimRef"] = size, kube.Object{"namespace": c.Namespace, "name": c.Name}
+	pv["capacity"] = size
+	pv["claimRef"] = kube.Object{"namespace": c.Namespace, "name": c.Name}
 	annotations := savedVolume.annotations()
 	annotations["pv.kubernetes.io/provisioned-by"] = csi["driver"]
 	volume = kube.Object{"apiVersion": "v1", "kind": "PersistentVolume", "spec": pv, "metadata": kube.Object{
 		"name": c.Volume, "labels": savedVolume.Metadata.Labels, "annotations": annotations,
 	}}
 	if c.Storage == OnHost {
-		pv["nodeAffinity"], volume["metadata"].(kube.Object)["finalizers"] = localvolume.AffinityTo(c.Pinned),
-			[]string{localvolume.ReclaimFinalizer}
+		pv["nodeAffinity"] = localvolume.AffinityTo(c.Pinned)
+		volume["metadata"].(kube.Object)["finalizers"] = []string{localvolume.ReclaimFinalizer}
 	}
 	claim = kube.Object{
 		"apiVersion": "v1", "kind": "PersistentVolumeClaim",

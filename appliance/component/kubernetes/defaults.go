@@ -19,7 +19,8 @@ func formerDefaults(has func(marker string) bool) (k spec.Kubernetes) {
 		k.PodSecurity = spec.Privileged
 	}
 	if !has(protectionMarker) {
-		k.ProtectHosts, k.StrictIngress = new(false), new(false)
+		k.ProtectHosts = new(false)
+		k.StrictIngress = new(false)
 		k.NodePortAddresses = spec.PrimaryAddress // kube-proxy's default with nftables
 	}
 	return k

@@ -44,7 +44,8 @@ func (r *reconciler) removeNode(ctx context.Context, client *kube.Client, d *api
 	if d.Replaced {
 		return nil
 	}
-	n, pods := &node{}, kube.List[node]{} // only the metadata of the pods is used
+	n := &node{}
+	pods := kube.List[node]{} // only the metadata of the pods is used
 	if err := client.Get(ctx, kube.NodePath(d.Name), n); err != nil || !owns(d, n) {
 		return err
 	}

@@ -31,7 +31,8 @@ func disabledPaths(a addonValues) (paths []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	a.disabled, a.ingress = nil, true
+	a.disabled = nil
+	a.ingress = true
 	all, err := addons(a)
 	for _, o := range all {
 		path, _ := kube.PathOf(o) // applying it reports the error

@@ -45,7 +45,8 @@ func (r *reconciler) scaleDNS(ctx context.Context) error {
 	}
 	return r.withClient(certRoost, func(client *kube.Client) error {
 		const enough = "?limit=10" // at most a few of them are witnesses
-		d, nodes := deployment{}, kube.List[nodeState]{}
+		d := deployment{}
+		nodes := kube.List[nodeState]{}
 		if err := errors.Join(client.Get(ctx, dnsDeployment, &d),
 			client.Get(ctx, "/api/v1/nodes"+enough, &nodes)); err != nil {
 			return err

@@ -24,7 +24,8 @@ func TestDrain(t *testing.T) {
 		{"metadata":{"name":"agent","namespace":"a","ownerReferences":[{"kind":"DaemonSet"}]},"status":{"phase":"Running"}},
 		{"metadata":{"name":"dns","namespace":"kube-system",` + owned + `},"spec":{"priorityClassName":"system-cluster-critical"}},
 		{"metadata":{"name":"done","namespace":"a"},"status":{"phase":"Succeeded"}}]}`
-	node, cordonedByOthers := map[string]any{}, false
+	node := map[string]any{}
+	cordonedByOthers := false
 	var calls []string
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
@@ -75,7 +76,8 @@ func TestDrain(t *testing.T) {
 		node["spec"].(map[string]any)["unschedulable"] != nil {
 		t.Errorf("uncordoned: %v, %v", node, err)
 	}
-	cordonedByOthers, node = true, nil
+	cordonedByOthers = true
+	node = nil
 	_, _, err = drain(t.Context(), client, "one", false, none)
 	if again := uncordon(t.Context(), client, "one"); err != nil || again != nil || node != nil {
 		t.Errorf("a node that somebody else cordoned was changed: %v, %v, %v", node, err, again)

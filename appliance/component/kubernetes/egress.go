@@ -30,7 +30,8 @@ func (p plan) egressFiles() []component.File {
 // withEgress gives a unit that environment.
 func (p plan) withEgress(u component.Unit) component.Unit {
 	if p.egress != "" {
-		u.Lines, u.Reads = append(u.Lines, "EnvironmentFile=/"+egressFile), append(u.Reads, egressFile)
+		u.Lines = append(u.Lines, "EnvironmentFile=/"+egressFile)
+		u.Reads = append(u.Reads, egressFile)
 	}
 	return u
 }

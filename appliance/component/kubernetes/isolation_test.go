@@ -43,9 +43,11 @@ func TestIsolation(t *testing.T) {
 		for _, path := range statuses {
 			c.put(path, "")
 		}
-		p, complete := servers("h1"), false
+		p := servers("h1")
+		complete := false
 		p.Isolations = []api.Isolation{{Host: "h2", Name: "two", State: test.stage}}
-		h.EpochOf, h.Complete = func(*api.Placement) int64 { return 2 }, func(api.Isolation) { complete = true }
+		h.EpochOf = func(*api.Placement) int64 { return 2 }
+		h.Complete = func(api.Isolation) { complete = true }
 		place(t, h, p)
 		did := strings.Join(c.takeChanges(""), "\n")
 		if strings.Contains(did, `"resourceVersion":"7"},"spec":{"taints":[`+test.want) != (test.want != "") ||

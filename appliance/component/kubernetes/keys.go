@@ -35,7 +35,9 @@ func (r *reconciler) read(name string) []byte {
 func (r *reconciler) hasKeys(context.Context) error {
 	certs := r.certificates()
 	for _, name := range slices.Sorted(maps.Keys(certs)) {
-		key, cert, authority := r.read(name+".key"), r.read(name+".crt"), r.read(certs[name]+".crt")
+		key := r.read(name + ".key")
+		cert := r.read(name + ".crt")
+		authority := r.read(certs[name] + ".crt")
 		if key == nil || cert == nil || authority == nil {
 			return fmt.Errorf("the site has not issued certificate %s yet", name)
 		}
@@ -59,7 +61,8 @@ func (r *reconciler) requestKeys(ctx context.Context) error {
 	for name := range r.certificates() {
 		key := r.read(name + ".key")
 		if _, err := parseKey(key); err != nil {
-			if key, err = newKey(); err != nil {
+			key, err = newKey()
+			if err != nil {
 				return err
 			}
 			if err := r.Keys.Write(name+".key", key); err != nil {
@@ -93,7 +96,8 @@ func (r *reconciler) requestKeys(ctx context.Context) error {
 	r.setSafeguards(r.resolve(r.stored))
 	if r.control {
 		write[accountKey] = material.Secrets[accountKey]
-		if write[encryptionFile], err = encryption([][]byte{material.Secrets[encryptionKey]}, 0); err != nil {
+		write[encryptionFile], err = encryption([][]byte{material.Secrets[encryptionKey]}, 0)
+		if err != nil {
 			return err
 		}
 		if rotated := material.Secrets[encryptionFile]; rotated != nil {

@@ -34,12 +34,14 @@ func TestLocalDriverOutlastsItsVolumes(t *testing.T) {
 	h, m := newHost(t)
 	follow(t, h)
 	addLocalVolume(t, h, "a")
-	config, status := wanted(), api.ServiceStatus{}
+	config := wanted()
+	status := api.ServiceStatus{}
 	config.Kubernetes.Disable = []string{spec.AddonLocalVolumes}
 	if err := ensure(t, h, config); err != nil || !slices.Contains(m.acts, "start "+localUnit) {
 		t.Fatalf("did %q: %v", m.acts, err)
 	}
-	if h.Report(config, &status); status.LocalVolumes != 1 {
+	h.Report(config, &status)
+	if status.LocalVolumes != 1 {
 		t.Errorf("the host reports %d volumes", status.LocalVolumes)
 	}
 	if err := h.localPool().Delete("a"); err != nil {
@@ -76,7 +78,8 @@ func TestPinnedPodsDoNotMove(t *testing.T) {
 func TestLocalVolumesLeaveRoomForVMs(t *testing.T) {
 	for _, withVMs := range []bool{false, true} {
 		r := &reconciler{Agent: &Agent{Root: localtest.Mount(t, t.TempDir()).Dir}}
-		r.space, r.withVMs = 256<<20, withVMs
+		r.space = 256 << 20
+		r.withVMs = withVMs
 		report, err := localvolume.ExecuteOrders(r.limitedPool(),
 			localvolume.Orders{"a": {Size: 128 << 20, Create: true}}, true)
 		if _, refused := report.Refused["a"]; err != nil || refused != withVMs {

@@ -12,7 +12,9 @@ const metricsServiceName = "roost-metrics" // name of the Service for the metric
 
 // configureMetrics gives the metrics server the current certificates of this host.
 func (r *reconciler) configureMetrics(context.Context) error {
-	authority, cert, key := r.read(proxyCA+".crt"), r.read(certMetrics+".crt"), r.read(certMetrics+".key")
+	authority := r.read(proxyCA + ".crt")
+	cert := r.read(certMetrics + ".crt")
+	key := r.read(certMetrics + ".key")
 	sum := sha256.Sum256(fmt.Append(nil, string(authority), string(cert), string(r.read(certRoost+".crt"))))
 	if have := r.Metrics.Target(); have != nil && have.Key == sum {
 		return nil

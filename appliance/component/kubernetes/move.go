@@ -48,13 +48,16 @@ type replicas struct {
 
 // Move takes the next step of moving this node's pods, and returns what it is waiting for.
 func (a *Agent) Move(ctx context.Context, c *spec.Config) (left []string) {
-	m, now := &a.move, a.Now()
+	m := &a.move
+	now := a.Now()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if now.Sub(m.at) > moveExpiry {
-		m.failing, m.groups = time.Time{}, map[string]*replicas{}
+		m.failing = time.Time{}
+		m.groups = map[string]*replicas{}
 	}
-	m.at, m.volumes = now, a.usedLocalVolumes()
+	m.at = now
+	m.volumes = a.usedLocalVolumes()
 	p, err := a.plan(c)
 	if err == nil {
 		r := &reconciler{Agent: a, plan: p}
@@ -104,7 +107,8 @@ func (m *move) step(ctx context.Context, node, cluster *kube.Client, name string
 			if err := cluster.Get(ctx, "/api/v1/namespaces/"+url.PathEscape(g.namespace)+"/pods", &list); err != nil {
 				return nil, err
 			}
-			pods, namespaces[g.namespace] = list.Items, list.Items
+			pods = list.Items
+			namespaces[g.namespace] = list.Items
 		}
 		pods = slices.DeleteFunc(slices.Clone(pods), func(p nodePod) bool { return p.controller().UID != uid })
 		evict, waits := g.next(pods, name, m.at)
@@ -120,7 +124,9 @@ func (m *move) step(ctx context.Context, node, cluster *kube.Client, name string
 // next returns the pods to evict from a node now, and what else the move is waiting for. pods are all pods of the
 // controller. At most a quarter of them, or one, is missing at any time.
 func (g *replicas) next(pods []nodePod, node string, now time.Time) (evict []nodePod, waits []string) {
-	ready, starting, stuck := 0, 0, false
+	ready := 0
+	starting := 0
+	stuck := false
 	var serving []nodePod
 	if g.original == nil {
 		g.original = map[string]bool{}

@@ -16,7 +16,10 @@ import (
 )
 
 func replica(name, node, kind string, ready bool) (p nodePod) {
-	p.Metadata.Name, p.Metadata.Namespace, p.Spec.Node, p.Status.Phase = name, "a", node, "Running"
+	p.Metadata.Name = name
+	p.Metadata.Namespace = "a"
+	p.Spec.Node = node
+	p.Status.Phase = "Running"
 	if kind != "" {
 		p.Metadata.OwnerReferences = []podOwner{{Kind: kind, Name: "web", UID: kind, Controller: true}}
 	}
@@ -36,14 +39,17 @@ func TestMoveKeepsReplicasReady(t *testing.T) {
 			node := []string{"one", "two"}[random.IntN(2)]
 			pods = append(pods, replica(fmt.Sprint(len(pods)), node, "ReplicaSet", true))
 		}
-		g, missing := &replicas{}, 0
+		g := &replicas{}
+		missing := 0
 		for n := size; ; n++ {
 			evict, waits := g.next(pods, "one", time.Now())
-			ready, local := 0, 0
+			ready := 0
+			local := 0
 			for i, p := range pods {
 				accepted := random.IntN(3) > 0 // by a disruption budget
 				if accepted && slices.ContainsFunc(evict, func(e nodePod) bool { return e.String() == p.String() }) {
-					pods[i].Metadata.Deleted, missing = "now", missing+1
+					pods[i].Metadata.Deleted = "now"
+					missing = missing + 1
 				}
 				if pods[i].serves() {
 					ready++
@@ -61,7 +67,8 @@ func TestMoveKeepsReplicasReady(t *testing.T) {
 			}
 			switch i := random.IntN(len(pods) + 1); {
 			case i == len(pods) && missing > 0:
-				pods, missing = append(pods, replica(fmt.Sprint(n), "two", "ReplicaSet", false)), missing-1
+				pods = append(pods, replica(fmt.Sprint(n), "two", "ReplicaSet", false))
+				missing = missing - 1
 			case i == len(pods):
 			case pods[i].Metadata.Deleted != "":
 				pods = slices.Delete(pods, i, i+1)
@@ -91,8 +98,8 @@ func TestMoveGivesUpOnPodsThatFitNowhere(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	client, m := kube.NewClient(server.URL, server.Client().Transport),
-		&move{at: time.Now(), groups: map[string]*replicas{}}
+	client := kube.NewClient(server.URL, server.Client().Transport)
+	m := &move{at: time.Now(), groups: map[string]*replicas{}}
 	step := func(want string) {
 		t.Helper()
 		left, err := m.step(t.Context(), client, client, "one")
@@ -152,7 +159,8 @@ func TestMoveNeedsUsableNode(t *testing.T) {
 
 // TestMoveLeavesReplacementOnNode evicts a pod only once if it tolerates the cordon, or names its node.
 func TestMoveLeavesReplacementOnNode(t *testing.T) {
-	g, now := &replicas{}, time.Now()
+	g := &replicas{}
+	now := time.Now()
 	if evict, _ := g.next([]nodePod{replica("db-0", "one", "StatefulSet", true)}, "one", now); len(evict) != 1 {
 		t.Fatalf("evicts %v", evict)
 	}

@@ -110,7 +110,8 @@ func (r *reconciler) claimNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	owner, have := node.Metadata.Labels[hostLabel], node.Metadata.Annotations
+	owner := node.Metadata.Labels[hostLabel]
+	have := node.Metadata.Annotations
 	want := kube.Object{joinedAnnotation: joined, revisionAnnotation: r.addonRevision()}
 	if former := r.formerHosts(node); len(former) > 0 {
 		want[formerAnnotation] = strings.Join(former, ",")
@@ -150,7 +151,8 @@ func (r *reconciler) formerHosts(n *node) []string {
 
 // yieldNode stops the kubelet, and returns an error, if a node belongs to a later host than this one.
 func (r *reconciler) yieldNode(ctx context.Context, n *node) error {
-	owner, former := n.Metadata.Labels[hostLabel], r.formerHosts(n)
+	owner := n.Metadata.Labels[hostLabel]
+	former := r.formerHosts(n)
 	ownerJoined := cmp.Or(n.Metadata.Annotations[joinedAnnotation],
 		n.Metadata.Created.UTC().Format(time.RFC3339)) // it has just registered
 	if slices.Contains(former, r.ID) ||

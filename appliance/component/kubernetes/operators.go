@@ -153,7 +153,9 @@ func (r *reconciler) bindOperators(ctx context.Context) error {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
 	return r.withClient(certRoost, func(client *kube.Client) error {
-		namespaces, local, global := kube.List[kube.Namespace]{}, kube.List[binding]{}, kube.List[binding]{}
+		namespaces := kube.List[kube.Namespace]{}
+		local := kube.List[binding]{}
+		global := kube.List[binding]{}
 		err := errors.Join(client.Get(ctx, "/api/v1/namespaces", &namespaces),
 			client.Get(ctx, rbacPath+"/rolebindings", &local),
 			client.Get(ctx, rbacPath+"/clusterrolebindings", &global))

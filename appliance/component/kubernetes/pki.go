@@ -69,7 +69,8 @@ func openAuthority(cert, key []byte) (certificate.Issuer, error) {
 
 // newAuthority generates a self-signed CA and its key.
 func newAuthority(name, site string, now time.Time) (cert, key []byte, err error) {
-	if key, err = newKey(); err != nil {
+	key, err = newKey()
+	if err != nil {
 		return nil, nil, err
 	}
 	signer, err := parseKey(key)

@@ -58,7 +58,8 @@ func request(t *testing.T) (key []byte, text string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if text, err = newRequest(key); err != nil {
+	text, err = newRequest(key)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return key, text
@@ -126,9 +127,11 @@ func judge(t *testing.T, name string, out *api.Credentials, key []byte, subject 
 		t.Fatal(err)
 	}
 	kind := hostCertificates()[name]
-	usage, purpose := x509.ExtKeyUsageClientAuth, "sslclient"
+	usage := x509.ExtKeyUsageClientAuth
+	purpose := "sslclient"
 	if name == certServer || name == certNode || name == certMetrics {
-		usage, purpose = x509.ExtKeyUsageServerAuth, "sslserver"
+		usage = x509.ExtKeyUsageServerAuth
+		purpose = "sslserver"
 	}
 	if name == certServer || name == certNode {
 		for _, host := range []string{"one", "10.77.0.2", "192.0.2.7"} {
@@ -321,7 +324,8 @@ func parseLeaf(text string) (*x509.Certificate, error) {
 
 // TestOperatorAddress sends operators to the site's address, or else to a server.
 func TestOperatorAddress(t *testing.T) {
-	have, host := found(t), requester("controller")
+	have := found(t)
+	host := requester("controller")
 	operator := component.Requester{Operator: "ann", Role: "admin", Site: testSite(), Config: host.Config,
 		Placement: servers("h1")}
 	for _, test := range []struct {

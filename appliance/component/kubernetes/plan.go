@@ -157,7 +157,8 @@ func (p plan) kubelet() kube.Object {
 	}
 	if p.reservedCPUs != "" {
 		// Guaranteed pods with integer CPU requests get exclusive CPUs; all others share the rest.
-		settings["cpuManagerPolicy"], settings["reservedSystemCPUs"] = "static", p.reservedCPUs
+		settings["cpuManagerPolicy"] = "static"
+		settings["reservedSystemCPUs"] = p.reservedCPUs
 		if p.strictCPUs {
 			settings["cpuManagerPolicyOptions"] = kube.Object{"strict-cpu-reservation": "true"}
 		}
@@ -302,7 +303,8 @@ func (p plan) apiserver() component.Unit {
 	more := []string{"--audit-policy-file=%d/" + auditFile, "--audit-log-path=-",
 		"--admission-control-config-file=%d/" + admissionFile}
 	if p.spec.OIDC != nil {
-		keys, more = append(keys, authenticationFile), append(more, "--authentication-config=%d/"+authenticationFile)
+		keys = append(keys, authenticationFile)
+		more = append(more, "--authentication-config=%d/"+authenticationFile)
 	}
 	return p.withEgress(component.Unit{
 		Name: "kube-apiserver.service", Description: "Kubernetes API server", Credentials: credentials(keys...),

@@ -64,9 +64,11 @@ func podFailure(p *kube.Pod, now time.Time) (cause string, since time.Time) {
 
 // containerFailure returns why a container is not running. The text is stable across retries.
 func containerFailure(c *kube.ContainerState, now time.Time) string {
-	reason, message := "", ""
+	reason := ""
+	message := ""
 	if c.State.Waiting != nil {
-		reason, message = c.State.Waiting.Reason, c.State.Waiting.Message
+		reason = c.State.Waiting.Reason
+		message = c.State.Waiting.Message
 	}
 	last := c.Last.Terminated
 	crashing := reason == "" && c.Restarts >= crashCount && last != nil && last.Code != 0 &&
@@ -122,8 +124,10 @@ func failingWorkloads(pods map[string]kube.Pod, now time.Time) []*failing {
 		if cause == "" {
 			continue
 		}
-		if w.pods++; w.first == "" {
-			w.first, w.cause = p.Metadata.Name, cause
+		w.pods++
+		if w.first == "" {
+			w.first = p.Metadata.Name
+			w.cause = cause
 		}
 		if !since.IsZero() && (w.since.IsZero() || since.Before(w.since)) {
 			w.since = since

@@ -74,7 +74,8 @@ func TestPoolBesideDashboard(t *testing.T) {
 
 	c.put(class, `{"metadata":{"managedFields":[{"manager":"roost"}]}}`)
 	c.put("/api/v1/services", `{"items":[`+kubetest.PoolService("a", "10.77.0.41+", "")+`]}`)
-	config.Kubernetes.LoadBalancerPool, config.OpenStack = "", nil
+	config.Kubernetes.LoadBalancerPool = ""
+	config.OpenStack = nil
 	reconcile("without the pool", `"ip":"10.77.0.2"`)
 	if !slices.Contains(c.changes, "DELETE "+class+" ") ||
 		!strings.HasSuffix(m.program, "delete table "+poolTable+"\n") {

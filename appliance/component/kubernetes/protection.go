@@ -110,14 +110,17 @@ func (a *Agent) findFilling(_ context.Context, _ *spec.Config, f *component.Faul
 		return 100 * float64(a.number(cgroup+"/"+resource+".current", "")-reclaimable) / float64(limit)
 	}
 	cache := a.number(podsCgroup+"/memory.stat", "inactive_file ") // the kubelet's evictions use the same figure
-	used, resource := percent(podsCgroup, "memory", cache), "memory"
+	used := percent(podsCgroup, "memory", cache)
+	resource := "memory"
 	if pids := percent(podsCgroup, "pids", 0); pids > used {
-		used, resource = pids, "process IDs"
+		used = pids
+		resource = "process IDs"
 	}
 	text := fmt.Sprintf("the pods of %s use %.0f %% of their %s", f.Node, used, resource)
 	for name, cgroup := range a.podCgroups {
 		if pids := percent(cgroup, "pids", 0); pids > used {
-			used, text = pids, fmt.Sprintf("pod %s on %s uses %.0f %% of its process IDs", name, f.Node, pids)
+			used = pids
+			text = fmt.Sprintf("pod %s on %s uses %.0f %% of its process IDs", name, f.Node, pids)
 		}
 	}
 	f.Measure("kubernetes-node-filling", f.Host, nil, used, text)

@@ -95,7 +95,8 @@ func TestPodLimits(t *testing.T) {
 			h.Store = nil
 		}
 		config := configured(spec.Kubernetes{ProtectHosts: new(!test.off), Kubelet: test.kubelet})
-		if h.RunsWorkloads = test.vms; test.vms {
+		h.RunsWorkloads = test.vms
+		if test.vms {
 			config.OpenStack = &spec.OpenStack{}
 		}
 		p, err := h.plan(config)
@@ -114,7 +115,8 @@ func TestFilling(t *testing.T) {
 		{"1000", "400", "10", ""},
 		{"max", "0", "10", ""},
 	} {
-		h, f := &Agent{Root: t.TempDir()}, collect()
+		h := &Agent{Root: t.TempDir()}
+		f := collect()
 		writeFiles(t, filepath.Join(h.Root, podsCgroup), map[string]string{
 			"memory.current": "950\n", "memory.max": test.memoryMax + "\n", "pids.current": test.pids + "\n",
 			"pids.max": "100\n", "memory.stat": "anon 1\ninactive_file " + test.cache + "\nactive_file 2\n",
@@ -131,7 +133,8 @@ func TestFilling(t *testing.T) {
 func TestPodFilling(t *testing.T) {
 	for _, slice := range []string{"kubepods-pod1_a", "kubepods-burstable.slice/kubepods-burstable-pod1_a"} {
 		for pids, want := range map[string]string{"80": "", "90": "pod shop/web-0 on worker-0 uses 90 % of its"} {
-			h, f := &Agent{Root: t.TempDir()}, collect()
+			h := &Agent{Root: t.TempDir()}
+			f := collect()
 			writeFiles(t, h.Root, map[string]string{"var/log/pods/shop_web-0_1-a/web/0.log": ""})
 			writeFiles(t, filepath.Join(h.Root, podsCgroup), map[string]string{
 				"pids.current": "600\n", "pids.max": "1000\n",
@@ -178,7 +181,8 @@ func TestTakenPorts(t *testing.T) {
 		images.Component{Name: "openstack-controller", Ports: tcp(5000, 0)},
 		images.Component{Name: ingressPart, Ports: tcp(80, 0)})
 	all := wanted()
-	all.Ceph, all.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
+	all.Ceph = &spec.Ceph{}
+	all.OpenStack = &spec.OpenStack{}
 	for want, c := range map[string]*spec.Config{
 		"[25, 25], [6800, 7568], [5000, 5000], [80, 80]": all,
 		"[25, 25]": configured(spec.Kubernetes{Disable: []string{spec.AddonIngress}}),

@@ -44,7 +44,8 @@ const relayHost = `[host."https://` + RelayAddress + `"]
 // site's registry, the mirrors and the upstream registry, in this order.
 func (p plan) registryFiles() []component.File {
 	var files []component.File
-	registries, relayed := p.spec.Registries, p.spec.UsesSiteRegistry()
+	registries := p.spec.Registries
+	relayed := p.spec.UsesSiteRegistry()
 	if relayed && !slices.ContainsFunc(registries, func(r spec.Registry) bool { return r.Name == spec.EveryRegistry }) {
 		registries = append(slices.Clone(registries), spec.Registry{Name: spec.EveryRegistry})
 	}
@@ -85,7 +86,8 @@ func (p plan) registryFiles() []component.File {
 // mirror returns the host entry of a mirror. Its scheme and CA come from the mirror's own registry entry.
 func (p plan) mirror(mirror string) string {
 	host, path, _ := strings.Cut(mirror, "/")
-	scheme, rest := "https", ""
+	scheme := "https"
+	rest := ""
 	for _, r := range p.spec.Registries {
 		if r.Name == host && r.PlainHTTP {
 			scheme = "http"
@@ -96,7 +98,8 @@ func (p plan) mirror(mirror string) string {
 	}
 	url := scheme + "://" + host
 	if path != "" { // used by proxies of several registries
-		url, rest = url+"/v2/"+path, rest+"  override_path = true\n"
+		url = url + "/v2/" + path
+		rest = rest + "  override_path = true\n"
 	}
 	return "[host." + quoted(url) + "]\n  capabilities = [\"pull\", \"resolve\"]\n" + rest
 }

@@ -19,7 +19,8 @@ func TestThreeYears(t *testing.T) {
 	h, m := withVolumes(t)
 	now := time.Now()
 	end := now.AddDate(3, 0, 0)
-	h.Now, m.program = func() time.Time { return now }, "no pod runs unprotected"
+	h.Now = func() time.Time { return now }
+	m.program = "no pod runs unprotected"
 	renewals := 0
 	for before := map[string]string{}; now.Before(end); now = now.AddDate(0, 0, 7) {
 		m.acts = nil
@@ -93,7 +94,8 @@ func usersOf(t *testing.T, root, name string) (users []string) {
 		files, err := filepath.Glob(filepath.Join(root, pattern))
 		for _, path := range files {
 			text, problem := os.ReadFile(path)
-			texts[filepath.Base(path)], err = string(text), errors.Join(err, problem)
+			texts[filepath.Base(path)] = string(text)
+			err = errors.Join(err, problem)
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -12,7 +12,8 @@ import (
 func Restarts(
 	h *api.Host, placement *api.Placement, before, after *spec.Config, storage func(*spec.Config, int64) int64,
 ) []component.Restart {
-	old, next := predict(h, placement, before, storage), predict(h, placement, after, storage)
+	old := predict(h, placement, before, storage)
+	next := predict(h, placement, after, storage)
 	several := len(placement.Servers.Members()) > 1
 	if component.AddsSiteAddress(before, after) {
 		next.Files = slices.Insert(next.Files, 0, component.File{Path: keyDir + "/" + certServer + ".crt", Text: "new"})

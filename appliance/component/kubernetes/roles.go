@@ -35,8 +35,10 @@ func (r *roles) place(p *api.Placement, host string, controller bool) {
 	*r = roles{placement: p, elect: p.Clustered || len(p.Servers) > 1}
 	r.cephGeneration = component.CephGeneration(p.Secrets)
 	if own := p.Servers.On(host); own != nil && controller {
-		r.control, r.member = own.State != api.Leaving, own.State == api.Joined
-		r.alone, r.coordinates = r.member && len(p.Servers) == 1, p.Coordinates(p.Servers, host)
+		r.control = own.State != api.Leaving
+		r.member = own.State == api.Joined
+		r.alone = r.member && len(p.Servers) == 1
+		r.coordinates = p.Coordinates(p.Servers, host)
 	}
 }
 
@@ -87,7 +89,9 @@ func (r *reconciler) formerUnits() []string {
 	server := r.plan
 	server.localDriver = true
 	server.volumes = r.volumes || r.witness
-	server.control, server.member, server.ingress = true, true, true
+	server.control = true
+	server.member = true
+	server.ingress = true
 	return slices.DeleteFunc(server.unitsBeyond(r.plan), func(unit string) bool {
 		_, err := os.Stat(r.path(unitDir + "/" + unit))
 		return err != nil
@@ -174,11 +178,13 @@ func (a *Agent) Report(c *spec.Config, out *api.ServiceStatus) {
 	if a.Store == nil || !inImage || c != nil && !a.Wanted(c) {
 		return
 	}
-	own, status := roles{}, a.observed()
+	own := roles{}
+	status := a.observed()
 	own.place(a.Placement(), a.ID, true)
 	status.Ingress = own.control && a.hasIngress(cmp.Or(c, &spec.Config{}).Kubernetes)
 	if !own.coordinates {
-		status.DNS, status.Removed = nil, nil
+		status.DNS = nil
+		status.Removed = nil
 	}
 	out.Kubernetes = &status
 }

@@ -36,7 +36,8 @@ func servers(list ...string) *api.Placement {
 func place(t *testing.T, h *Agent, p *api.Placement) (string, api.KubernetesStatus) {
 	t.Helper()
 	m := h.Machine.(*fakeMachine)
-	h.Placement, m.acts = func() *api.Placement { return p }, nil
+	h.Placement = func() *api.Placement { return p }
+	m.acts = nil
 	if err := ensure(t, h, wanted()); err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +50,8 @@ func place(t *testing.T, h *Agent, p *api.Placement) (string, api.KubernetesStat
 func (c *cluster) takeChanges(prefix string) (list []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	list, c.changes = c.changes, nil
+	list = c.changes
+	c.changes = nil
 	return slices.DeleteFunc(list, func(change string) bool { return !strings.HasPrefix(change, prefix) })
 }
 
@@ -105,7 +107,8 @@ func TestAPIOutage(t *testing.T) {
 	failed := 0
 	for _, step := range h.Steps(wanted()) {
 		if step.Check(t.Context()) != nil {
-			if failed++; !step.Serves(t.Context()) {
+			failed++
+			if !step.Serves(t.Context()) {
 				t.Errorf("step %s takes the host out of service", step.Name)
 			}
 		}

@@ -95,7 +95,8 @@ type roomVerdict struct {
 }
 
 func (v *roomVerdict) record(r room) {
-	v.last, v.pod = r.blocker(), ""
+	v.last = r.blocker()
+	v.pod = ""
 	v.passed++
 	if v.last != "" {
 		v.passed = 0
@@ -149,7 +150,8 @@ func (a *Agent) measureRoom(ctx context.Context, c *spec.Config) (room, error) {
 		cordon
 		Status struct{ Allocatable memoryAmount }
 	}
-	pods, services := kube.List[podRequests]{}, kube.List[loadbalancer.Service]{}
+	pods := kube.List[podRequests]{}
+	services := kube.List[loadbalancer.Service]{}
 	err = a.asNode(c, func(client *kube.Client) error {
 		if err := client.Get(ctx, kube.NodePath(a.Node), &node); err != nil {
 			return err

@@ -37,11 +37,14 @@ func (Authority) Combine(all []component.Secrets, state api.Secrets) (out compon
 		return text
 	}
 	out = maps.Clone(all[0]) // it has the cluster's defaults
-	issuer, current := state.Generation(name, api.SecretsReissuing), state.Generation(name, api.SecretsSwitching)
+	issuer := state.Generation(name, api.SecretsReissuing)
+	current := state.Generation(name, api.SecretsSwitching)
 	for _, ca := range []string{clusterCA, proxyCA, nodeCA, storeCA} {
-		out[ca+".crt"], out[ca+".key"] = bundle(ca+".crt", issuer), all[issuer][ca+".key"]
+		out[ca+".crt"] = bundle(ca+".crt", issuer)
+		out[ca+".key"] = all[issuer][ca+".key"]
 	}
-	out[accountKey], out[encryptionKey] = bundle(accountKey, current), all[current][encryptionKey]
+	out[accountKey] = bundle(accountKey, current)
+	out[encryptionKey] = all[current][encryptionKey]
 	var keys [][]byte // the former ones still decrypt what a restore brings back
 	for _, have := range all {
 		keys = append(keys, have[encryptionKey])
@@ -118,7 +121,8 @@ func (r *reconciler) rewriteSecrets(ctx context.Context) error {
 				return err
 			}
 			for _, s := range page.Items {
-				m, patch := s.Metadata, kube.Object{}
+				m := s.Metadata
+				patch := kube.Object{}
 				isToken := s.Type == "kubernetes.io/service-account-token"
 				if isToken && !s.Immutable && m.Annotations[tokenAnnotation] != generation {
 					patch["data"] = kube.Object{"token": nil}
@@ -129,7 +133,8 @@ func (r *reconciler) rewriteSecrets(ctx context.Context) error {
 					return fmt.Errorf("cannot rewrite the Secret %s/%s: %w", m.Namespace, m.Name, err)
 				}
 			}
-			if next = page.Metadata.Continue; next == "" {
+			next = page.Metadata.Continue
+			if next == "" {
 				return nil
 			}
 		}

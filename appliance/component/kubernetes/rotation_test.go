@@ -12,7 +12,8 @@ import (
 
 // TestRotationOverlaps checks that hosts in consecutive stages accept each other, and the last refuses the first.
 func TestRotationOverlaps(t *testing.T) {
-	all, now := []component.Secrets{{}, {}}, time.Now()
+	all := []component.Secrets{{}, {}}
+	now := time.Now()
 	for _, have := range all {
 		if _, err := (Authority{}).EnsureSecrets(have, &api.Site{}, now); err != nil {
 			t.Fatal(err)

@@ -30,7 +30,8 @@ func (p plan) snapshotUnits() []component.Unit {
 // snapshotControllerStep returns the step that starts Roost's snapshot controller, or stops it for a user's. It also
 // waits for the CRDs, without which the controller exits.
 func (r *reconciler) snapshotControllerStep() component.Step {
-	start, wanted := r.start(snapshotController), false
+	start := r.start(snapshotController)
+	wanted := false
 	step := start
 	step.Check = func(ctx context.Context) error {
 		crd := &installed{}
@@ -38,7 +39,8 @@ func (r *reconciler) snapshotControllerStep() component.Step {
 		if err := kube.IgnoreNotFound(err); err != nil {
 			return err
 		}
-		if wanted = !crd.isUsersCRD(); wanted {
+		wanted = !crd.isUsersCRD()
+		if wanted {
 			return start.Check(ctx)
 		}
 		state, err := r.Machine.UnitState(ctx, snapshotController)

@@ -83,7 +83,8 @@ func (a *Agent) Stop(ctx context.Context, c *spec.Config) (api.RestartImpact, er
 	r := &reconciler{Agent: a, plan: p}
 	var pods []nodePod
 	err = r.withClient(certKubelet, func(client *kube.Client) (err error) {
-		if pods, err = podsOf(ctx, client, a.Node); err != nil {
+		pods, err = podsOf(ctx, client, a.Node)
+		if err != nil {
 			return err
 		}
 		return pinPods(ctx, client, pods, a.usedLocalVolumes())
@@ -111,7 +112,9 @@ func stops(pods []nodePod, onlyControlPlane, movable bool, maxGrace time.Duratio
 		out.Stops = append(out.Stops, "the Kubernetes API")
 	}
 	var unmanaged, scratch, cutShort, pinned []string
-	running, workloads, moving := 0, 0, 0
+	running := 0
+	workloads := 0
+	moving := 0
 	for _, p := range pods {
 		if p.finished() {
 			continue

@@ -89,7 +89,8 @@ func (a *Agent) CheckStop(ctx context.Context, c *spec.Config) (api.RestartImpac
 		a.mu.Unlock()
 	}
 	impact, err := a.Stop(ctx, c)
-	if impact.Blockers = a.strandedBlockers(); impact.Blockers != nil {
+	impact.Blockers = a.strandedBlockers()
+	if impact.Blockers != nil {
 		return impact, nil
 	}
 	return impact, err
@@ -121,7 +122,8 @@ func (a *Agent) findStranded(
 	pods = slices.DeleteFunc(pods, func(p nodePod) bool {
 		return !p.moves() || p.Status.Phase != "Running" || p.Metadata.Deleted != ""
 	})
-	verdicts, others := a.checkPulls(ctx, pods), sync.OnceValues(func() ([]imageNode, error) {
+	verdicts := a.checkPulls(ctx, pods)
+	others := sync.OnceValues(func() ([]imageNode, error) {
 		return a.otherNodes(ctx, c)
 	})
 	stranded := map[string]string{}

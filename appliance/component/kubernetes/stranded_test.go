@@ -83,7 +83,8 @@ func TestStrandedPods(t *testing.T) {
 func TestStrandedPodOutlastsFailover(t *testing.T) {
 	h, put := strandedHost(t)
 	put(`"containers":[{"image":"only:1"}]`, "")
-	now, offline := time.Now(), h.CheckPull
+	now := time.Now()
+	offline := h.CheckPull
 	h.Now = func() time.Time { return now }
 	after := func(d time.Duration, want ...string) {
 		t.Helper()
@@ -98,7 +99,8 @@ func TestStrandedPodOutlastsFailover(t *testing.T) {
 		"its registry is unreachable; add it with roost registry import"
 	after(0, blocker)
 	f := collect()
-	if f.Now = now; h.findDrain(t.Context(), nil, f) != nil || len(f.Conditions()) != 1 {
+	f.Now = now
+	if h.findDrain(t.Context(), nil, f) != nil || len(f.Conditions()) != 1 {
 		t.Errorf("the alarms are %v", f.Conditions())
 	}
 	h.CheckPull = func(context.Context, string, bool) (string, error) { return "", errors.New("no leader") }

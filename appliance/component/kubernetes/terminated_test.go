@@ -10,7 +10,8 @@ import (
 )
 
 func TestObsoletePods(t *testing.T) {
-	pods, want := map[string]kube.Pod{}, []string{}
+	pods := map[string]kube.Pod{}
+	want := []string{}
 	for age, test := range []struct {
 		namespace, kind, owner, phase string
 		obsolete                      bool
@@ -32,7 +33,8 @@ func TestObsoletePods(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if pods[p.Metadata.Name] = p; test.obsolete {
+		pods[p.Metadata.Name] = p
+		if test.obsolete {
 			want = append(want, p.Metadata.Name)
 		}
 	}

@@ -86,11 +86,13 @@ func takeTurn(ctx context.Context, client *kube.Client, holder string) (uid stri
 		if err != nil {
 			err = client.Get(ctx, turnLeases+"/"+turnName, &lease)
 		}
-		switch uid = lease.Metadata.UID; {
+		uid = lease.Metadata.UID
+		switch {
 		case lease.Spec.HolderIdentity == holder: // also after an interrupted turn
 			return uid
 		case uid != seen && (err == nil || errors.Is(err, kube.ErrNotFound)): // another holder, or just deleted
-			seen, since = uid, time.Now()
+			seen = uid
+			since = time.Now()
 		case time.Since(since) < turnTimeout:
 		case uid == "" || time.Since(since) > 2*turnTimeout:
 			return ""

@@ -41,7 +41,8 @@ func (l *leaseAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case l.down:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.Method == http.MethodPost && l.holder == "":
-		l.created, l.holder = l.created+1, in.Spec.HolderIdentity
+		l.created = l.created + 1
+		l.holder = in.Spec.HolderIdentity
 	case l.holder == "":
 		w.WriteHeader(http.StatusNotFound)
 	case r.Method == http.MethodDelete && in.Preconditions.UID == fmt.Sprint(l.created):
@@ -68,7 +69,8 @@ func TestTurns(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				client, began := kube.NewClient("", test.api), time.Now()
+				client := kube.NewClient("", test.api)
+				began := time.Now()
 				var servers sync.WaitGroup
 				for _, server := range []string{"a", "b", "c"} {
 					servers.Go(func() {

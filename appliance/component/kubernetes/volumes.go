@@ -103,7 +103,8 @@ func (r *reconciler) fetchVolumeAccess(ctx context.Context) error {
 
 // volumeAccess renders ceph.conf and the keyring for rbd from the monitor address, cluster ID and key.
 func volumeAccess(material *api.Credentials) (conf, keyring []byte, err error) {
-	id, key := material.Secrets["fsid"], material.Secrets["client."+volumesUser]
+	id := material.Secrets["fsid"]
+	key := material.Secrets["client."+volumesUser]
 	if material.Address == "" || id == nil || key == nil {
 		return nil, nil, errors.New(
 			"cannot use Ceph for volumes: the site's response has no address, cluster ID or key")

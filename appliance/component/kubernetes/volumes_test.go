@@ -178,7 +178,8 @@ func TestOrder(t *testing.T) {
 		for _, step := range h.Steps(config) {
 			names = append(names, step.Name)
 		}
-		network, volumes := slices.Index(names, "network"), slices.Index(names, "Ceph access")
+		network := slices.Index(names, "network")
+		volumes := slices.Index(names, "Ceph access")
 		if network < 0 || volumes < network || slices.Contains(names, "node role") != control {
 			t.Errorf("control %v: steps are %q", control, names)
 		}

@@ -36,7 +36,8 @@ func (r *reconciler) retryWrites(ctx context.Context) (first error) {
 	var left []failedWrite
 	for _, w := range r.failed {
 		if err := w.run(ctx); err != nil {
-			if left = append(left, w); first == nil {
+			left = append(left, w)
+			if first == nil {
 				first = fmt.Errorf("%s: %w", w.name, err)
 			}
 		}

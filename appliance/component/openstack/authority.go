@@ -64,7 +64,8 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 		}
 		b := make([]byte, 32)
 		rand.Read(b) // never fails
-		have[name], added = []byte(encode(b)), true
+		have[name] = []byte(encode(b))
+		added = true
 	}
 	for _, name := range Passwords() {
 		generate(name, hex.EncodeToString)
@@ -116,7 +117,8 @@ func (a Authority) Issue(
 func (a Authority) issueToHost(
 	out *api.Credentials, have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (err error) {
-	owner, spread := by.Placement.OpenStack.Has(by.Host.ID), by.Placement.Cloud != nil
+	owner := by.Placement.OpenStack.Has(by.Host.ID)
+	spread := by.Placement.Cloud != nil
 	hypervisor := spread && by.Host.Personality.RunsWorkloads()
 	if by.Config.OpenStack == nil || !owner && !hypervisor {
 		return api.Denied.Errorf("cannot issue secrets of OpenStack: host %s does not run its control plane or VMs",

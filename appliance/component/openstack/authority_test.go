@@ -17,7 +17,8 @@ import (
 
 // TestIssue gives secrets to those alone who may have them, and makes each once.
 func TestIssue(t *testing.T) {
-	a, have := Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
+	a := Authority{Signer: componenttest.NewSigner(t)}
+	have := component.Secrets{}
 	if added, err := a.EnsureSecrets(have, openstacktest.Site(), time.Now()); !added || err != nil {
 		t.Fatal(added, err)
 	}
@@ -32,7 +33,8 @@ func TestIssue(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	worker, unwilling := openstacktest.Controller(), openstacktest.Controller()
+	worker := openstacktest.Controller()
+	unwilling := openstacktest.Controller()
 	worker.Host = &api.Host{Name: "worker-0", Personality: "worker"}
 	unwilling.Config = &spec.Config{}
 	for name, test := range map[string]struct {
@@ -122,7 +124,8 @@ func TestAdmissionAfterRestore(t *testing.T) {
 	if admit(by, "1") == nil || admit(by, "2") != nil {
 		t.Error("the admission does not depend on the last restore")
 	}
-	if by.Placement.Databases.Restore.ID = "3"; admit(by, "2") == nil {
+	by.Placement.Databases.Restore.ID = "3"
+	if admit(by, "2") == nil {
 		t.Error("a host is admitted during a restore")
 	}
 }

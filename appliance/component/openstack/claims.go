@@ -120,7 +120,8 @@ func (l Ledger) Decide(h *api.Host, c *api.Claim) (result *api.ClaimResult, chan
 	}
 	granted := c.Start != "" && result.Refusal == ""
 	if granted {
-		next.Held, changed = append(next.Held, c.Start), l.withdraw(c.Start, others)
+		next.Held = append(next.Held, c.Start)
+		changed = l.withdraw(c.Start, others)
 	}
 	slices.Sort(next.Held)
 	next.Held = slices.Compact(next.Held)
@@ -186,7 +187,8 @@ func (l Ledger) withdraw(vm string, records []*Holding) (changed []*Holding) {
 	for _, r := range records {
 		if r.has(vm) && !l.holds(r, vm) {
 			next := *r
-			next.Held, next.Own = without(r.Held), without(r.Own)
+			next.Held = without(r.Held)
+			next.Own = without(r.Own)
 			changed = append(changed, &next)
 		}
 	}

@@ -13,7 +13,8 @@ import (
 
 // TestHeldNeedsGrant: a host cannot block a VM by listing it while another host holds it.
 func TestHeldNeedsGrant(t *testing.T) {
-	l, web := claimtest.NewLedger("a", "b"), []string{"web"}
+	l := claimtest.NewLedger("a", "b")
+	web := []string{"web"}
 	for i, step := range []struct {
 		host    string
 		claim   api.Claim
@@ -29,7 +30,8 @@ func TestHeldNeedsGrant(t *testing.T) {
 		{"a", api.Claim{}, ""},
 		{"a", api.Claim{Start: "web"}, "it runs on b"},
 	} {
-		step.claim.BootID, step.claim.Serial = "1", int64(i+1)
+		step.claim.BootID = "1"
+		step.claim.Serial = int64(i + 1)
 		if got := claimtest.Commit(l, step.host, step.claim).Refusal; got != step.refusal {
 			t.Fatalf("step %d: got the refusal %q, want %q", i, got, step.refusal)
 		}
@@ -45,7 +47,8 @@ func TestWhoMayStart(t *testing.T) {
 	}
 	forget := func(state api.State) func(*openstack.Ledger) {
 		return func(l *openstack.Ledger) {
-			l.Hosts, l.Placement.Departures = l.Hosts[1:], []api.Departure{{Host: "a", State: state}}
+			l.Hosts = l.Hosts[1:]
+			l.Placement.Departures = []api.Departure{{Host: "a", State: state}}
 		}
 	}
 	for name, test := range map[string]struct {
@@ -143,7 +146,8 @@ func TestGrantIsAtomic(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	claim, granted := &api.Claim{BootID: "1", Serial: 1, Start: "web"}, make(chan bool)
+	claim := &api.Claim{BootID: "1", Serial: 1, Start: "web"}
+	granted := make(chan bool)
 	for _, h := range hosts {
 		go func() {
 			result, err := openstack.Grant(t.Context(), s, store.Actor{Name: "host/" + h.ID}, claim)

@@ -68,7 +68,8 @@ func signPeer(out *api.Credentials, ca []byte, name, request string, by componen
 	if err != nil {
 		return err
 	}
-	out.Certificates[name], out.Authorities[name] = certificate.Encode(cert), certificate.Encode(pair.Leaf)
+	out.Certificates[name] = certificate.Encode(cert)
+	out.Authorities[name] = certificate.Encode(pair.Leaf)
 	return nil
 }
 

@@ -39,7 +39,8 @@ func (r *Registry) Pushed(ctx context.Context) (map[string]*Contents, error) {
 // Lost returns those of the images that no reachable controller has.
 func (r *Registry) Lost(ctx context.Context, c *Contents) (*Contents, error) {
 	files, err := r.files.list()
-	if c = c.notIn(files); err != nil || len(c.Images) == 0 {
+	c = c.notIn(files)
+	if err != nil || len(c.Images) == 0 {
 		return c, err
 	}
 	s, err := r.state(ctx)

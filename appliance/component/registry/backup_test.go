@@ -31,12 +31,14 @@ func (s *site) save(from *controller) (*Contents, map[images.Digest][]byte) {
 }
 
 func TestRestoreReachesAllControllers(t *testing.T) {
-	s, pushed := newSite(t), newImage(1000)
+	s := newSite(t)
+	pushed := newImage(1000)
 	cached := newImage(1000)
 	s.publish("cached:1", cached)
 	s.pulls(origin+"/cached:1", "", digestOf(cached))
 	s.check(s.push(web, pushed))
-	first, second := s.active.Load(), s.addController(noUplink)
+	first := s.active.Load()
+	second := s.addController(noUplink)
 	saved, files := s.save(second) // it may not have fetched them yet
 	s.check(second.ensure(t.Context()))
 	for _, c := range []*controller{first, second} {

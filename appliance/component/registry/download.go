@@ -49,7 +49,8 @@ func (d *transfer) set(change func(*progress)) {
 func (d *transfer) await(ctx context.Context, holds func(progress) bool) (progress, error) {
 	for {
 		d.mu.Lock()
-		p, changed := d.progress, d.changed
+		p := d.progress
+		changed := d.changed
 		d.mu.Unlock()
 		if p.done || holds(p) {
 			return p, p.err
@@ -81,7 +82,10 @@ func (f *files) download(key string, size int64, sources []download.Source) (d *
 		f.mu.Lock()
 		delete(f.downloads, key)
 		f.mu.Unlock()
-		d.set(func(p *progress) { p.done, p.err = true, err })
+		d.set(func(p *progress) {
+			p.done = true
+			p.err = err
+		})
 	})
 	return d, false
 }
@@ -141,7 +145,8 @@ func (f *files) fill(ctx context.Context, key string, d *transfer, sources []dow
 	}
 	defer file.Close()
 	w := &partialFile{file: file, sum: sha256.New(), transfer: d}
-	if w.written, err = io.Copy(w.sum, file); err != nil {
+	w.written, err = io.Copy(w.sum, file)
+	if err != nil {
 		return err
 	}
 	if _, available, err := f.space(); err != nil || available < d.size-w.written {

@@ -215,7 +215,8 @@ func (c *checkedFile) Read(p []byte) (int, error) {
 		return n, err
 	}
 	c.sum.Write(p[:n])
-	if c.hashed += int64(n); c.hashed == c.content.Size() && !matches(filepath.Base(c.file.Name()), c.sum) {
+	c.hashed += int64(n)
+	if c.hashed == c.content.Size() && !matches(filepath.Base(c.file.Name()), c.sum) {
 		c.log.Warn("removing a damaged blob from the registry", "path", c.file.Name())
 		return 0, errors.Join(errCorrupt, os.Remove(c.file.Name()))
 	}

@@ -104,8 +104,11 @@ func (i *image) entries() int {
 
 func (i *image) clone() *image {
 	c := *i
-	c.Tags, c.FormerTags, c.Secrets = slices.Clone(c.Tags), slices.Clone(c.FormerTags), slices.Clone(c.Secrets)
-	c.Children, c.Blobs = slices.Clone(c.Children), slices.Clone(c.Blobs)
+	c.Tags = slices.Clone(c.Tags)
+	c.FormerTags = slices.Clone(c.FormerTags)
+	c.Secrets = slices.Clone(c.Secrets)
+	c.Children = slices.Clone(c.Children)
+	c.Blobs = slices.Clone(c.Blobs)
 	return &c
 }
 
@@ -161,7 +164,8 @@ func (r repository) tag(to *image, tag string) {
 		if i.Source == api.ImagePushed && to.Source != api.ImagePushed {
 			return
 		}
-		if i.Tags = without(i.Tags, tag); i.isComplete() {
+		i.Tags = without(i.Tags, tag)
+		if i.isComplete() {
 			i.FormerTags = with(i.FormerTags, tag)
 		}
 	}

@@ -24,12 +24,14 @@ func ParseName(text string) (Name, error) {
 	if err != nil {
 		return Name{}, fmt.Errorf("%.200q is not an image name such as registry.example/shop/web:1.2", text)
 	}
-	host, path := strings.ToLower(ref.Context().RegistryStr()), ref.Context().RepositoryStr()
+	host := strings.ToLower(ref.Context().RegistryStr())
+	path := ref.Context().RepositoryStr()
 	if host == name.DefaultRegistry {
 		host = "docker.io"
 	}
 	if strings.HasPrefix(text, "localhost/") && host == "docker.io" { // the library reads it as a user of Docker Hub
-		host, path = "localhost", strings.TrimPrefix(path, "localhost/")
+		host = "localhost"
+		path = strings.TrimPrefix(path, "localhost/")
 	}
 	n := Name{Repository: host + "/" + path}
 	if digest, ok := ref.(name.Digest); ok {
@@ -105,7 +107,8 @@ func parseRoute(path string) (q route, ok bool) {
 	if m == nil || len(m[1])+len(m[2]) > maxRepository {
 		return q, false
 	}
-	q.Repository, q.endpoint = strings.Replace(m[1], "_", ":", 1)+m[2], m[3]
+	q.Repository = strings.Replace(m[1], "_", ":", 1) + m[2]
+	q.endpoint = m[3]
 	digest, err := images.ParseDigest(m[4])
 	switch {
 	case q.endpoint == uploadsEndpoint: // package depot validates the rest

@@ -47,7 +47,8 @@ func FuzzParseManifest(f *testing.F) {
 		mediaType := map[bool]types.MediaType{false: types.OCIManifestSchema1, true: types.OCIImageIndex}[isIndex]
 		if m, err := parseManifest(data, string(mediaType)); err == nil {
 			i := &image{}
-			if i.add(m); measure([]*image{i}).bytes < m.Size {
+			i.add(m)
+			if measure([]*image{i}).bytes < m.Size {
 				t.Errorf("the size of %q is too small", data)
 			}
 		}

@@ -86,7 +86,8 @@ func TestSilentMirrors(t *testing.T) {
 	const mirrors = 1000
 	silent.Store(true)
 	s.configure(func(k *spec.Kubernetes) { k.Registries[0].Mirrors = slices.Repeat([]string{origin}, mirrors) })
-	if s.pulls(web, "", digestOf(image)); dials.Load() >= mirrors {
+	s.pulls(web, "", digestOf(image))
+	if dials.Load() >= mirrors {
 		t.Error("the pull has waited for all mirrors")
 	}
 }
@@ -94,10 +95,13 @@ func TestSilentMirrors(t *testing.T) {
 // TestFailoverDuringPull changes the active controller between two layers of a private image.
 func TestFailoverDuringPull(t *testing.T) {
 	s := newSite(t)
-	second, db := s.addController(s.dial), newImage(1<<20)
+	second := s.addController(s.dial)
+	db := newImage(1 << 20)
 	s.publish("private/db:1", db)
-	first, last := digestOf(must(db.Layers())[0]), digestOf(must(db.Layers())[1])
-	requested, broken := make(chan struct{}), make(chan struct{})
+	first := digestOf(must(db.Layers())[0])
+	last := digestOf(must(db.Layers())[1])
+	requested := make(chan struct{})
+	broken := make(chan struct{})
 	defer close(broken)
 	s.on(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if strings.HasSuffix(r.URL.Path, string(last)) {
@@ -135,7 +139,8 @@ func (s *site) uploadLayers(image gcr.Image) {
 // TestFailoverDuringPush sends the layers to one controller, and the manifest to the next.
 func TestFailoverDuringPush(t *testing.T) {
 	s := newSite(t)
-	second, image := s.addController(noUplink), newImage(1000)
+	second := s.addController(noUplink)
+	image := newImage(1000)
 	s.uploadLayers(image)
 	s.active.Store(second)
 	base := second.URL + "/v2/" + origin + "/shop/web/"
@@ -145,7 +150,8 @@ func TestFailoverDuringPush(t *testing.T) {
 	put := must(http.NewRequest(http.MethodPut, base+"manifests/1", bytes.NewReader(must(image.RawManifest()))))
 	put.Header.Set("Content-Type", string(must(image.MediaType())))
 	response := must(http.DefaultClient.Do(put))
-	if response.Body.Close(); response.StatusCode != http.StatusCreated {
+	response.Body.Close()
+	if response.StatusCode != http.StatusCreated {
 		t.Fatalf("the manifest: %s", response.Status)
 	}
 	s.pulls(web, "", digestOf(image))
@@ -157,7 +163,8 @@ func TestRestartDuringPush(t *testing.T) {
 	s.uploadLayers(newImage(1000))
 	c := s.active.Load()
 	must(http.Post(c.URL+"/v2/"+origin+"/shop/web/blobs/uploads/", "", nil)).Body.Close()
-	config, now := c.config, time.Now()
+	config := c.config
+	now := time.Now()
 	config.Now = func() time.Time { return now }
 	restarted := New(config)
 	count := func() (blobs, uploads int) {

@@ -130,7 +130,8 @@ func (r *Registry) findManifest(ctx context.Context, p pull) (*image, error) {
 	}
 	fresh, err := r.awaitRefresh(ctx, p, cached != nil || challenge != nil)
 	_, refused := errors.AsType[*refusal](err)
-	denied, unavailable := errors.Is(err, errDenied), errors.Is(err, errUnavailable)
+	denied := errors.Is(err, errDenied)
+	unavailable := errors.Is(err, errUnavailable)
 	switch {
 	case err == nil:
 		return fresh, nil
@@ -181,10 +182,12 @@ func (r *Registry) awaitRefresh(ctx context.Context, p pull, isStored bool) (*im
 // refresh resolves a name upstream, and records the result. It uses the pull secret only if the site's own access is
 // denied, so that a public image stays public.
 func (r *Registry) refresh(ctx context.Context, p pull, patient bool) (*image, error) {
-	source, servers := api.ImageCached, endpoints(p.settings, p.Name, nil)
+	source := api.ImageCached
+	servers := endpoints(p.settings, p.Name, nil)
 	digest, err := r.resolve(ctx, servers, p.Name, patient)
 	if errors.Is(err, errDenied) && p.secret != nil {
-		source, servers = api.ImagePrivate, endpoints(p.settings, p.Name, p.secret)
+		source = api.ImagePrivate
+		servers = endpoints(p.settings, p.Name, p.secret)
 		digest, err = r.resolve(ctx, servers, p.Name, patient)
 	}
 	if err != nil {
@@ -192,7 +195,8 @@ func (r *Registry) refresh(ctx context.Context, p pull, patient bool) (*image, e
 	}
 	var fetched []*manifest
 	if len(holders(p.repository(p.Repository), p.Name, source, digest, false)) == 0 {
-		if fetched, err = r.fetchManifests(ctx, servers, p); err != nil {
+		fetched, err = r.fetchManifests(ctx, servers, p)
+		if err != nil {
 			return nil, err
 		}
 		digest = fetched[0].Digest // the tag may just have moved again
@@ -210,7 +214,8 @@ func (r *Registry) refresh(ctx context.Context, p pull, patient bool) (*image, e
 		for _, found = range list {
 			for _, m := range fetched {
 				found.add(m)
-				found.LastUsed, c.manifests[found.key(m.Digest)] = r.config.Now().UTC(), m.data
+				c.manifests[found.key(m.Digest)] = m.data
+				found.LastUsed = r.config.Now().UTC()
 			}
 			if source == api.ImagePrivate {
 				found.accept(p.secret)

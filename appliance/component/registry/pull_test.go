@@ -40,7 +40,8 @@ func TestImageCrossesTheUplinkOnce(t *testing.T) {
 	s.has(web)
 	i := s.list().Items[0]
 	ratio := float64(s.sent.Load()) / float64(i.Size)
-	if t.Logf("uplink bytes: %.3f times the size", ratio); ratio > 1.1 || i.Size > 5<<20 || i.Copies != 1 {
+	t.Logf("uplink bytes: %.3f times the size", ratio)
+	if ratio > 1.1 || i.Size > 5<<20 || i.Copies != 1 {
 		t.Errorf("%d bytes crossed the uplink for one platform of %+v", s.sent.Load(), i)
 	}
 	s.down.Store(true)
@@ -62,7 +63,8 @@ func TestLayersThatNoNodeRequestedAreCached(t *testing.T) {
 
 func TestMovedTag(t *testing.T) {
 	s := newSite(t)
-	old, next := newImage(1000), newImage(1000)
+	old := newImage(1000)
+	next := newImage(1000)
 	s.publish("shop/web:1", old)
 	s.pulls(web, "", digestOf(old))
 	s.awaitDownloads()
@@ -134,7 +136,10 @@ func TestSitePasswordAppliesToAllPods(t *testing.T) {
 	s := newSite(t)
 	image := newImage(1000)
 	s.publish("private/db:1", image)
-	s.configure(func(k *spec.Kubernetes) { k.Registries[0].Username, k.Registries[0].Password = "site", "right" })
+	s.configure(func(k *spec.Kubernetes) {
+		k.Registries[0].Username = "site"
+		k.Registries[0].Password = "right"
+	})
 	s.pulls(origin+"/private/db:1", "", digestOf(image))
 	if i := s.list().Items[0]; i.Source != api.ImageCached {
 		t.Errorf("got %+v", i)
@@ -212,7 +217,8 @@ func TestLayerStreamsAndResumes(t *testing.T) {
 	s := newSite(t)
 	image := must(random.Image(4<<20, 1))
 	s.publish("shop/web:1", image)
-	layer, received := digestOf(must(image.Layers())[0]), make(chan struct{})
+	layer := digestOf(must(image.Layers())[0])
+	received := make(chan struct{})
 	s.on(func(w http.ResponseWriter, r *http.Request, content http.Handler) bool {
 		if !strings.HasSuffix(r.URL.Path, string(layer)) || r.Header.Get("Range") != "" {
 			return false
@@ -262,7 +268,8 @@ func TestRelayPassesOnlyPullsOfContainerd(t *testing.T) {
 	} {
 		method, path, _ := strings.Cut(request, " ")
 		response := must(s.node.Do(must(http.NewRequest(method, s.relay+path, nil))))
-		if response.Body.Close(); response.StatusCode != http.StatusNotFound {
+		response.Body.Close()
+		if response.StatusCode != http.StatusNotFound {
 			t.Errorf("%s: %s", request, response.Status)
 		}
 	}

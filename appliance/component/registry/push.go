@@ -160,7 +160,8 @@ type meteredBody struct {
 
 func (b *meteredBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	if b.received += int64(n); b.received-b.checked >= spaceInterval {
+	b.received += int64(n)
+	if b.received-b.checked >= spaceInterval {
 		b.checked = b.received
 		if err := b.fits(b.received, 0); err != nil {
 			return 0, fmt.Errorf("%w: %v", depot.ErrNoSpace, err)

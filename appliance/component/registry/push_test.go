@@ -21,14 +21,16 @@ func noUplink(context.Context, string, string) (net.Conn, error) {
 
 func TestPushOverridesUpstream(t *testing.T) {
 	s := newSite(t)
-	published, pushed := newImage(1000), must(random.Index(1000, 1, 2))
+	published := newImage(1000)
+	pushed := must(random.Index(1000, 1, 2))
 	s.publish("shop/web:1", published)
 	s.pulls(web, "", digestOf(published))
 	s.check(s.push(web, pushed))
 	s.pulls(web, "", digestOf(pushed))
 	s.has(web, origin+"/shop/web@"+string(digestOf(published)))
 
-	r, id := s.active.Load(), s.list().Items[0].ID
+	r := s.active.Load()
+	id := s.list().Items[0].ID
 	s.use(web)
 	if err := r.Delete(t.Context(), store.Actor{}, id); !api.Conflict.In(err) {
 		t.Errorf("in use: %v", err)
@@ -71,7 +73,8 @@ func TestQuota(t *testing.T) {
 	cache("c")
 	s.has(name("a"), name("c"), name("pushed"))
 	r := s.active.Load()
-	if s.check(r.ensure(t.Context())); r.Full() != nil {
+	s.check(r.ensure(t.Context()))
+	if r.Full() != nil {
 		t.Errorf("a full cache is an alarm: %v", r.Full())
 	}
 
@@ -94,11 +97,13 @@ func TestQuota(t *testing.T) {
 
 	s.use(name("a"))
 	s.setQuota("1GiB")
-	if s.check(r.ensure(t.Context())); r.Full() != nil {
+	s.check(r.ensure(t.Context()))
+	if r.Full() != nil {
 		t.Errorf("with a larger quota: %v", r.Full())
 	}
 	s.free.Store(1 << 30)
-	if s.check(r.ensure(t.Context())); r.Full() == nil {
+	s.check(r.ensure(t.Context()))
+	if r.Full() == nil {
 		t.Error("a full disk is no alarm")
 	}
 	s.has(name("a"), name("pushed"))
@@ -109,8 +114,11 @@ func TestQuota(t *testing.T) {
 
 func TestImagesSurviveTheirController(t *testing.T) {
 	s := newSite(t)
-	first, second := s.active.Load(), s.addController(noUplink)
-	cached, private, pushed := newImage(1000), newImage(1000), newImage(1000)
+	first := s.active.Load()
+	second := s.addController(noUplink)
+	cached := newImage(1000)
+	private := newImage(1000)
+	pushed := newImage(1000)
 	s.publish("shop/web:1", cached)
 	s.publish("private/db:1", private)
 	s.pulls(web, "", digestOf(cached))

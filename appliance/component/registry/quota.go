@@ -43,7 +43,8 @@ func measure(list []*image) *usage {
 			key := i.key(b.Digest)
 			u.users[key]++
 			if more := b.Size - u.sizes[key]; more > 0 { // manifests may disagree on a size
-				u.bytes, u.sizes[key] = u.bytes+more, b.Size
+				u.bytes = u.bytes + more
+				u.sizes[key] = b.Size
 			}
 		}
 	}
@@ -54,7 +55,8 @@ func (u *usage) remove(i *image) {
 	u.entries -= i.entries()
 	for _, b := range i.Blobs {
 		key := i.key(b.Digest)
-		if u.users[key]--; u.users[key] == 0 {
+		u.users[key]--
+		if u.users[key] == 0 {
 			u.bytes -= u.sizes[key]
 		}
 	}
@@ -104,7 +106,8 @@ func (r *Registry) listPods(ctx context.Context, s *state, maxAge time.Duration)
 	references, p.err = r.config.InUse(ctx)
 	for _, text := range references {
 		n, _ := ParseName(text) // an invalid name matches nothing
-		p.tags[n], p.digests[n.Digest] = true, true
+		p.tags[n] = true
+		p.digests[n.Digest] = true
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -70,7 +70,8 @@ func New(config Config) *Registry {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	r := &Registry{config: config, tasks: make(chan func(context.Context)), stopped: make(chan struct{})}
-	r.files, r.resolveTimeout = newFiles(config, r.start), resolveTimeout
+	r.files = newFiles(config, r.start)
+	r.resolveTimeout = resolveTimeout
 	return r
 }
 
@@ -133,12 +134,14 @@ func (r *Registry) tidy(ctx context.Context) (*state, error) {
 	}
 	var full error
 	if len(s.images) > 0 && r.config.Store.IsLeader() {
-		if full, err = r.shrink(ctx, s); err != nil {
+		full, err = r.shrink(ctx, s)
+		if err != nil {
 			return nil, err
 		}
 	}
 	r.mu.Lock()
-	if r.full = full; r.refused.quota != s.quota(0) {
+	r.full = full
+	if r.refused.quota != s.quota(0) {
 		r.refused = shortage{}
 	}
 	r.mu.Unlock()
@@ -210,7 +213,8 @@ func (r *Registry) update(ctx context.Context, c change) (repository, error) {
 	if err != nil {
 		return nil, err
 	}
-	before, after := s.repository(c.name.Repository), s.repository(c.name.Repository)
+	before := s.repository(c.name.Repository)
+	after := s.repository(c.name.Repository)
 	if err := c.apply(after); err != nil {
 		return nil, err
 	}
@@ -263,15 +267,18 @@ func (r *Registry) List(ctx context.Context) (*api.RegistryImages, error) {
 	out := &api.RegistryImages{
 		Items: []api.RegistryImage{}, Enabled: s.settings.UsesSiteRegistry(), Used: measure(s.images).bytes,
 	}
-	if out.Limit, err = r.limit(s); err != nil || len(s.images) == 0 {
+	out.Limit, err = r.limit(s)
+	if err != nil || len(s.images) == 0 {
 		return out, err
 	}
 	own, err := r.files.list()
 	if err != nil {
 		return nil, err
 	}
-	controllers, inUse := append(r.inventories(ctx, s.peers), own), r.listPods(ctx, s, listAge)
-	if out.Required = inUse.required(s.images).bytes; inUse.err != nil {
+	controllers := append(r.inventories(ctx, s.peers), own)
+	inUse := r.listPods(ctx, s, listAge)
+	out.Required = inUse.required(s.images).bytes
+	if inUse.err != nil {
 		out.Error = inUse.err.Error()
 	}
 	for _, i := range s.images {

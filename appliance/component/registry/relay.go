@@ -50,7 +50,8 @@ func NewRelay(keyFile, site string, transport http.RoundTripper, log *slog.Logge
 	proxy := &httputil.ReverseProxy{
 		Transport: transport, FlushInterval: -1, ErrorLog: quiet,
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.Out.URL, r.Out.Host = &url.URL{Scheme: target.Scheme, Host: target.Host, Path: sitePath(r.In)}, ""
+			r.Out.URL = &url.URL{Scheme: target.Scheme, Host: target.Host, Path: sitePath(r.In)}
+			r.Out.Host = ""
 			if q, _ := parseRoute(sitePath(r.In)); q.endpoint == manifestsEndpoint {
 				r.Out.URL.RawQuery = architectureParameter + "=" + runtime.GOARCH
 				r.Out.Method = http.MethodGet // a standby controller names the active one in the body

@@ -152,7 +152,8 @@ func (r *Registry) gather(ctx context.Context, peers []string, blobs []blob) {
 		if r.files.size(key) >= 0 {
 			continue
 		}
-		if r.files.hold(key); r.files.fetch(ctx, key, b.Size, r.peerSources(peers, key)) != nil {
+		r.files.hold(key)
+		if r.files.fetch(ctx, key, b.Size, r.peerSources(peers, key)) != nil {
 			return
 		}
 	}

@@ -136,10 +136,12 @@ func newSite(t *testing.T) *site {
 	relay := must(NewRelay(key, "http://site", s, slog.New(slog.DiscardHandler)))
 	listener := must(net.Listen("tcp", "127.0.0.1:0"))
 	s.run(func(ctx context.Context) error { return relay.Serve(ctx, listener) })
-	text, roots := must(os.ReadFile(key)), x509.NewCertPool()
+	text := must(os.ReadFile(key))
+	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(text)
 	pair := must(tls.X509KeyPair(text, text))
-	s.relay, s.node = "https://"+listener.Addr().String(), &http.Client{Transport: &http.Transport{
+	s.relay = "https://" + listener.Addr().String()
+	s.node = &http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
 	}}
 	return s

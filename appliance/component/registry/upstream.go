@@ -48,14 +48,16 @@ type endpoint struct {
 // passwords, as it does there.
 func endpoints(k *spec.Kubernetes, n Name, s *secret) (list []endpoint) {
 	settings := func(host string) (spec.Registry, bool) {
-		r, at := spec.Registry{Name: host}, slices.IndexFunc(k.Registries, func(r spec.Registry) bool {
+		at := slices.IndexFunc(k.Registries, func(r spec.Registry) bool {
 			return r.Name == host
 		})
+		r := spec.Registry{Name: host}
 		if at >= 0 {
 			r = k.Registries[at]
 		}
 		if s != nil {
-			r.Username, r.Password = s.username, s.password
+			r.Username = s.username
+			r.Password = s.password
 		}
 		return r, at >= 0
 	}
@@ -170,7 +172,8 @@ func (r *Registry) request(
 	var base http.RoundTripper = guarded
 	options := []name.Option{name.Insecure}
 	if !e.PlainHTTP {
-		base, options = onlyTLS{base}, nil
+		base = onlyTLS{base}
+		options = nil
 	}
 	server, err := name.NewRegistry(e.Name, options...)
 	if err != nil {

@@ -45,7 +45,9 @@ func parseCatalog(out []byte) (list []snapshot) {
 		s, ok := parseSnapshotID(fields[0])
 		size, sizeErr := strconv.ParseInt(fields[1], 10, 64)
 		created, timeErr := strconv.ParseInt(fields[2], 10, 64)
-		if s.size, s.created = size, time.Unix(0, created); ok && cmp.Or(sizeErr, timeErr) == nil && size >= 0 {
+		s.size = size
+		s.created = time.Unix(0, created)
+		if ok && cmp.Or(sizeErr, timeErr) == nil && size >= 0 {
 			list = append(list, s)
 		}
 	}

@@ -114,7 +114,8 @@ func (c *Cluster) mountShared(ctx context.Context, i image, point string, option
 	}
 	cmd := c.mountCeph(ctx, v.path, point, options)
 	if c.FUSE != nil {
-		if cmd, err = c.cephFUSE(ctx, i, v.path, point, options); err != nil {
+		cmd, err = c.cephFUSE(ctx, i, v.path, point, options)
+		if err != nil {
 			return err
 		}
 	}

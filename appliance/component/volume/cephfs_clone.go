@@ -62,7 +62,8 @@ func (d *Driver) cloneShared(ctx context.Context, from source, to image, r *csi.
 
 // advanceClone takes the next step toward a complete clone.
 func (d *Driver) advanceClone(ctx context.Context, from source, to image, r *csi.CapacityRange) (done bool, err error) {
-	c, name := d.Cluster, from.name
+	c := d.Cluster
+	name := from.name
 	release := func() error { return nil }
 	if from.isVolume() {
 		name = clonePrefix + to.name

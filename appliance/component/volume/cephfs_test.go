@@ -18,7 +18,8 @@ func sharedClass() map[string]string { return map[string]string{poolParameter: s
 // TestShared has two pods write to one volume, each step made twice, and takes it away.
 func TestShared(t *testing.T) {
 	needDevices(t)
-	d, dir := driver(t), t.TempDir()
+	d := driver(t)
+	dir := t.TempDir()
 	how := writer(many)
 	create := func(size int64) (*csi.CreateVolumeResponse, error) {
 		return d.CreateVolume(t.Context(), &csi.CreateVolumeRequest{
@@ -82,7 +83,8 @@ func TestShared(t *testing.T) {
 
 // TestSharedAccess refuses what a directory cannot be, and sends people who want many writers to it.
 func TestSharedAccess(t *testing.T) {
-	files, block := image{sharedPool, "x"}, image{"kubernetes", "x"}
+	files := image{sharedPool, "x"}
+	block := image{"kubernetes", "x"}
 	for _, test := range []struct {
 		image image
 		how   *csi.VolumeCapability

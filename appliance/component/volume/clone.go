@@ -68,7 +68,8 @@ func uninterrupted(ctx context.Context) (context.Context, context.CancelFunc) {
 func (d *Driver) cloneRBD(ctx context.Context, from source, to image, r *csi.CreateVolumeRequest) (int64, error) {
 	ctx, cancel := uninterrupted(ctx)
 	defer cancel()
-	c, partial := d.Cluster, image{to.pool, to.name + partialSuffix}
+	c := d.Cluster
+	partial := image{to.pool, to.name + partialSuffix}
 	if size, err := c.size(ctx, to); !failed(err, syscall.ENOENT) {
 		origin := ""
 		if err == nil {
@@ -107,7 +108,8 @@ func (c *Cluster) buildClone(ctx context.Context, from source, to image, r *csi.
 		return 0, err
 	}
 	for _, capability := range r.GetVolumeCapabilities() {
-		have, want := meta[metaFileSystem], cmp.Or(capability.GetMount().GetFsType(), defaultFileSystem)
+		have := meta[metaFileSystem]
+		want := cmp.Or(capability.GetMount().GetFsType(), defaultFileSystem)
 		if capability.GetMount() != nil && have != "" && have != metaFormatting && have != want {
 			return 0, status.Errorf(codes.InvalidArgument, "%s has %s, not %s; use the storage class of the source",
 				from, have, want)

@@ -103,14 +103,16 @@ func cephName(name string) string {
 
 // requestedSize returns the size in bytes for a capacity range, a multiple of 1 MiB.
 func requestedSize(r *csi.CapacityRange) (int64, error) {
-	required, limit := r.GetRequiredBytes(), r.GetLimitBytes()
+	required := r.GetRequiredBytes()
+	limit := r.GetLimitBytes()
 	if required < 0 || limit < 0 || limit > 0 && required > limit || required > 1<<60 {
 		return 0, status.Errorf(codes.InvalidArgument, "invalid size: at least %d and at most %d bytes",
 			required, limit)
 	}
 	size := (required + mib - 1) / mib * mib
 	if required == 0 {
-		if size = defaultSize; limit > 0 && limit < size {
+		size = defaultSize
+		if limit > 0 && limit < size {
 			size = limit / mib * mib
 		}
 	}
@@ -148,7 +150,8 @@ func (d *Driver) CreateVolume(ctx context.Context, r *csi.CreateVolumeRequest) (
 	if r.GetVolumeContentSource() != nil {
 		size, err = d.createFrom(ctx, r, image)
 	} else if err = d.Cluster.create(ctx, image, size); failed(err, syscall.EEXIST) {
-		if size, err = d.Cluster.size(ctx, image); err == nil && !fits(size, r.GetCapacityRange()) {
+		size, err = d.Cluster.size(ctx, image)
+		if err == nil && !fits(size, r.GetCapacityRange()) {
 			return nil, status.Errorf(codes.AlreadyExists, "volume %s exists with another size, %d bytes", image, size)
 		}
 	}
@@ -215,7 +218,8 @@ func (d *Driver) acquireFor(
 	c *csi.VolumeCapability, id string, paths ...string,
 ) (i image, mode access, release func(), err error) {
 	parsed, _ := parseID(id) // acquire reports an invalid ID
-	if mode, err = accessOf(parsed, c); err != nil {
+	mode, err = accessOf(parsed, c)
+	if err != nil {
 		return image{}, mode, nil, err
 	}
 	i, release, err = d.acquire(id, paths...)

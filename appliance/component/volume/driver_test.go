@@ -310,7 +310,8 @@ func TestOnePod(t *testing.T) {
 
 // TestLateFormattingMark keeps a file system although a host that lost the lock marks it as unfinished afterwards.
 func TestLateFormattingMark(t *testing.T) {
-	c, i := driver(t).Cluster, image{"kubernetes", "x"}
+	c := driver(t).Cluster
+	i := image{"kubernetes", "x"}
 	device := filepath.Join(t.TempDir(), "device")
 	must := func(err error) {
 		t.Helper()

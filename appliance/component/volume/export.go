@@ -73,7 +73,8 @@ func (c *Cluster) startExport(id, mode string) (e export, err error) {
 	if !ok || !slices.Contains(accessNames(), mode) {
 		return e, fmt.Errorf("cannot export volume %q in mode %q: invalid ID or mode", id, mode)
 	}
-	if e.record, err = c.FUSE.lockRecord(i); err != nil {
+	e.record, err = c.FUSE.lockRecord(i)
+	if err != nil {
 		return e, err
 	}
 	connection, root, err := mountFUSE()
@@ -127,7 +128,9 @@ func mountFUSE() (connection, root *os.File, err error) {
 func (c *Cluster) startServer(i image, mode string, connection *os.File) (*exec.Cmd, error) {
 	cmd := exec.Command("python3", "-c", "import sys; exec(sys.stdin.read())", c.Config, c.User, c.Keyring, i.pool,
 		i.name, mode)
-	cmd.Stdin, cmd.Stderr, cmd.ExtraFiles = strings.NewReader(exportServer), os.Stderr, []*os.File{connection}
+	cmd.Stdin = strings.NewReader(exportServer)
+	cmd.Stderr = os.Stderr
+	cmd.ExtraFiles = []*os.File{connection}
 	cmd.Dir = "/" // Python imports from its working directory
 	out, err := cmd.StdoutPipe()
 	if err == nil {

@@ -20,7 +20,8 @@ const fiFreeze, fiThaw = 0xc0045877, 0xc0045878
 // openFileSystem opens the mounted file system of a volume. That keeps it mounted, which a thaw needs.
 func (c *Cluster) openFileSystem(ctx context.Context, id string) (*os.File, error) {
 	i, _ := parseID(id) // no device has an invalid one
-	device, err := id, error(nil)
+	device := id
+	err := error(nil)
 	if !strings.HasPrefix(id, "/dev/loop") { // that of a local volume
 		device, err = c.device(ctx, i)
 	}

@@ -121,7 +121,8 @@ func (f *FUSE) attach(ctx context.Context, i image, mode access) (string, error)
 		return "", fmt.Errorf("cannot attach volume %s: %w", i, err)
 	}
 	line, _ := bufio.NewReader(out).ReadString('\n') // without a line, the exit status has the reason
-	if line = strings.TrimSpace(line); strings.HasPrefix(line, "/dev/") && keep() {
+	line = strings.TrimSpace(line)
+	if strings.HasPrefix(line, "/dev/") && keep() {
 		go cmd.Wait() // reaps the export if it ends before the driver
 		return line, nil
 	}

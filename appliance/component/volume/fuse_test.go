@@ -44,7 +44,8 @@ func fuseVolume(t *testing.T, how *csi.VolumeCapability) *vol {
 	}
 	t.Setenv("PYTHONPATH", modules)
 	t.Setenv("PYTHONDONTWRITEBYTECODE", "1")
-	d, dir := driver(t), t.TempDir()
+	d := driver(t)
+	dir := t.TempDir()
 	d.Cluster.FUSE = &FUSE{Dir: dir, Export: []string{d.Cluster.Program, "export", dir}}
 	return newVolume(t, d, how)
 }
@@ -137,7 +138,8 @@ func TestRawVolumeThroughFUSE(t *testing.T) {
 	v.must(v.publish(v.target, false))
 	v.must(writeSynced(v.target, "synced"))
 	image, err := os.ReadFile(filepath.Join(os.Getenv(volumetest.Dir), "kubernetes@pvc-1"))
-	if v.must(err); string(image[:6]) != "synced" {
+	v.must(err)
+	if string(image[:6]) != "synced" {
 		t.Errorf("after fsync the image begins with %q", image[:6])
 	}
 	got, err := v.d.NodeExpandVolume(t.Context(), &csi.NodeExpandVolumeRequest{VolumeId: v.id, VolumePath: v.target,

@@ -124,7 +124,8 @@ func (l *Local) stage(id, point string, c *csi.VolumeCapability) (string, error)
 	}
 	device := l.openDevice(id)
 	if device == nil {
-		if device, err = attachLoop(v.Path, false); err != nil {
+		device, err = attachLoop(v.Path, false)
+		if err != nil {
 			hold.Close()
 			return "", fmt.Errorf("cannot attach volume %s: %w", id, err)
 		}
@@ -232,10 +233,12 @@ func (l *Local) NodePublishVolume(
 			readOnly: r.GetReadonly(),
 			single:   c.GetAccessMode().GetMode() == csi.VolumeCapability_AccessMode_SINGLE_NODE_SINGLE_WRITER,
 		}
-		if p.device, err = l.stage(r.GetVolumeId(), p.staging, c); err != nil {
+		p.device, err = l.stage(r.GetVolumeId(), p.staging, c)
+		if err != nil {
 			return err
 		}
-		if p.number, err = deviceNumber(p.device); err != nil {
+		p.number, err = deviceNumber(p.device)
+		if err != nil {
 			return err
 		}
 		return p.publish()
@@ -285,7 +288,8 @@ func (l *Local) NodeExpandVolume(
 		if err := refreshLoop(device); err != nil {
 			return fmt.Errorf("cannot grow %s: %w", device, err)
 		}
-		if out.CapacityBytes, err = deviceSize(device); err != nil || m.isDeviceNode() {
+		out.CapacityBytes, err = deviceSize(device)
+		if err != nil || m.isDeviceNode() {
 			return err
 		}
 		return growFileSystem(device, m.fsType, m.point)

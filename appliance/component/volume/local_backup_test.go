@@ -166,7 +166,8 @@ func TestLocalBackupOfRawVolume(t *testing.T) {
 		}
 	}
 	data, err := os.ReadFile(copyVolume(t, backups, stream, api.ConsistencyCrash))
-	if checkLedger(t, data, l.count); err != nil || !sparse.IsZero(data[17*mib:]) {
+	checkLedger(t, data, l.count)
+	if err != nil || !sparse.IsZero(data[17*mib:]) {
 		t.Errorf("the copy has what was discarded: %v", err)
 	}
 }

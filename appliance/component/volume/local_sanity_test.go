@@ -57,9 +57,11 @@ func (withController) GetPluginCapabilities(
 
 // checkLocalSanity runs the tests of csi-sanity for the services that the local driver has.
 func checkLocalSanity(t *testing.T, program, kind string) {
-	l, dir := localDriver(localtest.Mount(t, t.TempDir())), t.TempDir()
+	l := localDriver(localtest.Mount(t, t.TempDir()))
+	dir := t.TempDir()
 	ctx, stop := context.WithCancel(t.Context())
-	socket, ended := filepath.Join(dir, "csi.sock"), make(chan error, 1)
+	socket := filepath.Join(dir, "csi.sock")
+	ended := make(chan error, 1)
 	go func() {
 		ended <- serveDriver(ctx, local.Driver, socket, "", l.Log, func(server *grpc.Server) {
 			csi.RegisterIdentityServer(server, withController{l})

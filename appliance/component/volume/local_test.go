@@ -28,8 +28,10 @@ func localDriver(disk *localtest.Disk) *Local {
 // undoes both.
 func useLocal(t *testing.T, l *Local, id string, how *csi.VolumeCapability) (target string, release func()) {
 	t.Helper()
-	ctx, dir := context.Background(), t.TempDir()
-	staging, target := filepath.Join(dir, "staging"), filepath.Join(dir, "pod")
+	ctx := context.Background()
+	dir := t.TempDir()
+	staging := filepath.Join(dir, "staging")
+	target = filepath.Join(dir, "pod")
 	release = func() {
 		_, err := l.NodeUnpublishVolume(ctx, &csi.NodeUnpublishVolumeRequest{VolumeId: id, TargetPath: target})
 		_, unstaged := l.NodeUnstageVolume(ctx, &csi.NodeUnstageVolumeRequest{VolumeId: id, StagingTargetPath: staging})

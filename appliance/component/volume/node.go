@@ -100,7 +100,8 @@ func (d *Driver) attach(ctx context.Context, i image, mode access) (string, erro
 func (d *Driver) mount(
 	ctx context.Context, volume mapped, point string, mode access, desired *csi.VolumeCapability_MountVolume,
 ) error {
-	i, device := volume.image, volume.device
+	i := volume.image
+	device := volume.device
 	list, err := mounts()
 	if err != nil {
 		return err
@@ -109,7 +110,8 @@ func (d *Driver) mount(
 	if err != nil {
 		return err
 	}
-	mounted, at := false, resolveParent(point)
+	mounted := false
+	at := resolveParent(point)
 	for _, m := range list {
 		switch {
 		case m.device == number && m.point == at:
@@ -216,7 +218,9 @@ func (p *publication) publish() error {
 	if err != nil {
 		return err
 	}
-	staging, target, staged := resolveParent(p.staging), resolveParent(p.target), p.block
+	staging := resolveParent(p.staging)
+	target := resolveParent(p.target)
+	staged := p.block
 	stale := false
 	for _, m := range list {
 		switch {
@@ -278,7 +282,8 @@ func (d *Driver) NodeUnpublishVolume(
 // findMount returns the device of a volume and its mount at a path of this host.
 func (d *Driver) findMount(ctx context.Context, i image, point string) (device string, m *mount, err error) {
 	if i.shared() {
-		if m, err = mountedAt(point); err != nil {
+		m, err = mountedAt(point)
+		if err != nil {
 			return "", nil, toStatus(err)
 		}
 		if m == nil || !m.isOfSubvolume(i) {
@@ -324,7 +329,8 @@ func (d *Driver) NodeExpandVolume(
 	}
 	var size int64
 	if r.GetCapacityRange().GetRequiredBytes() > 0 {
-		if size, err = requestedSize(r.GetCapacityRange()); err != nil {
+		size, err = requestedSize(r.GetCapacityRange())
+		if err != nil {
 			return nil, err
 		}
 	}

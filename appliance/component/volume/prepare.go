@@ -23,7 +23,8 @@ func (d *Driver) prepareClone(ctx context.Context, volume mapped, point, kind st
 	if err := cmp.Or(removeMountPoint(scratch), d.detach(ctx, i)); err != nil { // an interrupted call leaves both
 		return "", err
 	}
-	if volume.device, err = d.attach(ctx, i, accessExclusive); err != nil {
+	volume.device, err = d.attach(ctx, i, accessExclusive)
+	if err != nil {
 		return "", err
 	}
 	state, err := d.Cluster.meta(ctx, i, metaClone)

@@ -55,13 +55,15 @@ func (r *registrationStatus) unmarshal(b []byte) error {
 			if n < 0 {
 				return protowire.ParseError(n)
 			}
-			r.ok, b = protowire.DecodeBool(v), b[n:]
+			r.ok = protowire.DecodeBool(v)
+			b = b[n:]
 		case number == 2 && kind == protowire.BytesType:
 			v, n := protowire.ConsumeString(b)
 			if n < 0 {
 				return protowire.ParseError(n)
 			}
-			r.reason, b = v, b[n:]
+			r.reason = v
+			b = b[n:]
 		default:
 			n := protowire.ConsumeFieldValue(number, kind, b)
 			if n < 0 {

@@ -25,8 +25,11 @@ const prepareTimeout = 5 * time.Minute
 func (d *Driver) Repair(ctx context.Context, r health.Repair, log io.Writer) error {
 	var output tail
 	err := d.repair(ctx, r.Volume, r.Snapshot, io.MultiWriter(&output, log))
-	if r.State, r.Output = api.Done, string(output); err != nil {
-		r.State, r.Error = api.Failed, err.Error()
+	r.State = api.Done
+	r.Output = string(output)
+	if err != nil {
+		r.State = api.Failed
+		r.Error = err.Error()
 	}
 	return d.Health.SetRepair(r)
 }
@@ -79,7 +82,8 @@ func (d *Driver) repair(ctx context.Context, id, snapshot string, out io.Writer)
 // checkRepairable returns the file system of a volume that this driver has formatted, and that nothing uses.
 func (d *Driver) checkRepairable(ctx context.Context, i image) (kind string, err error) {
 	const stop = "delete its pods or stop its service group, and try again"
-	if kind, err = d.Cluster.meta(ctx, i, metaFileSystem); err != nil {
+	kind, err = d.Cluster.meta(ctx, i, metaFileSystem)
+	if err != nil {
 		return "", err
 	}
 	if kind == "" || kind == metaFormatting {
@@ -101,7 +105,8 @@ func (d *Driver) checkRepairable(ctx context.Context, i image) (kind string, err
 // runTool returns the exit status of a program, or -1.
 func runTool(out io.Writer, program string, args ...string) int {
 	cmd := exec.Command(program, args...)
-	cmd.Stdout, cmd.Stderr = out, out
+	cmd.Stdout = out
+	cmd.Stderr = out
 	if err := cmd.Run(); cmd.ProcessState == nil {
 		fmt.Fprintln(out, err)
 	}

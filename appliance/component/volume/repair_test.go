@@ -146,7 +146,10 @@ func TestKubeletRetriesDuringRepair(t *testing.T) {
 	v.release()
 	var staged, unstaged error
 	v.must(v.d.repair(t.Context(), v.id, testSnapshot,
-		writerFunc(func() { staged, unstaged = v.stage(), v.unstage() })))
+		writerFunc(func() {
+			staged = v.stage()
+			unstaged = v.unstage()
+		})))
 	v.wantError(staged, "being repaired")
 	v.must(unstaged)
 }
@@ -170,7 +173,8 @@ func TestLostClientIsReported(t *testing.T) {
 
 func TestBlockSize(t *testing.T) {
 	for size, want := range map[int64]string{4 * mib: "1024", 16 * mib: "4096", 256 * mib: "4096"} {
-		v, file := &vol{t: t}, filepath.Join(t.TempDir(), "image")
+		v := &vol{t: t}
+		file := filepath.Join(t.TempDir(), "image")
 		v.must(os.WriteFile(file, nil, 0o600))
 		v.must(os.Truncate(file, size))
 		v.must(formatExt4(file, size))

@@ -28,15 +28,18 @@ func TestSanity(t *testing.T) {
 	}
 	for _, kind := range []string{"mount", "block", "shared"} {
 		t.Run(kind, func(t *testing.T) {
-			kind, parameters := kind, "{}"
+			kind := kind
+			parameters := "{}"
 			if kind == "shared" {
-				kind, parameters = "mount", poolParameter+": "+sharedPool
+				kind = "mount"
+				parameters = poolParameter + ": " + sharedPool
 			}
 			d := driver(t)
 			dir := t.TempDir()
 			ctx, stop := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
-			socket, class := filepath.Join(dir, "csi.sock"), filepath.Join(dir, "class.yaml")
+			socket := filepath.Join(dir, "csi.sock")
+			class := filepath.Join(dir, "class.yaml")
 			if err := os.WriteFile(class, []byte(parameters), 0o600); err != nil {
 				t.Fatal(err)
 			}

@@ -60,7 +60,8 @@ func (d *Driver) awaitImage(ctx context.Context, i image, size int64) (int64, er
 	for {
 		have, err := d.Cluster.size(ctx, i)
 		if failed(err, syscall.ENOENT) {
-			have, err = size, d.Cluster.create(ctx, i, size)
+			have = size
+			err = d.Cluster.create(ctx, i, size)
 		}
 		if err == nil || !sleep.For(ctx, lockInterval) {
 			return have, err

@@ -11,9 +11,13 @@ import (
 
 func TestServiceVolume(t *testing.T) {
 	needDevices(t)
-	d, ctx := driver(t), context.WithoutCancel(t.Context())
+	d := driver(t)
+	ctx := context.WithoutCancel(t.Context())
 	v := ServiceVolume{ID: "kubernetes/test-0", Size: 32 * mib, Path: t.TempDir(), Owner: "0:0"}
-	t.Cleanup(func() { _, _ = d.UnmountService(ctx, v), os.Remove(health.ServiceDir+"test-0") })
+	t.Cleanup(func() {
+		_ = d.UnmountService(ctx, v)
+		_ = os.Remove(health.ServiceDir + "test-0")
+	})
 	err := cmp.Or(d.MountService(ctx, v), d.MountService(ctx, v), os.WriteFile(v.Path+"/row", nil, 0o600),
 		d.UnmountService(ctx, v), d.UnmountService(ctx, v))
 	devices, _ := d.Cluster.devices(ctx)

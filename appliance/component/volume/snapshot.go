@@ -64,10 +64,12 @@ func (d *Driver) takeSnapshot(ctx context.Context, s *snapshot) (err error) {
 	if err := c.removeSnapshot(ctx, *s); err != nil {
 		return err
 	}
-	if s.size, err = d.existingSize(ctx, s.volume); err != nil {
+	s.size, err = d.existingSize(ctx, s.volume)
+	if err != nil {
 		return err
 	}
-	if s.created = time.Now(); s.volume.shared() {
+	s.created = time.Now()
+	if s.volume.shared() {
 		return c.subvolumeSnapshot(ctx, "create", s.volume, s.name)
 	}
 	if _, err = c.cloneVolume(ctx, s.volume, s.image()); err == nil {

@@ -71,8 +71,11 @@ func TestCloneOfMountedVolume(t *testing.T) {
 			if text, _ := os.ReadFile("/proc/filesystems"); !strings.Contains(string(text), kind) {
 				t.Skip("the kernel has no " + kind)
 			}
-			d, how, reader := driver(t), writer(one), writer(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)
-			how.GetMount().FsType, reader.GetMount().FsType = kind, kind
+			d := driver(t)
+			how := writer(one)
+			reader := writer(csi.VolumeCapability_AccessMode_MULTI_NODE_READER_ONLY)
+			how.GetMount().FsType = kind
+			reader.GetMount().FsType = kind
 			v := mustCreate(t, d, "kubernetes/source", "", size, how)
 			v.must(v.stage())
 			write := func(text string) {
@@ -146,7 +149,8 @@ func TestInterruptedClones(t *testing.T) {
 // TestCloneDepth restores generations of snapshots, and deletes their ancestors.
 func TestCloneDepth(t *testing.T) {
 	d := driver(t)
-	v, deepest := mustCreate(t, d, "kubernetes/0", "", mib, writer(one)), 0
+	v := mustCreate(t, d, "kubernetes/0", "", mib, writer(one))
+	deepest := 0
 	for n := range maxDepth + 2 {
 		v.must(v.snapshot("s"))
 		depth, err := volumetest.Depth("kubernetes/s" + snapshotSuffix)
@@ -169,7 +173,8 @@ func TestCloneDepth(t *testing.T) {
 }
 
 func TestRefusedClones(t *testing.T) {
-	d, xfs := driver(t), writer(one)
+	d := driver(t)
+	xfs := writer(one)
 	xfs.GetMount().FsType = "xfs"
 	v := mustCreate(t, d, "kubernetes/source", "", 2*mib, writer(one))
 	files := mustCreate(t, d, sharedPool+"/files", "", 2*mib, v.how)
@@ -229,7 +234,8 @@ func TestListSnapshots(t *testing.T) {
 		for _, e := range list.GetEntries() {
 			got += e.GetSnapshot().GetSnapshotId() + " "
 		}
-		if got += list.GetNextToken(); err != nil || got != test.want {
+		got += list.GetNextToken()
+		if err != nil || got != test.want {
 			t.Errorf("%v: got %q, %v", test.request, got, err)
 		}
 	}

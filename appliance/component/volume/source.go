@@ -24,8 +24,10 @@ func (s source) String() string {
 
 // sourceOf returns the source of a request for a volume.
 func sourceOf(content *csi.VolumeContentSource, to image) (from source, err error) {
-	id, ok := content.GetVolume().GetVolumeId(), false
-	if from.volume, ok = parseID(id); content.GetSnapshot() != nil {
+	id := content.GetVolume().GetVolumeId()
+	ok := false
+	from.volume, ok = parseID(id)
+	if content.GetSnapshot() != nil {
 		id = content.GetSnapshot().GetSnapshotId()
 		from.snapshot, ok = parseSnapshotID(id)
 	}
@@ -80,7 +82,8 @@ func (c *Cluster) growClone(ctx context.Context, i image, r *csi.CapacityRange) 
 	if err != nil || size >= r.GetRequiredBytes() {
 		return size, err
 	}
-	if size, err = requestedSize(r); err != nil {
+	size, err = requestedSize(r)
+	if err != nil {
 		return 0, err
 	}
 	return size, c.grow(ctx, i, size)

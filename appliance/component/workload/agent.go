@@ -70,7 +70,8 @@ func (a *Agent) respond(ctx context.Context, q query) *response {
 }
 
 func (a *Agent) read(ctx context.Context, component string) ([]api.Workload, error) {
-	source, config := a.Sources[component], a.Config()
+	source := a.Sources[component]
+	config := a.Config()
 	if source == nil || config == nil {
 		return nil, errors.New(component + " is not configured yet")
 	}
@@ -85,8 +86,10 @@ func newListing(items []api.Workload, err error) listing {
 	out := listing{Items: items[:min(len(items), api.MaxWorkloads)], Truncated: len(items) > api.MaxWorkloads}
 	for i := range out.Items {
 		w := &out.Items[i]
-		if w.State = api.Sanitize(w.State, maxVMName); w.Kind == api.WorkloadVM {
-			w.Name, w.Project = api.Sanitize(w.Name, maxVMName), api.Sanitize(w.Project, maxVMName)
+		w.State = api.Sanitize(w.State, maxVMName)
+		if w.Kind == api.WorkloadVM {
+			w.Name = api.Sanitize(w.Name, maxVMName)
+			w.Project = api.Sanitize(w.Project, maxVMName)
 		}
 	}
 	return out

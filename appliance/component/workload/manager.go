@@ -74,7 +74,8 @@ func (m *Manager) List(ctx context.Context, f Filter) (*api.Workloads, error) {
 	var sources []source
 	var alarms []*api.Alarm
 	err := m.store.View(ctx, func(tx *store.Tx) error {
-		sources, alarms = sourcesOf(store.Placement(tx), store.Hosts().Scan(tx)), store.Alarms().Scan(tx)
+		sources = sourcesOf(store.Placement(tx), store.Hosts().Scan(tx))
+		alarms = store.Alarms().Scan(tx)
 		return f.resolve(tx)
 	})
 	if err != nil {
@@ -122,7 +123,9 @@ func (m *Manager) current(ctx context.Context, sources []source) (lists []cached
 	}
 	for _, s := range due {
 		c := m.cache[s.kind]
-		c.Kind, c.Host, c.queried = s.kind, s.host.Name, time.Now()
+		c.Kind = s.kind
+		c.Host = s.host.Name
+		c.queried = time.Now()
 		switch list, received := responses[s.host.Host].Lists[s.component]; {
 		case !m.active.Load():
 			c.Error = "this controller is not active"
@@ -133,7 +136,10 @@ func (m *Manager) current(ctx context.Context, sources []source) (lists []cached
 		case list.Error != "":
 			c.Error = s.host.Name + ": " + list.Error
 		default:
-			c.Error, c.Updated, c.Truncated, c.items = "", c.queried.UTC(), list.Truncated, list.Items
+			c.Error = ""
+			c.Updated = c.queried.UTC()
+			c.Truncated = list.Truncated
+			c.items = list.Items
 		}
 		m.cache[s.kind] = c
 	}
@@ -145,7 +151,8 @@ func (m *Manager) current(ctx context.Context, sources []source) (lists []cached
 
 // query returns the responses that arrive in time, by host ID. It does not wait for a host that is not polling.
 func (m *Manager) query(ctx context.Context, sources []source) (map[string]response, error) {
-	id, components := rand.Text(), map[string][]string{}
+	id := rand.Text()
+	components := map[string][]string{}
 	for _, s := range sources {
 		if time.Since(m.polls.Statuses()[s.host.Host].At) < poll.Interval+2*time.Second {
 			components[s.host.Host] = append(components[s.host.Host], s.component)
@@ -157,7 +164,8 @@ func (m *Manager) query(ctx context.Context, sources []source) (map[string]respo
 			return nil, err
 		}
 	}
-	responses, timeout := map[string]response{}, time.After(queryTimeout)
+	responses := map[string]response{}
+	timeout := time.After(queryTimeout)
 	for len(responses) < len(components) {
 		select {
 		case <-m.polls.Changed():

@@ -29,7 +29,8 @@ type fakeSource struct {
 func (s *fakeSource) Workloads(ctx context.Context, _ *spec.Config) ([]api.Workload, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.reads++; s.hangs {
+	s.reads++
+	if s.hangs {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
@@ -92,7 +93,8 @@ func one(kind, name string) *fakeSource {
 
 func TestIdleSiteReadsAndSendsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, nova := activeManager(), one("vm", "db")
+		m := activeManager()
+		nova := one("vm", "db")
 		runAgent(t, m, "a", map[string]Source{api.OpenStack: nova})
 		time.Sleep(time.Minute)
 		sources := []source{{api.WorkloadVM, api.OpenStack, api.Instance{Host: "a"}}}
@@ -114,7 +116,8 @@ func TestIdleSiteReadsAndSendsNothing(t *testing.T) {
 
 func TestFailuresKeepTheLastList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		m, nova := activeManager(), one("vm", "db")
+		m := activeManager()
+		nova := one("vm", "db")
 		stop := runAgent(t, m, "a", map[string]Source{api.OpenStack: nova, api.Kubernetes: one("pod", "web")})
 		runAgent(t, m, "b", map[string]Source{api.OpenStack: one("vm", "new"), api.Kubernetes: one("pod", "web")})
 		check := func(vmHost, podHost, name, warning string, duration time.Duration) {
@@ -155,7 +158,8 @@ func TestLimits(t *testing.T) {
 }
 
 func TestSourcesFollowThePlacement(t *testing.T) {
-	a, b := api.Instance{Host: "a", State: api.Joined}, api.Instance{Host: "b", State: api.Joined}
+	a := api.Instance{Host: "a", State: api.Joined}
+	b := api.Instance{Host: "b", State: api.Joined}
 	p := &api.Placement{Active: "b", Servers: api.Instances{a, b}, OpenStack: api.Instances{a}}
 	hosts := []*api.Host{{Components: []api.Component{{Name: "kubernetes"}}}}
 	pods := source{"pod", "kubernetes", b}

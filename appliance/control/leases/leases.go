@@ -57,7 +57,8 @@ const current = "current"
 func (r *Records) Load(ctx context.Context) ([]lease.Lease, error) {
 	var all []*record
 	_, err := r.store.Update(ctx, func(tx *store.Tx) error {
-		all, r.token = table().List(tx), tx.NextID()
+		all = table().List(tx)
+		r.token = tx.NextID()
 		tokens().PutAs(tx, current, &r.token)
 		return nil
 	})

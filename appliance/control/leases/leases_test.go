@@ -72,9 +72,11 @@ func (s server) ask(now time.Time, k lease.Key, want netip.Addr) (netip.Addr, <-
 // TestTakeovers has 500 machines ask for addresses while one controller after another is lost. Nobody's address is
 // given away, and who has one keeps it.
 func TestTakeovers(t *testing.T) {
-	dir, random := t.TempDir(), rand.New(rand.NewPCG(1, 1))
+	dir := t.TempDir()
+	random := rand.New(rand.NewPCG(1, 1))
 	now := time.Unix(1_800_000_000, 0)
-	holder, has := map[netip.Addr]lease.Key{}, map[lease.Key]netip.Addr{}
+	holder := map[netip.Addr]lease.Key{}
+	has := map[lease.Key]netip.Addr{}
 	for controller := range 10 {
 		s := open(t, dir)
 		current := serve(t, s)
@@ -103,7 +105,8 @@ func TestTakeovers(t *testing.T) {
 				if before.IsValid() && a != before {
 					t.Errorf("controller %d: %s had %s and got %s", controller, k, before, a)
 				}
-				holder[a], has[k] = k, a
+				holder[a] = k
+				has[k] = a
 			})
 		}
 		if controller%2 == 0 { // half of them are lost in the middle of it

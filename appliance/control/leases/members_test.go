@@ -45,7 +45,8 @@ func members(t *testing.T) (all []*store.Store) {
 	} {
 		must(os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600))
 	}
-	network, urls := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), map[string]string{}
+	network := fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
+	urls := map[string]string{}
 	for n, name := range []string{"a", "b", "c"} {
 		url := fmt.Sprintf("https://%s%d:7444", network, 1+n)
 		eventually(t, func() error {
@@ -90,7 +91,8 @@ func eventually(t *testing.T, f func() error) {
 // TestThreeControllers hands the boot server's work from one controller to the next, while the one before still
 // answers.
 func TestThreeControllers(t *testing.T) {
-	all, now := members(t), time.Now()
+	all := members(t)
+	now := time.Now()
 	holder := map[netip.Addr]lease.Key{}
 	var before *server
 	for turn := range 6 {

@@ -85,14 +85,17 @@ func (w *AddressWatch) move(ctx context.Context) (done bool, err error) {
 // SoleURL returns the API URL of a site's only controller. If it was installed with a static address in its URL, that
 // follows the configuration.
 func (n *Node) SoleURL() string {
-	a, c := n.Identity.Assignment, n.committed()
+	a := n.Identity.Assignment
+	c := n.committed()
 	u, err := url.Parse(a.Controllers[0])
 	if err != nil || c == nil || !a.Config.Has(u.Hostname()) {
 		return a.Controllers[0]
 	}
 	address, found := c.RoleAddress(spec.RoleManagement)
 	if own := c.UniqueAddresses(); !found && !c.Has(u.Hostname()) && len(own) > 0 {
-		address, found = own[0], true // it has moved, and has no subnets now
+		// It has moved, and has no subnets now.
+		address = own[0]
+		found = true
 	}
 	if !found {
 		return a.Controllers[0]

@@ -95,7 +95,8 @@ func (m *Membership) write(dir string) error {
 // commitStaged replaces the current membership with the staged one if that is complete. membershipFile is written
 // last, so it marks completion.
 func commitStaged(dir string) error {
-	current, staging := filepath.Join(dir, peerDir), filepath.Join(dir, stagingDir)
+	current := filepath.Join(dir, peerDir)
+	staging := filepath.Join(dir, stagingDir)
 	if !linux.Exists(filepath.Join(staging, membershipFile)) {
 		return nil
 	}

@@ -43,7 +43,8 @@ func TestOnlyVoterKeepsPeerURL(t *testing.T) {
 // TestSaveIsAtomic ends a controller after each file of its next place. What it finds is the place before or the next
 // one, and the certificate of either is that of its key.
 func TestSaveIsAtomic(t *testing.T) {
-	before, next := t.TempDir(), t.TempDir()
+	before := t.TempDir()
+	next := t.TempDir()
 	membertest.Members(t, before)
 	had, err := member.Load(before)
 	if err != nil {

@@ -91,9 +91,11 @@ func (n *Node) awaitMembership(ctx context.Context, id string, previous *Members
 	if err := n.machine().Notify(true, "joining the site's other controllers"); err != nil {
 		n.Log.Warn("cannot notify systemd", "error", err)
 	}
-	state, interval := "this controller does not serve", joinRetry
+	state := "this controller does not serve"
+	interval := joinRetry
 	if n.IsWitness() { // it waits until the site has exactly two controllers
-		state, interval = "this witness does not vote", 5*joinRetry
+		state = "this witness does not vote"
+		interval = 5 * joinRetry
 	}
 	for start := time.Now(); ; {
 		if n.IsWitness() && !n.configuredAsWitness() && id == "" {

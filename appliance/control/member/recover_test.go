@@ -46,7 +46,8 @@ func TestLastController(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	if n.Identity, err = trust.LoadIdentity(identity); err != nil {
+	n.Identity, err = trust.LoadIdentity(identity)
+	if err != nil {
 		t.Fatal(err)
 	}
 	confirm("lab\n", "the only controller of site lab already")

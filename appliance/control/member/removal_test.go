@@ -25,7 +25,8 @@ func TestRemovedByRestore(t *testing.T) {
 	membertest.FormCluster(t, places)
 	n.Identity = membertest.Site(t, api.Gone.Errorf("member 1 is no longer one of the site's store"))
 	config := places[1]
-	n.Dir, config.Existing = config.Dir, true
+	n.Dir = config.Dir
+	config.Existing = true
 	open := func(ctx context.Context) error {
 		s, err := store.Open(ctx, config)
 		if err == nil {

@@ -47,7 +47,9 @@ func (b *BootServer) Run(ctx context.Context) error {
 		return err
 	}
 	seed := *b.Seed
-	seed.Depot, seed.Release, seed.Log = b.Depot, b.Release, b.Log
+	seed.Depot = b.Depot
+	seed.Release = b.Release
+	seed.Log = b.Log
 	seed.Address = net.JoinHostPort(address.String(), strconv.Itoa(api.Port))
 	if seed.Site.Controller == "https://"+seed.Address {
 		return fmt.Errorf("cannot seed site %s: this computer has %s, the address of its first controller",
@@ -110,7 +112,9 @@ func AwaitController(ctx context.Context, site *trust.SiteFile) error {
 
 func (b *BootServer) serve(ctx context.Context, assigner pxe.Assigner, shelf pxe.Catalog) error {
 	config := b.PXE
-	config.Assigner, config.Catalog, config.Log = assigner, shelf, b.Log
+	config.Assigner = assigner
+	config.Catalog = shelf
+	config.Log = b.Log
 	server, err := pxe.New(config)
 	if err != nil {
 		return err

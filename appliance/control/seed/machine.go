@@ -38,7 +38,8 @@ func (c *Config) UseMachine(address string) error {
 		MAC: mac.String(), Name: first.Name, Personality: first.Personality, Address: first.Address,
 		Gateway: first.Gateway,
 	}
-	c.Site, c.OtherMachine = &site, true
+	c.Site = &site
+	c.OtherMachine = true
 	if first.Address != "" { // no NIC has it yet
 		c.Site, err = site.Bind(mac.String())
 	}

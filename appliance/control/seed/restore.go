@@ -122,7 +122,8 @@ func (c *Config) checkSiteDown(ctx context.Context) error {
 		})
 	}
 	probes.Wait()
-	if urls = slices.DeleteFunc(urls, func(u string) bool { return u == "" }); len(urls) == 0 {
+	urls = slices.DeleteFunc(urls, func(u string) bool { return u == "" })
+	if len(urls) == 0 {
 		return ctx.Err()
 	}
 	return fmt.Errorf("cannot replace the controller of site %s: it still runs at %s. Replace a lost controller with "+

@@ -38,14 +38,18 @@ func TestRestoreProbesEveryController(t *testing.T) {
 		s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusTooManyRequests)
 		}))
-		s.TLS, s.Config.ErrorLog = &tls.Config{Certificates: []tls.Certificate{*cert}}, log.New(io.Discard, "", 0)
+		s.TLS = &tls.Config{Certificates: []tls.Certificate{*cert}}
+		s.Config.ErrorLog = log.New(io.Discard, "", 0)
 		s.StartTLS()
 		t.Cleanup(s.Close)
 		return s
 	}
 	root := newRoot()
-	stranger, second, joined := serve(newRoot()), serve(root), serve(root) // a stranger has the first one's address
-	seed := serve(root)                                                    // has that of another lost one
+	// A stranger has the first one's address.
+	stranger := serve(newRoot())
+	second := serve(root)
+	joined := serve(root)
+	seed := serve(root) // has that of another lost one
 	self := seed.Listener.Addr().String()
 	site := &trust.SiteFile{Name: "lab", Controller: stranger.URL, Root: root.RootPEM()}
 	file, err := os.Create(filepath.Join(t.TempDir(), "lab.backup"))

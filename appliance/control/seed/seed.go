@@ -77,7 +77,8 @@ func open(ctx context.Context, config *Config) (*control.Seed, error) {
 	site.Current = config.Release
 	var handover func(io.Writer, crypto.PublicKey) error
 	if config.Restore != "" {
-		if handover, config.Dir, err = openBackup(ctx, *config, root); err != nil {
+		handover, config.Dir, err = openBackup(ctx, *config, root)
+		if err != nil {
 			return nil, err
 		}
 	}

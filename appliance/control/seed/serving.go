@@ -117,11 +117,13 @@ func (s Serving) forInterface(name string) (*pxe.Interface, error) {
 		return nil, fmt.Errorf("cannot serve %s in mode %q: want dhcp, proxy or off", name, s.Mode)
 	}
 	var err error
-	if i.Network.First, i.Network.Last, err = (&spec.Config{Range: s.Range}).DHCPRange(); err != nil {
+	i.Network.First, i.Network.Last, err = (&spec.Config{Range: s.Range}).DHCPRange()
+	if err != nil {
 		return nil, fmt.Errorf("cannot serve %s: %w; set it with --range or with the interface: -i %s=dhcp:FIRST-LAST", name, err, name)
 	}
 	if s.Router != "" && !i.IPv6() { // IPv6 routers advertise themselves
-		if i.Network.Router, err = netip.ParseAddr(s.Router); err != nil {
+		i.Network.Router, err = netip.ParseAddr(s.Router)
+		if err != nil {
 			return nil, fmt.Errorf("cannot serve %s: %q is not a router address", name, s.Router)
 		}
 	}

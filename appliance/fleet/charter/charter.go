@@ -73,19 +73,22 @@ func Open(fleetKey string, d api.FleetDocuments) (*Fleet, error) {
 		return nil, err
 	}
 	var err error
-	if f.keys, f.Spare, err = keysOf(&f.Charter); err != nil {
+	f.keys, f.Spare, err = keysOf(&f.Charter)
+	if err != nil {
 		return nil, refusal(&f.Charter, err)
 	}
 	if d.Charter.Key != f.Charter.Fleet || !f.HadKey(fleetKey) {
 		return nil, refusal(&f.Charter, errors.New("it is not signed by this fleet's key"))
 	}
-	if f.hubKey, err = validateCharter(&f.Charter); err != nil {
+	f.hubKey, err = validateCharter(&f.Charter)
+	if err != nil {
 		return nil, refusal(&f.Charter, err)
 	}
 	if people, err := f.people(d.People); err == nil {
 		f.People = *people
 	}
-	f.People.Version, f.Changes = d.People.Version(), f.People.Changes
+	f.People.Version = d.People.Version()
+	f.Changes = f.People.Changes
 	return f, nil
 }
 
@@ -113,7 +116,9 @@ func (f *Fleet) With(d api.FleetDocuments) (next *Fleet, err error) {
 		return nil, err
 	}
 	changed := *next
-	changed.People, changed.Documents.People, changed.Outdated = *people, d.People, nil
+	changed.People = *people
+	changed.Documents.People = d.People
+	changed.Outdated = nil
 	return changed.Remember(people.Changes), nil
 }
 

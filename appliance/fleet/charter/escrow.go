@@ -28,7 +28,8 @@ func (f *Fleet) SealRootKey(root *ecdsa.PrivateKey) (map[string][]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if sealed[name], err = trust.Seal(escrowPurpose, text, key); err != nil {
+		sealed[name], err = trust.Seal(escrowPurpose, text, key)
+		if err != nil {
 			return nil, err
 		}
 	}

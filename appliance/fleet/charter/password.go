@@ -121,7 +121,8 @@ func Seal(
 	}
 	readable, _ := Redact(config)
 	readable[sealedMarker] = true
-	if o.Config, err = json.Marshal(readable); err != nil {
+	o.Config, err = json.Marshal(readable)
+	if err != nil {
 		return err
 	}
 	o.Sealed, err = trust.Seal(orderPurpose, text, public)

@@ -16,9 +16,12 @@ import (
 
 func TestSealedPasswords(t *testing.T) {
 	newRoot := func() *trust.Authority { return must(trust.NewRoot("shop", must(certificate.NewKey()), time.Now())) }
-	root, caKey, key := newRoot(), must(certificate.NewKey()), must(certificate.NewKey())
+	root := newRoot()
+	caKey := must(certificate.NewKey())
+	key := must(certificate.NewKey())
 	chain := must(root.Intermediate(caKey.Public(), "host", time.Now())) + root.RootPEM()
-	controller, site := must(trust.OpenAuthority([]byte(chain), caKey)), &api.Admission{Root: root.RootPEM()}
+	controller := must(trust.OpenAuthority([]byte(chain), caKey))
+	site := &api.Admission{Root: root.RootPEM()}
 	signedBy := func(by *trust.Authority) *api.SealingKey {
 		public := trust.ShowKey(&key.PublicKey)
 		signature := must(by.Sign(api.SealingKeySignature, []byte(public)))

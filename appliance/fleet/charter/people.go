@@ -15,7 +15,9 @@ import (
 // Remember returns the fleet with more changes, and without the people whose entries predate them.
 func (f *Fleet) Remember(changes api.KeyChanges) *Fleet {
 	next := *f
-	next.Changes, next.People.People, next.Outdated = merge(f.Changes, changes), nil, slices.Clone(f.Outdated)
+	next.Changes = merge(f.Changes, changes)
+	next.People.People = nil
+	next.Outdated = slices.Clone(f.Outdated)
 	for _, p := range f.People.People {
 		if f.People.Changes[p.Key].Compare(next.Changes[p.Key]) < 0 {
 			next.Outdated = append(next.Outdated, p)

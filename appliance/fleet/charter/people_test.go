@@ -64,7 +64,8 @@ func TestForkedLists(t *testing.T) {
 	for seed := range uint64(10) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		s, site := newFleet()
-		history, last := []*charter.Fleet{site}, map[string]string{}
+		history := []*charter.Fleet{site}
+		last := map[string]string{}
 		for step := range 30 {
 			if random.IntN(10) == 0 {
 				site = must(site.With(s.charter()))
@@ -74,12 +75,16 @@ func TestForkedLists(t *testing.T) {
 			list := slices.Clone(base.People.People)
 			list = slices.DeleteFunc(list, func(q api.Person) bool { return q.Key == p.Key })
 			var renew []string
-			if last[p.Key] = ""; base.Person(p.Key) == nil || random.IntN(2) == 0 {
+			last[p.Key] = ""
+			if base.Person(p.Key) == nil || random.IntN(2) == 0 {
 				p.Role = []string{"reader", "admin"}[random.IntN(2)]
-				list, renew, last[p.Key] = append(list, p), []string{p.Key}, p.Role
+				list = append(list, p)
+				renew = []string{p.Key}
+				last[p.Key] = p.Role
 			}
 			d := s.sign(s.next(base, list, renew...))
-			history, site = append(history, must(base.With(d))), must(site.With(d))
+			history = append(history, must(base.With(d)))
+			site = must(site.With(d))
 			site = must(charter.Open(site.Charter.Fleet, site.Documents)).Remember(site.Changes) // as after a restart
 			for _, q := range site.People.People {
 				if q.Role != last[q.Key] {
@@ -100,7 +105,8 @@ func TestForkedLists(t *testing.T) {
 // TestChangesLimit checks that a removal works at the limit, and that the oldest entry keeps its access.
 func TestChangesLimit(t *testing.T) {
 	s, f := newFleet()
-	bob, mallory := newPerson("bob"), newPerson("mallory")
+	bob := newPerson("bob")
+	mallory := newPerson("mallory")
 	f = must(f.With(s.sign(s.next(f, []api.Person{bob, mallory}))))
 	full := s.next(f, f.People.People)
 	full.Changes = api.KeyChanges{}
@@ -114,8 +120,10 @@ func TestChangesLimit(t *testing.T) {
 	if len(f.Changes) != 1000 || f.Person(bob.Key) == nil || f.Person(mallory.Key) != nil {
 		t.Errorf("got %d changes, and %+v", len(f.Changes), f.People.People)
 	}
-	tooMany, ahead := s.next(f, nil), s.next(f, nil)
-	tooMany.Changes["more"], ahead.Changes[bob.Key] = tooMany.Version, api.DocumentVersion{Charter: s.serial}
+	tooMany := s.next(f, nil)
+	ahead := s.next(f, nil)
+	tooMany.Changes["more"] = tooMany.Version
+	ahead.Changes[bob.Key] = api.DocumentVersion{Charter: s.serial}
 	for want, list := range map[string]*api.People{"the limit is 1000": tooMany, "newer than the list": ahead} {
 		if _, err := f.With(s.sign(list)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)

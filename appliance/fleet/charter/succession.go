@@ -45,7 +45,9 @@ func UseKey(c *api.Charter, key *ecdsa.PublicKey) error {
 	switch public := trust.ShowKey(key); {
 	case public == c.Fleet:
 	case c.Spare != nil && public == Content[api.Succession](c.Spare).Next:
-		c.Fleet, c.Successions, c.Spare = public, append(slices.Clone(c.Successions), *c.Spare), nil
+		c.Fleet = public
+		c.Successions = append(slices.Clone(c.Successions), *c.Spare)
+		c.Spare = nil
 	case slices.ContainsFunc(c.Successions, func(s api.SignedDocument) bool { return s.Key == public }):
 		return errors.New("it was replaced by another fleet key")
 	default:
@@ -77,7 +79,9 @@ func (f *Fleet) Trusting(keys []string, people *api.SignedDocument) *Fleet {
 		next.Charter.Admins = append(next.Charter.Admins, api.Person{Key: key})
 	}
 	if list, err := next.people(people); err == nil && list.Version.Compare(f.People.Version) >= 0 {
-		next.People, next.Documents.People, next.Outdated = *list, people, nil
+		next.People = *list
+		next.Documents.People = people
+		next.Outdated = nil
 		return next.Remember(list.Changes)
 	}
 	return &next

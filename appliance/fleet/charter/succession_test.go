@@ -15,7 +15,11 @@ import (
 func TestSuccession(t *testing.T) {
 	newKey := func() *ecdsa.PrivateKey { return must(certificate.NewKey()) }
 	show := func(key *ecdsa.PrivateKey) string { return trust.ShowKey(&key.PublicKey) }
-	first, spare, second, thief, admin := newKey(), newKey(), newKey(), newKey(), newKey()
+	first := newKey()
+	spare := newKey()
+	second := newKey()
+	thief := newKey()
+	admin := newKey()
 	type change = func(*api.Charter) error
 	sign := func(c api.Charter, key *ecdsa.PrivateKey, serial int64, changes ...change) api.FleetDocuments {
 		for _, change := range changes {
@@ -23,7 +27,8 @@ func TestSuccession(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		c.Fleet, c.Version = show(key), api.DocumentVersion{Charter: serial, Serial: serial}
+		c.Fleet = show(key)
+		c.Version = api.DocumentVersion{Charter: serial, Serial: serial}
 		return api.FleetDocuments{Charter: must(charter.Sign(&c, key))}
 	}
 	replace := func(from, to *ecdsa.PrivateKey) func(*api.Charter) error {
@@ -38,7 +43,8 @@ func TestSuccession(t *testing.T) {
 		return charter.NameSpare(c, first, &spare.PublicKey)
 	})))
 	replaced := must(prepared.With(sign(prepared.Charter, second, 3, replace(first, second))))
-	stolenChain, brokenChain := replaced.Charter, replaced.Charter
+	stolenChain := replaced.Charter
+	brokenChain := replaced.Charter
 	brokenChain.Successions = slices.Concat(brokenChain.Successions,
 		[]api.SignedDocument{*must(charter.Sign(&api.Succession{Next: show(thief)}, first))})
 	forged := silent.Charter

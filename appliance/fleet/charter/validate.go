@@ -66,7 +66,8 @@ func validatePeople(people []api.Person) error {
 		case seen["name "+p.Name] || seen[p.Key]:
 			return fmt.Errorf("the name or the key of %s appears twice", p.Name)
 		}
-		seen["name "+p.Name], seen[p.Key] = true, true
+		seen["name "+p.Name] = true
+		seen[p.Key] = true
 		for _, group := range p.Groups {
 			if err := CheckName("group", group); err != nil {
 				return err

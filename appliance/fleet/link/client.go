@@ -119,7 +119,8 @@ func (c *Client) Transport() http.RoundTripper { return struct{ http.RoundTrippe
 func (c *Client) Close() {
 	c.mu.Lock()
 	conns := c.conns
-	c.conns, c.closed = nil, true
+	c.conns = nil
+	c.closed = true
 	c.mu.Unlock()
 	for open := range conns {
 		open.Close()
@@ -166,18 +167,23 @@ func UnknownKeyURL(err error) string {
 func (c *Client) dial(ctx context.Context, _, _ string) (winner net.Conn, _ error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	urls, ended := c.config.URLs, make(chan int)
-	conns, errs := make([]net.Conn, len(urls)), make([]error, len(urls))
+	urls := c.config.URLs
+	ended := make(chan int)
+	conns := make([]net.Conn, len(urls))
+	errs := make([]error, len(urls))
 	for next, running := 0, 0; running > 0 || winner == nil && next < len(urls); {
 		var slow <-chan time.Time
 		if i := next; winner == nil && i < len(urls) {
 			go func() { conns[i], errs[i] = c.dialURL(ctx, urls[i]); ended <- i }()
-			next, running, slow = next+1, running+1, time.After(stagger)
+			next = next + 1
+			running = running + 1
+			slow = time.After(stagger)
 		}
 		select {
 		case <-slow:
 		case i := <-ended:
-			switch running--; {
+			running--
+			switch {
 			case errs[i] != nil:
 				errs[i] = &dialError{url: urls[i], err: errs[i]}
 			case winner != nil:
@@ -185,7 +191,8 @@ func (c *Client) dial(ctx context.Context, _, _ string) (winner net.Conn, _ erro
 			default:
 				cancel()
 				c.mu.Lock()
-				winner, c.url = conns[i], urls[i]
+				winner = conns[i]
+				c.url = urls[i]
 				c.mu.Unlock()
 			}
 		}

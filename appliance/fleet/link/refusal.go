@@ -36,7 +36,8 @@ func refusal(status int, proxied bool) error {
 	case status == http.StatusUpgradeRequired:
 		cause = "a proxy has removed the header Upgrade; allow WebSockets in it"
 	case status > http.StatusInternalServerError:
-		if cause = "the hub is down, busy or a standby"; proxied {
+		cause = "the hub is down, busy or a standby"
+		if proxied {
 			cause += ", or the proxy does not trust its certificate"
 		}
 	}

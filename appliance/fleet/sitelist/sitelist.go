@@ -59,7 +59,8 @@ func Parse(file []byte, defaults Site) (sites []Site, err error) {
 		switch {
 		case strings.TrimSpace(strings.Join(cells, "")) == "":
 		case header == nil:
-			if header, err = parseHeader(cells); err != nil {
+			header, err = parseHeader(cells)
+			if err != nil {
 				return nil, fmt.Errorf("line %d: %w", line, err)
 			}
 		case len(sites) == maxSites:
@@ -72,7 +73,8 @@ func Parse(file []byte, defaults Site) (sites []Site, err error) {
 			if err != nil {
 				errs = append(errs, fmt.Errorf("line %d: %w", line, err))
 			}
-			sites, names[s.Name] = append(sites, s), line
+			sites = append(sites, s)
+			names[s.Name] = line
 		}
 	}
 	if len(sites) == 0 {
@@ -101,7 +103,8 @@ func newReader(file []byte) (*csv.Reader, error) {
 	if i := strings.IndexAny(first, ",;\t"); i >= 0 {
 		rows.Comma = rune(first[i])
 	}
-	rows.FieldsPerRecord, rows.TrimLeadingSpace = -1, rows.Comma != '\t'
+	rows.FieldsPerRecord = -1
+	rows.TrimLeadingSpace = rows.Comma != '\t'
 	return rows, nil
 }
 
@@ -117,7 +120,8 @@ func parseHeader(cells []string) (header []string, err error) {
 			return nil, fmt.Errorf("unknown column %.40q; want %s or %sNAME; any number may be named comment", cell,
 				columns, labelPrefix)
 		}
-		header, seen[name] = append(header, name), true
+		header = append(header, name)
+		seen[name] = true
 	}
 	if !seen["name"] {
 		return nil, errors.New("the column name is missing")
@@ -130,7 +134,8 @@ func parseRow(header, cells []string, defaults Site) (Site, error) {
 	s.Labels = map[string]string{}
 	maps.Copy(s.Labels, defaults.Labels)
 	for i, cell := range cells {
-		if cell = strings.TrimSpace(cell); cell == "" {
+		cell = strings.TrimSpace(cell)
+		if cell == "" {
 			continue
 		}
 		if i >= len(header) || header[i] == "" {

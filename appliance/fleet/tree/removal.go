@@ -35,7 +35,8 @@ func bareKeys(n *yaml.Node, prefix string) map[string]int {
 // Such a key means null. It is an error if the last order has fields below it, because deleting the
 // last of those leaves it behind.
 func (t Tree) CheckBareKeys(group, site string, before patch.Object) (warnings []string, err error) {
-	was, is := patch.Flatten(before), patch.Flatten(t.For(group, site))
+	was := patch.Flatten(before)
+	is := patch.Flatten(t.For(group, site))
 	for _, field := range slices.Sorted(maps.Keys(is)) {
 		var where string
 		for _, name := range layers(group, site) {

@@ -92,7 +92,8 @@ func readFile(dir fs.FS, path string) (file, error) {
 		return file{}, err
 	}
 	config.Updates = config.Updates.Normalized() // as the site stores it, or it would report a drift
-	named, typed := objectOf(generic), objectOf(config)
+	named := objectOf(generic)
+	typed := objectOf(config)
 	delete(named, "schema")
 	delete(named, "revision")
 	return file{withTypes(named, typed), bareKeys(root.Content[0], "")}, nil
@@ -173,7 +174,8 @@ func Validate(changes patch.Object) error {
 
 // Changes describes how a patch differs from the one before, with one line for each field.
 func Changes(before, after patch.Object) (lines []string) {
-	was, is := patch.Flatten(before), patch.Flatten(after)
+	was := patch.Flatten(before)
+	is := patch.Flatten(after)
 	for field, value := range is {
 		if old, owned := was[field]; !owned {
 			lines = append(lines, field+": "+show(value))

@@ -230,7 +230,9 @@ func noticeOf(a api.FleetAlarm) api.AlarmNotice {
 		Remedy: a.Remedy, Next: "roost fleet alarms", Raised: a.Raised,
 	}
 	if a.Site != "" {
-		out.Entity, out.Title, out.Next = "site/"+a.Site, a.Site+": "+a.Title, "roost fleet show "+a.Site
+		out.Entity = "site/" + a.Site
+		out.Title = a.Site + ": " + a.Title
+		out.Next = "roost fleet show " + a.Site
 	}
 	return out
 }

@@ -37,7 +37,8 @@ type sentAlarm struct {
 
 func (r *receiver) show() api.HubReceiver {
 	out := api.HubReceiver{Receiver: *r.Public(), Select: r.Select}
-	out.Delivered, out.Problem = r.Delivered, r.Problem
+	out.Delivered = r.Delivered
+	out.Problem = r.Problem
 	return out
 }
 

@@ -157,11 +157,13 @@ func openArchive(r io.Reader, fleetKey *ecdsa.PrivateKey) (_ *json.Decoder, id d
 	if err != nil {
 		return nil, id, fmt.Errorf("the backup is damaged: %w", err)
 	}
-	decoder, stored := json.NewDecoder(plain), archiveIdentity{}
+	decoder := json.NewDecoder(plain)
+	stored := archiveIdentity{}
 	if err = decoder.Decode(&stored); err == nil {
 		err = checkCharterOf(&fleetKey.PublicKey, stored.Charter)
 	}
-	if id.Charter = stored.Charter; err == nil {
+	id.Charter = stored.Charter
+	if err == nil {
 		id.Key, err = trust.ParseKey(stored.Key)
 	}
 	return decoder, id, err

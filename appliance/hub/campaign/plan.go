@@ -37,21 +37,28 @@ func Plan(c api.Campaign, candidates []Candidate, now time.Time) (api.Campaign, 
 		candidates[max(0, slices.IndexFunc(candidates, func(s Candidate) bool { return s.Connected }))].Canary = true
 	}
 	var sites []api.CampaignSite
-	wave, room := 0, 0
+	wave := 0
+	room := 0
 	for _, site := range candidates {
 		s := api.CampaignSite{Site: site.ID, Name: site.Name, State: api.TaskWaiting, Since: now}
 		if !site.Canary && !c.StageOnly {
 			if room == 0 {
-				if wave, room = wave+1, len(candidates); wave <= len(c.Waves) {
+				wave = wave + 1
+				room = len(candidates)
+				if wave <= len(c.Waves) {
 					room = (len(candidates)*c.Waves[wave-1] + 99) / 100
 				}
 			}
-			s.Wave, room = wave, room-1
+			s.Wave = wave
+			room = room - 1
 		}
 		sites = append(sites, s)
 	}
 	slices.SortStableFunc(sites, func(a, b api.CampaignSite) int { return a.Wave - b.Wave })
-	c.State, c.Started, c.Changed, c.Last = api.Running, now, now, max(wave, 1) // wave 0 is only for canaries
+	c.State = api.Running
+	c.Started = now
+	c.Changed = now
+	c.Last = max(wave, 1) // wave 0 is only for canaries
 	if c.StageOnly {
 		c.Last = 0
 	}
@@ -73,9 +80,11 @@ func fillOptions(c *api.Campaign) error {
 	if c.Kind == api.CampaignConfigure {
 		o.SoakSeconds = cmp.Or(o.SoakSeconds, 600)
 	}
-	o.SoakSeconds, o.LostSeconds = cmp.Or(o.SoakSeconds, 3600), cmp.Or(o.LostSeconds, 1800)
+	o.SoakSeconds = cmp.Or(o.SoakSeconds, 3600)
+	o.LostSeconds = cmp.Or(o.LostSeconds, 1800)
 	o.StallSeconds = cmp.Or(o.StallSeconds, 6*3600)
-	o.Parallelism, o.StageParallelism = cmp.Or(o.Parallelism, 100), cmp.Or(o.StageParallelism, 50)
+	o.Parallelism = cmp.Or(o.Parallelism, 100)
+	o.StageParallelism = cmp.Or(o.StageParallelism, 50)
 	return nil
 }
 
@@ -132,21 +141,25 @@ func refuse(verb string, c api.Campaign) error {
 
 // Summarize returns a campaign with its progress and its failures.
 func Summarize(c api.Campaign, sites []api.CampaignSite) api.Campaign {
-	c.Progress, c.Failures = nil, nil
+	c.Progress = nil
+	c.Failures = nil
 	for range c.Last + 1 {
 		c.Progress = append(c.Progress, map[api.TaskState]int{})
 	}
 	causes := map[string]int{} // index in c.Failures
 	for i := range sites {
 		s := &sites[i]
-		if c.Progress[min(s.Wave, c.Last)][s.State]++; s.State != api.TaskFailed && s.State != api.TaskLost {
+		c.Progress[min(s.Wave, c.Last)][s.State]++
+		if s.State != api.TaskFailed && s.State != api.TaskLost {
 			continue
 		}
 		if _, known := causes[s.Reason]; !known {
-			causes[s.Reason], c.Failures = len(c.Failures), append(c.Failures, api.FailureCount{Reason: s.Reason})
+			causes[s.Reason] = len(c.Failures)
+			c.Failures = append(c.Failures, api.FailureCount{Reason: s.Reason})
 		}
 		f := &c.Failures[causes[s.Reason]]
-		if f.Count++; len(f.Sites) < 10 {
+		f.Count++
+		if len(f.Sites) < 10 {
 			f.Sites = append(f.Sites, s.Name)
 		}
 	}

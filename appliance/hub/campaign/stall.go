@@ -15,7 +15,8 @@ func track(s api.CampaignSite, task api.TaskStatus, expected bool, now time.Time
 	case !expected || task.Window || task.Queued:
 		s.Progressed = time.Time{}
 	case s.Progressed.IsZero() || task.Hosts != s.Hosts:
-		s.Progressed, s.Hosts = now, task.Hosts
+		s.Progressed = now
+		s.Hosts = task.Hosts
 	}
 	return s
 }

@@ -92,7 +92,9 @@ func begun(s api.CampaignSite, site Site, now time.Time) api.CampaignSite {
 			known = append(known, a.ID)
 		}
 	}
-	s.Begun, s.Progressed, s.KnownAlarms = now, now, strings.Join(known, " ")
+	s.Begun = now
+	s.Progressed = now
+	s.KnownAlarms = strings.Join(known, " ")
 	return enter(s, api.TaskUpdating, "", now)
 }
 
@@ -100,7 +102,9 @@ func isMajor(a api.FleetAlarm) bool { return a.Severity.Rank() >= api.Major.Rank
 
 func enter(s api.CampaignSite, state api.TaskState, reason string, now time.Time) api.CampaignSite {
 	if s.State != state {
-		s.State, s.Reason, s.Since = state, reason, now
+		s.State = state
+		s.Reason = reason
+		s.Since = now
 		s.ReasonCode = ""
 	}
 	return s
@@ -120,7 +124,8 @@ func Step(c api.Campaign, sites []api.CampaignSite, w World) (api.Campaign, []ap
 	if c.Closed {
 		return c, sites
 	}
-	next, observed := slices.Clone(sites), make([]Site, len(sites))
+	next := slices.Clone(sites)
+	observed := make([]Site, len(sites))
 	for i := range next {
 		if !next[i].State.Finished() {
 			observed[i] = w.Site(next[i].Site)
@@ -129,7 +134,8 @@ func Step(c api.Campaign, sites []api.CampaignSite, w World) (api.Campaign, []ap
 	}
 	before := c.State
 	if Proceeds(&c) {
-		if c.Reason = stopReason(&c, next, w); c.Reason != "" {
+		c.Reason = stopReason(&c, next, w)
+		if c.Reason != "" {
 			c.State = api.Stopped
 		}
 	}
@@ -158,7 +164,8 @@ func stepSite(c *api.Campaign, s api.CampaignSite, site Site, w World) api.Campa
 		return exclude(s, site, w.Now)
 	}
 	if !s.State.Pending() {
-		if s = follow(c, s, site, task, w); s.State.Pending() { // it tries again
+		s = follow(c, s, site, task, w)
+		if s.State.Pending() { // it tries again
 			s.Progressed = time.Time{}
 		}
 		return s
@@ -242,7 +249,8 @@ func anyDone(sites []api.CampaignSite) bool {
 
 // stopReason returns why a campaign must stop, or "".
 func stopReason(c *api.Campaign, sites []api.CampaignSite, w World) string {
-	failures, begun := 0, 0
+	failures := 0
+	begun := 0
 	for i := range sites {
 		s := &sites[i]
 		if !s.Begun.IsZero() {
@@ -254,7 +262,8 @@ func stopReason(c *api.Campaign, sites []api.CampaignSite, w World) string {
 		if !isFailure(s) {
 			continue
 		}
-		if failures++; s.Wave == 0 && !c.StageOnly {
+		failures++
+		if s.Wave == 0 && !c.StageOnly {
 			return "canary " + s.Name + ": " + s.Reason
 		}
 	}
@@ -266,10 +275,12 @@ func stopReason(c *api.Campaign, sites []api.CampaignSite, w World) string {
 
 // describeFailures describes the failures that no person has accepted, or returns "".
 func describeFailures(sites []api.CampaignSite) string {
-	failures, last := 0, ""
+	failures := 0
+	last := ""
 	for i := range sites {
 		if s := &sites[i]; isFailure(s) {
-			failures, last = failures+1, s.Name+": "+s.Reason
+			failures = failures + 1
+			last = s.Name + ": " + s.Reason
 		}
 	}
 	switch failures {
@@ -333,13 +344,15 @@ func refill(c *api.Campaign, sites []api.CampaignSite, observed []Site) bool {
 		case available && s.Wave > c.Wave:
 			spare = append(spare, s)
 		case !available:
-			if silent++; s.Wave == c.Wave {
+			silent++
+			if s.Wave == c.Wave {
 				absent = append(absent, s)
 			}
 		}
 	}
 	for i := range min(len(absent), len(spare)) {
-		absent[i].Wave, spare[i].Wave = spare[i].Wave, c.Wave
+		absent[i].Wave = spare[i].Wave
+		spare[i].Wave = c.Wave
 	}
 	return len(absent) > 0 && (len(spare) > 0 || 2*silent > len(sites))
 }
@@ -349,7 +362,8 @@ func promote(c *api.Campaign, sites []api.CampaignSite, observed []Site) {
 	pending := false
 	for i := range sites {
 		if s := &sites[i]; s.State.Pending() {
-			if pending = true; observed[i].Connected && !observed[i].Elsewhere {
+			pending = true
+			if observed[i].Connected && !observed[i].Elsewhere {
 				s.Wave = 0
 				return
 			}
@@ -370,9 +384,11 @@ func stage(c *api.Campaign, sites []api.CampaignSite, observed []Site, now time.
 	}
 	for _, canaries := range []bool{true, false} {
 		for i := range sites {
-			s, o := &sites[i], &observed[i]
+			s := &sites[i]
+			o := &observed[i]
 			if s.State == api.TaskWaiting && o.Connected && !o.Elsewhere && (s.Wave == 0) == canaries && free > 0 {
-				*s, free = enter(*s, api.TaskStaging, s.Reason, now), free-1
+				*s = enter(*s, api.TaskStaging, s.Reason, now)
+				free = free - 1
 			}
 		}
 	}

@@ -25,8 +25,10 @@ type simulation struct {
 
 func newSimulation(t *testing.T, random *rand.Rand) *simulation {
 	s := &simulation{Rand: random, sites: map[string]*Site{}, begun: map[string]int{}}
-	s.Now, s.failing = time.Unix(1e9, 0), []float64{0, 0, 0.05, 0.5, 1}[random.IntN(5)]
-	s.HubStart, s.Site = s.Now, func(id string) Site { return *s.sites[id] }
+	s.Now = time.Unix(1e9, 0)
+	s.failing = []float64{0, 0, 0.05, 0.5, 1}[random.IntN(5)]
+	s.HubStart = s.Now
+	s.Site = func(id string) Site { return *s.sites[id] }
 	var candidates []Candidate
 	for i := range 1 + random.IntN(120) {
 		id := fmt.Sprint(i)
@@ -37,8 +39,9 @@ func newSimulation(t *testing.T, random *rand.Rand) *simulation {
 	options := api.CampaignOptions{SoakSeconds: 600, Parallelism: 1 + random.IntN(20),
 		StageParallelism: 1 + random.IntN(20)}
 	var err error
-	if s.c, s.steps, err = Plan(api.Campaign{Kind: api.CampaignUpdate, CampaignOptions: options}, candidates,
-		s.Now); err != nil {
+	s.c, s.steps, err = Plan(api.Campaign{Kind: api.CampaignUpdate, CampaignOptions: options}, candidates,
+		s.Now)
+	if err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -47,25 +50,30 @@ func newSimulation(t *testing.T, random *rand.Rand) *simulation {
 // act lets a connected site take its next step.
 func (s *simulation) act(step *api.CampaignSite) {
 	site := s.sites[step.Site]
-	site.LastSeen, site.Task.ID = s.Now, TaskID(&s.c, step)
+	site.LastSeen = s.Now
+	site.Task.ID = TaskID(&s.c, step)
 	switch {
 	case step.State == api.TaskStaging:
 		site.Task.State = api.TaskStaged
 	case step.State == api.TaskStaged:
 		next, err := Begin(&s.c, s.steps, *step, s.World)
-		if site.Task.Queued = err != nil; err == nil {
-			*step, site.Task.State = next, api.TaskUpdating
+		site.Task.Queued = err != nil
+		if err == nil {
+			*step = next
+			site.Task.State = api.TaskUpdating
 			s.begun[step.Site]++
 		}
 	case site.Task.State != api.TaskUpdating:
 	case s.Float64() >= s.failing:
-		site.Task.State, site.Current = api.TaskDone, true
+		site.Task.State = api.TaskDone
+		site.Current = true
 	case s.IntN(3) == 0:
 		site.Task.State = api.TaskFailed
 	case s.IntN(2) == 0:
 		site.Connected = false
 	default:
-		site.Task.State, site.Current = api.TaskDone, true
+		site.Task.State = api.TaskDone
+		site.Current = true
 		site.Alarms = []api.FleetAlarm{{ID: "new", Severity: api.Major}}
 	}
 }
@@ -122,9 +130,12 @@ func (s *simulation) check() string {
 
 // TestOutageOfHub: time without the hub is neither silence nor soak.
 func TestOutageOfHub(t *testing.T) {
-	start, site := time.Unix(1e9, 0), Site{}
+	start := time.Unix(1e9, 0)
+	site := Site{}
 	c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}}, start)
-	steps[0].State, steps[0].Begun, site.LastSeen = api.TaskSoaking, start, start
+	steps[0].State = api.TaskSoaking
+	steps[0].Begun = start
+	site.LastSeen = start
 	after := func(d time.Duration) api.TaskState {
 		back := start.Add(24 * time.Hour)
 		_, next := Step(c, steps, World{Now: back.Add(d), HubStart: back, Site: func(string) Site { return site }})
@@ -164,11 +175,13 @@ func TestResumeAfterCanary(t *testing.T) {
 	w := World{Site: func(string) Site { return Site{Connected: true} }}
 	c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}, {ID: "b"}, {ID: "c"}}, w.Now)
 	steps[0].State = api.TaskFailed
-	if c, steps = Step(c, steps, w); c.State != api.Stopped {
+	c, steps = Step(c, steps, w)
+	if c.State != api.Stopped {
 		t.Fatalf("it is %s", c.State)
 	}
 	c, steps, _ = Resume(c, steps, w.Now)
-	if c, steps = Step(c, steps, w); c.State != api.Running || !MayBegin(&c, &steps[1]) || MayBegin(&c, &steps[2]) {
+	c, steps = Step(c, steps, w)
+	if c.State != api.Running || !MayBegin(&c, &steps[1]) || MayBegin(&c, &steps[2]) {
 		t.Errorf("%+v, %+v", c, steps)
 	}
 }
@@ -195,7 +208,8 @@ func TestStall(t *testing.T) {
 		w := World{Now: time.Unix(1e9, 0), Site: func(string) Site { return site }}
 		c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}}, w.Now)
 		for round := range 6 {
-			site.Task, w.Now = test.report(round), w.Now.Add(5*time.Hour)
+			site.Task = test.report(round)
+			w.Now = w.Now.Add(5 * time.Hour)
 			site.Task.ID = TaskID(&c, &steps[0])
 			c, steps = Step(c, steps, w)
 		}
@@ -206,7 +220,8 @@ func TestStall(t *testing.T) {
 			w.HubStart = w.Now
 			c, steps = Step(c, steps, w)
 			c, steps, _ = Resume(c, steps, w.Now)
-			if c, steps = Step(c, steps, w); c.State == api.Stopped || steps[0].State == api.TaskUpdating {
+			c, steps = Step(c, steps, w)
+			if c.State == api.Stopped || steps[0].State == api.TaskUpdating {
 				t.Errorf("%s, after a restart of the hub and a resume: %s, %+v", name, c.State, steps)
 			}
 		}
@@ -220,8 +235,10 @@ func TestRetryIsNoStall(t *testing.T) {
 	c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}}, w.Now)
 	updating := api.TaskStatus{State: api.TaskUpdating}
 	for _, task := range []api.TaskStatus{updating, updating, {State: api.TaskFailed, Uplink: true, Outage: true}} {
-		site.Task, w.Now = task, w.Now.Add(time.Minute)
-		if site.Task.ID = TaskID(&c, &steps[0]); task.Outage {
+		site.Task = task
+		w.Now = w.Now.Add(time.Minute)
+		site.Task.ID = TaskID(&c, &steps[0])
+		if task.Outage {
 			w.Now = w.Now.Add(7 * time.Hour)
 		}
 		c, steps = Step(c, steps, w)
@@ -239,7 +256,8 @@ func TestBlockedSite(t *testing.T) {
 	} {
 		w := World{Now: time.Unix(1e9, 0), Site: func(string) Site { return Site{Connected: true, Task: task} }}
 		c, steps, _ := Plan(api.Campaign{}, []Candidate{{ID: "a"}, {ID: "b"}}, w.Now)
-		steps[0].State, task.ID = api.TaskDone, TaskID(&c, &steps[1])
+		steps[0].State = api.TaskDone
+		task.ID = TaskID(&c, &steps[1])
 		for range 6 {
 			w.Now = w.Now.Add(5 * time.Hour)
 			c, steps = Step(c, steps, w)

@@ -78,7 +78,8 @@ func restoreCommand() *cobra.Command {
 		if err := archive.Restore(c.Context(), at, file, key); err != nil {
 			return err
 		}
-		how, flag := "with", ""
+		how := "with"
+		flag := ""
 		if given, _ := c.Flags().GetString("database"); given != "" {
 			flag = " --database '" + strings.ReplaceAll(given, "'", "%27") + "'"
 		} else if at.URL != "" { // it may have a password

@@ -25,7 +25,8 @@ func TestPasswordInArguments(t *testing.T) {
 			"host=127.0.0.1 password=s3cret":                    "want a URL",
 			"postgres://roost@127.0.0.1:1/hub?passfile=/pgpass": accepted,
 		} {
-			root, out := &cobra.Command{Use: "hub"}, &bytes.Buffer{}
+			root := &cobra.Command{Use: "hub"}
+			out := &bytes.Buffer{}
 			root.AddCommand(command.Verbs()...)
 			root.SetOut(out)
 			root.SetErr(out)

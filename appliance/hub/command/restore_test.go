@@ -47,13 +47,15 @@ func TestMove(t *testing.T) {
 		{"backup hub second" + flag, ""},
 	} {
 		ctx, interrupt := context.WithCancel(t.Context())
-		root, out := &cobra.Command{Use: "hub", SilenceUsage: true}, &interrupter{interrupt: interrupt}
+		root := &cobra.Command{Use: "hub", SilenceUsage: true}
+		out := &interrupter{interrupt: interrupt}
 		root.AddCommand(Verbs()...)
 		root.SetOut(out)
 		root.SetErr(out)
 		root.SetArgs(strings.Fields(step.line))
 		err := root.ExecuteContext(ctx)
-		if interrupt(); !strings.Contains(out.String(), step.want) || step.want == "" && err != nil {
+		interrupt()
+		if !strings.Contains(out.String(), step.want) || step.want == "" && err != nil {
 			t.Fatalf("%s: got %v and %q, want %q", step.line, err, out, step.want)
 		}
 	}

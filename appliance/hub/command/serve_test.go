@@ -20,7 +20,8 @@ func TestServe(t *testing.T) {
 }
 
 func testServe(t *testing.T, flags ...string) {
-	dir, address := filepath.Join(t.TempDir(), "hub"), linuxtest.Port(t)
+	dir := filepath.Join(t.TempDir(), "hub")
+	address := linuxtest.Port(t)
 	fleet, err := hubtest.New(dir, "https://"+address)
 	if err != nil {
 		t.Fatal(err)

@@ -38,7 +38,8 @@ func serveCommand() *cobra.Command {
 		Example: "  roost hub serve /var/lib/roost-hub\n  roost hub serve hub --database postgres://roost@db/hub",
 		Args:    cli.Exact(1),
 	}
-	location, f := databaseFlag(c), c.Flags()
+	location := databaseFlag(c)
+	f := c.Flags()
 	f.StringVar(&address, "listen", ":8443", "address and port to listen on")
 	f.StringVar(&chain, "certificate", "", "PEM certificate chain for browsers; a renewed file is used within a minute")
 	f.StringVar(&key, "key", "", "PEM key of that certificate")
@@ -59,11 +60,14 @@ func serveCommand() *cobra.Command {
 		if keepalive != 0 && time.Duration(keepalive) < time.Second {
 			return cli.Usage(c, errors.New("cannot use --keepalive: want 0, or at least 1s"))
 		}
-		config.Keepalive, config.Proxies = cmp.Or(time.Duration(keepalive), -1), proxies
-		if config.OIDC, err = readOIDC(oidc); err != nil {
+		config.Keepalive = cmp.Or(time.Duration(keepalive), -1)
+		config.Proxies = proxies
+		config.OIDC, err = readOIDC(oidc)
+		if err != nil {
 			return err
 		}
-		if config.Certificate, err = reloading(chain, key, log); err != nil {
+		config.Certificate, err = reloading(chain, key, log)
+		if err != nil {
 			return err
 		}
 		return serve(c.Context(), config, address, standby)
@@ -81,10 +85,13 @@ func serve(ctx context.Context, config hub.Config, address string, standby bool)
 	if !standby {
 		defer listener.Close()
 		h, err = hub.Open(ctx, config)
-	} else if h, err = hub.Standby(ctx, config, listener); err == nil {
-		listener, err = listen.Listen(ctx, "tcp", address) // Run closes it
-	} else if ctx.Err() != nil { // it was interrupted while it waited
-		return nil
+	} else {
+		h, err = hub.Standby(ctx, config, listener)
+		if err == nil {
+			listener, err = listen.Listen(ctx, "tcp", address) // Run closes it
+		} else if ctx.Err() != nil { // it was interrupted while it waited
+			return nil
+		}
 	}
 	if err != nil {
 		return err
@@ -132,13 +139,15 @@ func reloading(chain, key string, log *slog.Logger) (func() (*tls.Certificate, e
 		return nil, fmt.Errorf("cannot use certificate: %w", err)
 	}
 	var mu sync.Mutex
-	current, read := &pair, time.Now()
+	current := &pair
+	read := time.Now()
 	return func() (*tls.Certificate, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if time.Since(read) >= time.Minute {
 			next, err := tls.LoadX509KeyPair(chain, key)
-			if read = time.Now(); err != nil {
+			read = time.Now()
+			if err != nil {
 				log.Warn("cannot read the certificate again; using the previous one", "error", err)
 			} else {
 				current = &next

@@ -125,7 +125,8 @@ func (db *DB) connectSQLite(ctx context.Context, at Location, writer bool) error
 		return err
 	}
 	if writer {
-		if db.lock, err = os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600); err != nil {
+		db.lock, err = os.OpenFile(path+".lock", os.O_CREATE|os.O_RDWR, 0o600)
+		if err != nil {
 			return err
 		}
 		if filesystem.TryLock(db.lock) != nil {
@@ -139,11 +140,13 @@ func (db *DB) connectSQLite(ctx context.Context, at Location, writer bool) error
 		return err
 	}
 	const options = "_pragma=busy_timeout(10000)&_pragma=journal_mode(WAL)&_pragma=synchronous(FULL)"
-	if path = filepath.ToSlash(path); path[0] != '/' { // a drive would be read as the host
+	path = filepath.ToSlash(path)
+	if path[0] != '/' { // a drive would be read as the host
 		path = "/" + path
 	}
 	name := &url.URL{Scheme: "file", Path: path, RawQuery: options}
-	if db.pool, err = sql.Open("sqlite", name.String()); err == nil {
+	db.pool, err = sql.Open("sqlite", name.String())
+	if err == nil {
 		db.conn, err = db.pool.Conn(ctx)
 	}
 	return err
@@ -299,7 +302,8 @@ func query(ctx context.Context, tx *sql.Tx, table Table, clauses string, args []
 	}
 	defer rows.Close()
 	for rows.Next() {
-		row, body := Row{Table: table}, ""
+		row := Row{Table: table}
+		body := ""
 		if err := rows.Scan(&row.ID, &row.Group, &body); err != nil {
 			return err
 		}
@@ -313,7 +317,8 @@ func query(ctx context.Context, tx *sql.Tx, table Table, clauses string, args []
 
 // AuditPage returns up to limit audit records with IDs below before, newest first. No groups means all records.
 func (db *DB) AuditPage(ctx context.Context, groups []string, before string, limit int) (out []Row, err error) {
-	clauses, args := "WHERE id < $1", []any{before}
+	clauses := "WHERE id < $1"
+	args := []any{before}
 	if len(groups) > 0 {
 		var places []string
 		for _, group := range groups {
@@ -346,7 +351,8 @@ func (db *DB) Import(ctx context.Context, next func() (Change, bool, error)) err
 		})
 		for more := err == nil; more && err == nil; {
 			var c Change
-			if c, more, err = next(); more && err == nil {
+			c, more, err = next()
+			if more && err == nil {
 				err = c.apply(ctx, tx)
 			}
 		}

@@ -31,7 +31,8 @@ func (db *DB) connectPostgreSQL(ctx context.Context, at Location, writer bool) e
 	}
 	config.ConnectTimeout = cmp.Or(config.ConnectTimeout, 30*time.Second)
 	db.pool = stdlib.OpenDB(*config)
-	if db.conn, err = db.pool.Conn(ctx); err != nil {
+	db.conn, err = db.pool.Conn(ctx)
+	if err != nil {
 		return err
 	}
 	err = db.conn.Raw(func(driver any) error { db.socket = driver.(*stdlib.Conn).Conn().PgConn().Conn(); return nil })

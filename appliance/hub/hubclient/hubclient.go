@@ -154,7 +154,8 @@ func connect(
 		return nil, false, err
 	}
 	c := &Client{Key: key, own: &tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key, Leaf: cert}}
-	if c.Fleet, err = l.Open(); err != nil {
+	c.Fleet, err = l.Open()
+	if err != nil {
 		return nil, false, err
 	}
 	known := c.Fleet
@@ -216,7 +217,8 @@ func List[T any](ctx context.Context, c *Client, path string, query url.Values) 
 	}
 	for {
 		page, err := Get[api.HubPage[T]](ctx, c, path+"?"+query.Encode())
-		if items = append(items, page.Items...); err != nil || page.Next == "" || len(page.Items) == 0 {
+		items = append(items, page.Items...)
+		if err != nil || page.Next == "" || len(page.Items) == 0 {
 			return items, err
 		}
 		query.Set("after", page.Next)
@@ -277,7 +279,8 @@ func (c *Client) SignAdmission(a api.Admission, after api.DocumentVersion) (*api
 	if err != nil {
 		return nil, err
 	}
-	a.DocumentHeader, a.Site = c.Fleet.Header(after, time.Now()), id.Hex()
+	a.DocumentHeader = c.Fleet.Header(after, time.Now())
+	a.Site = id.Hex()
 	return charter.Sign(&a, c.Key)
 }
 
@@ -299,7 +302,8 @@ func (c *Client) Publish(ctx context.Context, next *charter.Fleet, people []api.
 		err = c.Do(ctx, http.MethodPut, "/v1/documents", next.Documents, nil)
 	}
 	if err == nil {
-		c.Fleet, c.Stored = next, next.People.Version
+		c.Fleet = next
+		c.Stored = next.People.Version
 	}
 	return err
 }

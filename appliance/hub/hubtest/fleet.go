@@ -42,7 +42,8 @@ func New(dir string, urls ...string) (*Fleet, error) {
 
 // NewHub signs a charter with a new hub key, and creates that hub's directory.
 func (f *Fleet) NewHub(dir string, urls ...string) (err error) {
-	if f.HubKey, err = certificate.NewKey(); err != nil {
+	f.HubKey, err = certificate.NewKey()
+	if err != nil {
 		return err
 	}
 	next := &api.Charter{
@@ -50,7 +51,8 @@ func (f *Fleet) NewHub(dir string, urls ...string) (err error) {
 		Admins: []api.Person{{Name: "ann", Key: trust.ShowKey(&f.Admin.PublicKey), Role: "admin"}},
 	}
 	serial := time.Now().UnixNano()
-	next.Fleet, next.Version = trust.ShowKey(&f.Key.PublicKey), api.DocumentVersion{Charter: serial, Serial: serial}
+	next.Fleet = trust.ShowKey(&f.Key.PublicKey)
+	next.Version = api.DocumentVersion{Charter: serial, Serial: serial}
 	signed, err := charter.Sign(next, f.Key)
 	if err == nil {
 		f.Charter, err = charter.Open(next.Fleet, api.FleetDocuments{Charter: signed})
@@ -76,7 +78,8 @@ func (f *Fleet) NewSite(ctx context.Context, name, group string, running api.Rel
 		return nil, err
 	}
 	s := &Site{Name: name, state: State{Running: running, Configs: []spec.SiteConfig{{Schema: 1, Revision: 1}}}}
-	if s.Authority, err = trust.NewRoot(name, key, time.Now()); err != nil {
+	s.Authority, err = trust.NewRoot(name, key, time.Now())
+	if err != nil {
 		return nil, err
 	}
 	s.ID = images.DigestOf(s.Authority.Root().Raw).Hex()

@@ -95,8 +95,13 @@ func (s *Site) init(timing fleet.Timing) {
 // Copy returns the site as it is restored on a controller with another CA. The copy is not running.
 func (s *Site) Copy(ca *trust.Authority) *Site {
 	out := &Site{ID: s.ID, Name: s.Name, Authority: ca, Admission: s.Admission, Route: s.Route}
-	s.With(func(state *State) { out.state, out.record, out.loaded = *state, s.record, s.loaded })
-	out.state.Configs, out.state.Updates = slices.Clone(out.state.Configs), slices.Clone(out.state.Updates)
+	s.With(func(state *State) {
+		out.state = *state
+		out.record = s.record
+		out.loaded = s.loaded
+	})
+	out.state.Configs = slices.Clone(out.state.Configs)
+	out.state.Updates = slices.Clone(out.state.Updates)
 	out.init(s.timing)
 	return out
 }
@@ -117,7 +122,10 @@ func (s *Site) With(f func(*State)) {
 
 // State returns a copy of the site's state.
 func (s *Site) State() (out State) {
-	s.With(func(state *State) { out, out.Updates = *state, slices.Clone(state.Updates) })
+	s.With(func(state *State) {
+		out = *state
+		out.Updates = slices.Clone(state.Updates)
+	})
 	return out
 }
 
@@ -232,10 +240,12 @@ func (s updates) Start(ctx context.Context, by fleet.Actor, want *api.Update) (*
 			u.State = api.Running
 		case FailsGate, CutsUplink:
 			gate := map[Fault]string{FailsGate: "web", CutsUplink: fleet.UplinkGate}[fault]
-			u.State, u.Hosts[0].Failure = api.Paused, &api.Failure{Gate: gate,
+			u.State = api.Paused
+			u.Hosts[0].Failure = &api.Failure{Gate: gate,
 				Reason: "health gate " + gate + " failed"}
 		default:
-			state.Fallback, state.Running = new(state.Running), *release.Ref()
+			state.Fallback = new(state.Running)
+			state.Running = *release.Ref()
 		}
 		u.ID = fmt.Sprintf("%04d", len(state.Updates)+1)
 		state.Updates = append(state.Updates, u)
@@ -295,12 +305,14 @@ func (s paths) Show(ctx context.Context) (*fleet.Snapshot, error) {
 func (s paths) Change(ctx context.Context, by fleet.Actor, _ string, settings fleet.Settings) error {
 	have, _ := configs(s).Show(ctx)
 	want, err := fleet.WithSettings(have, settings)
-	before, after := fleet.Settings{}, fleet.Settings{}
+	before := fleet.Settings{}
+	after := fleet.Settings{}
 	before.Add(fleet.SiteScope, have)
 	if err == nil && want.Network.IsEmpty() {
 		want.Network = nil
 	}
-	if after.Add(fleet.SiteScope, want); err == nil && !maps.Equal(before, after) {
+	after.Add(fleet.SiteScope, want)
+	if err == nil && !maps.Equal(before, after) {
 		_, err = configs(s).Change(ctx, by, want, false)
 	}
 	return err

@@ -107,7 +107,8 @@ func New(config Config) *Pages {
 // show serves a page. A page whose search is invalid keeps its form, so that the user can correct it.
 func (p *Pages) show(at route) func(http.ResponseWriter, *page) error {
 	return func(w http.ResponseWriter, shown *page) (err error) {
-		if shown.Status, err = get[*api.FleetStatus](shown, "/v1/status"); err != nil {
+		shown.Status, err = get[*api.FleetStatus](shown, "/v1/status")
+		if err != nil {
 			return err
 		}
 		shown.Data, err = at.load(shown)
@@ -181,7 +182,8 @@ type page struct {
 func (p *Pages) page(r *http.Request, at route) *page {
 	out := &page{api: p.config.API, request: r, Section: at.section, OIDC: p.config.OIDC, Now: p.config.Now()}
 	out.Fleet, out.Person = p.config.API.Caller(r)
-	out.Title, out.Verb = cmp.Or(at.title, r.PathValue("name")), strings.ReplaceAll(at.verb, "{name}",
+	out.Title = cmp.Or(at.title, r.PathValue("name"))
+	out.Verb = strings.ReplaceAll(at.verb, "{name}",
 		r.PathValue("name"))
 	return out
 }

@@ -110,10 +110,12 @@ type segment struct {
 }
 
 func newBar(waves ...map[api.TaskState]int) (b bar) {
-	c, from := api.Campaign{Progress: waves}, 0
+	c := api.Campaign{Progress: waves}
+	from := 0
 	for _, state := range taskStates() {
 		if n := c.Count(state); n > 0 && !state.Pending() {
-			b.Segments, from = append(b.Segments, segment{state, from, n}), from+n
+			b.Segments = append(b.Segments, segment{state, from, n})
+			from = from + n
 		}
 	}
 	b.Total = c.Count()

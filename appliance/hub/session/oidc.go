@@ -171,7 +171,9 @@ func (f *Flow) start(ctx context.Context, w http.ResponseWriter, r *http.Request
 		http.Redirect(w, r, base+"/login?moved", http.StatusFound)
 		return nil
 	}
-	state, nonce, verifier := rand.Text(), rand.Text(), oauth2.GenerateVerifier()
+	state := rand.Text()
+	nonce := rand.Text()
+	verifier := oauth2.GenerateVerifier()
 	setCookie(w, flowCookie, state+"."+nonce+"."+verifier, 10*time.Minute)
 	http.Redirect(w, r, config.AuthCodeURL(state, oidc.Nonce(nonce), oauth2.S256ChallengeOption(verifier)),
 		http.StatusFound)

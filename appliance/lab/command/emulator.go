@@ -30,7 +30,8 @@ func emulatorCommand() *cobra.Command {
 					return errors.New("cannot unpack QEMU for the lab: this needs root; run it with sudo, or name a directory")
 				}
 				var err error
-				if dir, err = lab.EmulatorDir(); err != nil {
+				dir, err = lab.EmulatorDir()
+				if err != nil {
 					return err
 				}
 			}

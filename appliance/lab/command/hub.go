@@ -64,12 +64,14 @@ func hubCommand(name *string) *cobra.Command {
 			return fmt.Errorf("cannot create lab %s: it exists; remove it with %s down, or use --name", *name,
 				labCommand(*name))
 		}
-		if f.program, err = os.Executable(); err != nil {
+		f.program, err = os.Executable()
+		if err != nil {
 			return fmt.Errorf("cannot run roost: %v", err)
 		}
 		f.out = c.OutOrStdout()
 		return depotarg.WithRelease(c, f.depot, f.release, func(r *depot.Release) error {
-			if f.hub, err = lab.Up(c.Context(), lab.Config{Name: *name}); err != nil {
+			f.hub, err = lab.Up(c.Context(), lab.Config{Name: *name})
+			if err != nil {
 				return err
 			}
 			if err := f.create(c.Context(), r); err != nil {
@@ -85,13 +87,15 @@ func hubCommand(name *string) *cobra.Command {
 
 func (f *fleet) create(ctx context.Context, r *depot.Release) (err error) {
 	fmt.Fprintln(f.out, "Starting a hub and three sites; this takes a few minutes.")
-	names, proxies := []string{"direct", "proxied", "inspected"}, []uplink.Proxy{"", uplink.Tunnel, uplink.Inspect}
+	names := []string{"direct", "proxied", "inspected"}
+	proxies := []uplink.Proxy{"", uplink.Tunnel, uplink.Inspect}
 	for i, proxy := range proxies { // first, because the uplinks have the hub's address
 		if _, err := f.hub.AddSite(ctx, i+1, lab.Uplink{Line: f.line, Proxy: proxy}); err != nil {
 			return err
 		}
 	}
-	if f.root, err = f.hub.Unpack(ctx, r); err != nil {
+	f.root, err = f.hub.Unpack(ctx, r)
+	if err != nil {
 		return err
 	}
 	if err := f.startHub(ctx); err != nil {
@@ -139,7 +143,8 @@ func (f *fleet) startHub(ctx context.Context) error {
 func (f *fleet) startSite(ctx context.Context, l *lab.Lab, m *lab.Machine, name string, proxied bool) error {
 	ctx, cancel := context.WithTimeout(ctx, siteTimeout)
 	defer cancel()
-	err, release := m.PowerOn(ctx), string(f.root.Manifest)
+	err := m.PowerOn(ctx)
+	release := string(f.root.Manifest)
 	step := func(input string, args ...string) {
 		if err == nil {
 			err = f.run(ctx, l, input, args...)
@@ -163,7 +168,10 @@ func (f *fleet) startSite(ctx context.Context, l *lab.Lab, m *lab.Machine, name 
 func (f *fleet) run(ctx context.Context, in *lab.Lab, input string, args ...string) error {
 	var out bytes.Buffer
 	cmd := exec.CommandContext(ctx, f.program, args...)
-	cmd.Env, cmd.Stdin, cmd.Stdout, cmd.Stderr = in.Environ(), strings.NewReader(input), &out, &out
+	cmd.Env = in.Environ()
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err := in.Start(cmd)
 	if err == nil {
 		err = cmd.Wait()

@@ -179,7 +179,8 @@ func execCommand(open opener) *cobra.Command {
 			}
 			program := args[0]
 			if program == "roost" {
-				if program, err = os.Executable(); err != nil {
+				program, err = os.Executable()
+				if err != nil {
 					return fmt.Errorf("cannot run roost: %v", err)
 				}
 			}
@@ -190,11 +191,14 @@ func execCommand(open opener) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if cmd, err = m.Command(c.Context(), args...); err != nil {
+				cmd, err = m.Command(c.Context(), args...)
+				if err != nil {
 					return err
 				}
 			}
-			cmd.Stdin, cmd.Stdout, cmd.Stderr = cli.RawInput(c), c.OutOrStdout(), c.ErrOrStderr()
+			cmd.Stdin = cli.RawInput(c)
+			cmd.Stdout = c.OutOrStdout()
+			cmd.Stderr = c.ErrOrStderr()
 			if err := l.Start(cmd); err != nil {
 				return fmt.Errorf("cannot run %s: %v", args[0], err)
 			}
@@ -349,7 +353,8 @@ func (w *upOptions) createMachines(c *cobra.Command, config lab.Config, r *depot
 func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spec lab.Spec, how string, err error) {
 	spec = lab.Spec{Memory: w.memory << 20, Disk: w.disk << 30, DiskFaults: w.diskFaults, TPM: w.tpm}
 	if w.secondNetwork {
-		spec.ExtraNICs, spec.ExtraBridge = 1, lab.SecondBridge
+		spec.ExtraNICs = 1
+		spec.ExtraBridge = lab.SecondBridge
 	}
 	for _, gigabytes := range w.disks {
 		spec.Disks = append(spec.Disks, gigabytes<<30)
@@ -368,7 +373,8 @@ func (w *upOptions) spec(ctx context.Context, l *lab.Lab, r *depot.Release) (spe
 
 // Next returns the commands, one on each line, that make a machine the first controller of a site after roost lab up.
 func Next(name, machine, mac, depot string) string {
-	in, from := labCommand(name), ""
+	in := labCommand(name)
+	from := ""
 	if depot != depotPath {
 		from = " --depot " + depot
 	}
@@ -400,7 +406,8 @@ func firmwareKeys(dir string) (_ *lab.Keys, err error) {
 	}
 	k := &lab.Keys{}
 	for use, list := range map[string]*[]byte{keys.PK: &k.PK, keys.KEK: &k.KEK, keys.DB: &k.DB} {
-		if *list, err = read(use); err != nil {
+		*list, err = read(use)
+		if err != nil {
 			return nil, err
 		}
 	}

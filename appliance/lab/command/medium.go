@@ -40,7 +40,8 @@ func addCommand(open opener) *cobra.Command {
 	f.BoolVar(&spec.TPM, "tpm", false, "give a VM a TPM")
 	f.BoolVar(&spec.MediumFirst, "medium-first", false, "make a VM's firmware always prefer the medium to the disk")
 	f.StringVar((*string)(&spec.Kind), "kind", string(lab.VirtualMachine), "kind of machine: vm or container")
-	memory, disk := f.Int64("memory", 2048, "memory in MiB"), f.Int64("disk", 32, "disk in GiB (sparse)")
+	memory := f.Int64("memory", 2048, "memory in MiB")
+	disk := f.Int64("disk", 32, "disk in GiB (sparse)")
 	keys := f.String("keys", "", "key set whose Secure Boot keys the firmware enforces")
 	nat := f.Bool("nat", false, "put it into a new lab behind NAT, with a DHCP server, that reaches this lab's hub")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -50,7 +51,9 @@ func addCommand(open opener) *cobra.Command {
 		if spec.Kind != lab.VirtualMachine && spec.Kind != lab.Container {
 			return cli.Usage(c, fmt.Errorf("unknown kind %q: want vm or container", spec.Kind))
 		}
-		spec.Name, spec.Memory, spec.Disk = args[0], *memory<<20, *disk<<30
+		spec.Name = args[0]
+		spec.Memory = *memory << 20
+		spec.Disk = *disk << 30
 		l, err := open()
 		if err == nil && *keys != "" {
 			l.SecureBoot, err = firmwareKeys(*keys)

@@ -65,7 +65,8 @@ func readFunctions(program []byte) (map[string]function, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the program's symbols: %w", err)
 	}
-	all, text := map[string]function{}, file.Section(".text")
+	all := map[string]function{}
+	text := file.Section(".text")
 	for _, s := range symbols {
 		if int(s.Section) < len(file.Sections) && file.Sections[s.Section] == text {
 			all[s.Name] = function{s.Value - text.Addr + text.Offset, s.Size}

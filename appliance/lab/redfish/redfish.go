@@ -126,7 +126,8 @@ func (b *BMC) respond(r *http.Request, faults []Fault) (status int, body object)
 	case b.has(NoSensors) && strings.HasPrefix(path, chassis+"/"):
 		return problem(http.StatusInternalServerError, "The sensors do not respond.")
 	}
-	if body = b.resources()[path]; body == nil {
+	body = b.resources()[path]
+	if body == nil {
 		return problem(http.StatusNotFound, "The resource does not exist.")
 	}
 	if path == system {
@@ -142,7 +143,8 @@ func problem(status int, text string) (int, object) {
 func (b *BMC) powerState() string {
 	if len(b.transition) > 0 {
 		state := b.transition[0]
-		if b.transition = b.transition[1:]; len(b.transition) == 0 {
+		b.transition = b.transition[1:]
+		if len(b.transition) == 0 {
 			_ = b.powerOff() // the next reading shows a failure
 		}
 		return state
@@ -187,7 +189,8 @@ func (b *BMC) powerOn(ctx context.Context) error {
 			return err
 		}
 	}
-	b.boot, b.switchedOff = boot{}, false
+	b.boot = boot{}
+	b.switchedOff = false
 	b.record("OK", "The system was powered on.")
 	return b.Machine.PowerOn(ctx)
 }

@@ -24,7 +24,9 @@ func link(to string) object { return object{"@odata.id": to} }
 
 // add adds a resource, and returns a link to it.
 func (t tree) add(at, schema string, o object) object {
-	o["@odata.id"], o["@odata.type"], o["Id"] = at, "#"+schema+".v1_1_0."+schema, path.Base(at)
+	o["@odata.id"] = at
+	o["@odata.type"] = "#" + schema + ".v1_1_0." + schema
+	o["Id"] = path.Base(at)
 	if o["Name"] == nil {
 		o["Name"] = schema
 	}
@@ -53,9 +55,12 @@ func (b *BMC) resources() tree {
 }
 
 func (b *BMC) addSystem(t tree) object {
-	u, serial, override := b.UUID, b.Serial, b.override()
+	u := b.UUID
+	serial := b.Serial
+	override := b.override()
 	if b.has(OtherMachine) {
-		u, serial = "5f1c7a52-90be-4d36-8c11-7e02a4d9b6f3", "other-machine"
+		u = "5f1c7a52-90be-4d36-8c11-7e02a4d9b6f3"
+		serial = "other-machine"
 	}
 	if b.has(SwappedUUID) {
 		u = u[6:8] + u[4:6] + u[2:4] + u[0:2] + "-" + u[11:13] + u[9:11] + "-" + u[16:18] + u[14:16] + u[18:]
@@ -87,7 +92,8 @@ func (b *BMC) addSystem(t tree) object {
 func (b *BMC) part(name string, fault Fault, property string, values ...int) object {
 	health := "OK"
 	if b.has(fault) {
-		health, values = "Critical", values[1:]
+		health = "Critical"
+		values = values[1:]
 	}
 	return object{
 		"Name": name, "MemberId": "0", property: values[0], "Status": object{"State": "Enabled", "Health": health},
@@ -109,7 +115,9 @@ func (b *BMC) addChassis(t tree) object {
 	}
 	const sensors, supplies = chassis + "/Sensors", chassis + "/PowerSubsystem/PowerSupplies"
 	cpu := b.part("CPU", Hot, "Reading", 45, 101)
-	cpu["ReadingType"], cpu["ReadingUnits"], fan["ReadingType"] = "Temperature", "Cel", "Rotational"
+	cpu["ReadingType"] = "Temperature"
+	cpu["ReadingUnits"] = "Cel"
+	fan["ReadingType"] = "Rotational"
 	o["Sensors"] = t.collect(sensors, "Sensor", t.add(sensors+"/1", "Sensor", cpu), t.add(sensors+"/2", "Sensor", fan))
 	o["PowerSubsystem"] = t.add(path.Dir(supplies), "PowerSubsystem", object{
 		"PowerSupplies": t.collect(supplies, "PowerSupply",

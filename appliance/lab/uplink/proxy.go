@@ -71,7 +71,8 @@ func newInspector(log *slog.Logger) (*http.Server, error) {
 		Handler: &httputil.ReverseProxy{
 			Rewrite: func(r *httputil.ProxyRequest) {
 				log.Info("inspected request", "method", r.In.Method, "host", r.In.Host, "path", r.In.URL.Path)
-				r.Out.URL.Scheme, r.Out.URL.Host = "https", r.In.Host
+				r.Out.URL.Scheme = "https"
+				r.Out.URL.Host = r.In.Host
 			},
 			// No CA has signed the certificate of a lab's hub.
 			Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true},

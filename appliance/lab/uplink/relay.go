@@ -31,7 +31,8 @@ func (l Line) Relay(to io.Writer, from io.Reader) (err error) {
 		defer close(queue)
 		for buffer := make([]byte, 1<<16); ; {
 			var n int
-			if n, err = from.Read(buffer); err != nil {
+			n, err = from.Read(buffer)
+			if err != nil {
 				return
 			}
 			if rand.Float64()*100 >= l.Loss && len(queue) < queueLength {

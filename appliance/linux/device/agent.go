@@ -79,11 +79,14 @@ func (a *Agent) reconcile(ctx context.Context, c *spec.Config) {
 	changed := false
 	if len(c.Devices) > 0 {
 		uptime, err := a.Uptime()
-		want.Early, changed = err == nil && uptime < earlyBoot, !slices.Equal(a.pci, a.Hardware(false).PCI)
+		want.Early = err == nil && uptime < earlyBoot
+		changed = !slices.Equal(a.pci, a.Hardware(false).PCI)
 	}
 	if changed || want != a.applied || !a.retryAt.IsZero() && time.Now().After(a.retryAt) {
 		s := a.run(ctx, want)
-		if a.applied, a.retryAt = want, (time.Time{}); len(s.Problems) > 0 {
+		a.applied = want
+		a.retryAt = (time.Time{})
+		if len(s.Problems) > 0 {
 			a.retryAt = time.Now().Add(retryInterval)
 		}
 		a.status.Store(s)
@@ -122,7 +125,8 @@ func (a *Agent) run(ctx context.Context, want request) *status {
 	}
 	// Components must not wait for a driver that hangs. The functions of unchanged entries remain.
 	a.Log.Error("cannot bind devices", "error", err)
-	s.Devices, s.Problems = list, nil
+	s.Devices = list
+	s.Problems = nil
 	s.Functions = slices.DeleteFunc(s.Functions, func(f Function) bool { return !slices.Contains(list, f.Entry) })
 	for _, d := range list {
 		if !slices.ContainsFunc(s.Functions, func(f Function) bool { return f.Entry == d }) {

@@ -41,11 +41,13 @@ func (b Binder) Apply(ctx context.Context) (err error) {
 	if err := readFile(b.Root, requestFile, &p.request); err != nil {
 		return err
 	}
-	if p.status, err = readStatus(b.Root); err != nil {
+	p.status, err = readStatus(b.Root)
+	if err != nil {
 		return err
 	}
 	list := p.Config.Devices
-	p.history, p.Problems = readHistory(b.Root, list), nil
+	p.history = readHistory(b.Root, list)
+	p.Problems = nil
 	maps.DeleteFunc(p.Failed, func(_ string, f problem) bool { return !slices.Contains(list, f.Entry) })
 	b.awaitUdev(ctx) // drivers are loaded, and NICs have their names
 	for _, address := range slices.Sorted(maps.Keys(p.Held)) {
@@ -55,7 +57,8 @@ func (b Binder) Apply(ctx context.Context) (err error) {
 	for _, d := range list {
 		functions = append(functions, p.provide(ctx, d)...)
 	}
-	p.Devices, p.Functions = list, functions
+	p.Devices = list
+	p.Functions = functions
 	return writeFile(b.Root, statusFile, p.status)
 }
 
@@ -65,7 +68,8 @@ func (p *pass) report(d spec.Device, kind string, cause error) {
 
 // releaseObsolete gives a card back to the kernel if its entry was removed or has changed.
 func (p *pass) releaseObsolete(held spec.Device) {
-	machine, want := inventory.Read(p.Root), p.Config.Devices.At(held.PCI)
+	machine := inventory.Read(p.Root)
+	want := p.Config.Devices.At(held.PCI)
 	switch {
 	case machine.CheckCard(held) != nil:
 		delete(p.Held, held.PCI)
@@ -161,7 +165,8 @@ func (p *pass) take(ctx context.Context, d spec.Device) (functions []Function, e
 	}
 	p.Held[d.PCI] = withID(d, machine.Function(d.PCI).ID())
 	if !changesCard(d) {
-		if functions, err = p.functions(machine, d, 1); err != nil {
+		functions, err = p.functions(machine, d, 1)
+		if err != nil {
 			delete(p.Held, d.PCI)
 		}
 		return functions, err
@@ -170,7 +175,8 @@ func (p *pass) take(ctx context.Context, d spec.Device) (functions []Function, e
 		return nil, err
 	}
 	err = p.history.attempt(p.Root, d, func() error {
-		if functions, err = p.bind(ctx, d); err == nil || p.isOpen(inventory.Read(p.Root).Functions(d)) {
+		functions, err = p.bind(ctx, d)
+		if err == nil || p.isOpen(inventory.Read(p.Root).Functions(d)) {
 			return err
 		}
 		delete(p.Held, d.PCI)
@@ -199,7 +205,8 @@ func (p *pass) check(ctx context.Context, machine *api.Inventory, d spec.Device)
 		if err == nil && !p.history[d.PCI].Given {
 			content, err = p.Inspect(ctx, p.path(disk.Path))
 		}
-		if disk.Content = strings.Join(content, ", "); err != nil {
+		disk.Content = strings.Join(content, ", ")
+		if err != nil {
 			diskErr = fmt.Errorf("its disk %s is in use or unreadable: %w", disk.Path, err)
 		}
 	}

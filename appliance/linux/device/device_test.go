@@ -38,12 +38,13 @@ func newHost(t *testing.T) *host {
 
 func (h *host) restart(uptime time.Duration) {
 	h.boot()
-	h.uptime, h.agent = uptime, &Agent{
+	h.agent = &Agent{
 		Root: h.root, Units: h, Host: "id", Log: slog.New(slog.DiscardHandler),
 		Drained: func() bool { return h.drained }, Uptime: func() (time.Duration, error) { return h.uptime, nil },
 		Hardware:  func(bool) *api.Inventory { return inventory.Read(h.root) },
 		Reconcile: func(_ string, conditions []api.Condition) { h.alarms = conditions },
 	}
+	h.uptime = uptime
 }
 
 func (h *host) RunUnit(ctx context.Context, _ string) (err error) {
@@ -108,7 +109,8 @@ func entry(address string, functions int) spec.Device {
 
 func TestVirtualFunctions(t *testing.T) {
 	h := newHost(t)
-	if h.apply(0, ""); h.runs > 0 {
+	h.apply(0, "")
+	if h.runs > 0 {
 		t.Error("the unit ran without devices")
 	}
 	c := &spec.Config{Devices: spec.Devices{entry(nic, 2)}}
@@ -127,7 +129,8 @@ func TestVirtualFunctions(t *testing.T) {
 	h.wantUntouched()
 
 	h.restart(time.Second)
-	if h.apply(2, "", entry(nic, 2)); !slices.Equal(h.macs, macs) || macs[0] == macs[1] {
+	h.apply(2, "", entry(nic, 2))
+	if !slices.Equal(h.macs, macs) || macs[0] == macs[1] {
 		t.Errorf("the addresses were %q, and are %q", macs, h.macs)
 	}
 	h.apply(0, "")
@@ -142,7 +145,8 @@ func TestPodsKeepTheirDevices(t *testing.T) {
 	h.config.Kubernetes = &spec.Kubernetes{}
 	h.apply(2, "", entry(nic, 2))
 	renamed := entry(nic, 2)
-	renamed.Name, h.writes = "quick", nil
+	renamed.Name = "quick"
+	h.writes = nil
 	h.apply(0, "change waits until the host is locked", renamed)
 	h.apply(0, "removal waits until the host is locked")
 	h.wantUntouched()
@@ -150,9 +154,12 @@ func TestPodsKeepTheirDevices(t *testing.T) {
 	h.apply(0, "")
 
 	card := entry(gpu, 0)
-	card.Driver, h.drained, h.writes = spec.DriverKernel, false, nil
+	card.Driver = spec.DriverKernel
+	h.drained = false
+	h.writes = nil
 	h.apply(1, "", card)
-	card.Driver, card.For = "", spec.ForVMs
+	card.Driver = ""
+	card.For = spec.ForVMs
 	h.apply(0, "change waits until the host is locked", card)
 	h.wantUntouched()
 }
@@ -163,10 +170,12 @@ func TestChangeWaitsForLock(t *testing.T) {
 	h.apply(2, "until the host is locked", entry(nic, 4))
 	forVMs := entry(nic, 2)
 	forVMs.For = spec.ForVMs
-	if h.apply(0, "until the host is locked", forVMs); len(h.agent.Functions(spec.ForVMs)) > 0 {
+	h.apply(0, "until the host is locked", forVMs)
+	if len(h.agent.Functions(spec.ForVMs)) > 0 {
 		t.Error("VMs have functions that pods may still use")
 	}
-	h.drained, h.busy["/dev/vfio/11"] = true, true
+	h.drained = true
+	h.busy["/dev/vfio/11"] = true
 	h.apply(2, "until no workload uses it", entry(nic, 4))
 	clear(h.busy)
 	h.apply(4, "", entry(nic, 4))
@@ -182,7 +191,8 @@ func TestRemoval(t *testing.T) {
 	h.apply(0, "")
 	h.wantDriver(nic, "igb")
 	runs := h.runs
-	if h.apply(0, ""); h.runs != runs {
+	h.apply(0, "")
+	if h.runs != runs {
 		t.Error("the unit still runs")
 	}
 }
@@ -200,7 +210,10 @@ func TestKernelDriver(t *testing.T) {
 	h.apply(0, "no render node", d)
 	h.wantUntouched()
 
-	d.Functions, d.For, d.Physical, h.uptime = 1, spec.ForSwitch, "outside", time.Hour
+	d.Functions = 1
+	d.For = spec.ForSwitch
+	d.Physical = "outside"
+	h.uptime = time.Hour
 	h.apply(0, "", d)
 	h.wantDriver(vf(0), "igbvf")
 }
@@ -222,7 +235,8 @@ func TestRefusals(t *testing.T) {
 			return entry(nic, 2)
 		},
 		"has the system disk": func(h *host) spec.Device {
-			h.agent.Disk, h.busy["/dev/nvme0n1"] = "/dev/nvme0n1", true
+			h.agent.Disk = "/dev/nvme0n1"
+			h.busy["/dev/nvme0n1"] = true
 			return entry(nvme, 0)
 		},
 		"is in use": func(h *host) spec.Device {
@@ -246,7 +260,8 @@ func TestCardDisappears(t *testing.T) {
 	h := newHost(t)
 	h.apply(1, "", entry(gpu, 0))
 	h.check(os.RemoveAll(filepath.Join(h.root, dirOf(gpu))))
-	if h.agent.reconcile(t.Context(), h.agent.applied.Config); len(h.alarms) != 1 || h.alarms[0].Kind != missing {
+	h.agent.reconcile(t.Context(), h.agent.applied.Config)
+	if len(h.alarms) != 1 || h.alarms[0].Kind != missing {
 		t.Errorf("the alarms are %v", h.alarms)
 	}
 }
@@ -261,7 +276,8 @@ func TestFailedBindIsUndone(t *testing.T) {
 	h.wantUntouched()
 
 	h.noACS = true
-	if h.apply(0, "two owners", entry(nic, 2)); h.get(dirOf(nic)+"sriov_numvfs") != "0" {
+	h.apply(0, "two owners", entry(nic, 2))
+	if h.get(dirOf(nic)+"sriov_numvfs") != "0" {
 		t.Error("the functions remain")
 	}
 }

@@ -40,7 +40,10 @@ type kernel struct {
 func (k *kernel) boot() {
 	k.check(os.RemoveAll(filepath.Join(k.root, "sys")))
 	k.check(os.RemoveAll(filepath.Join(k.root, "run")))
-	k.drivers, k.busy, k.macs, k.writes = map[string]string{}, map[string]bool{}, nil, nil
+	k.drivers = map[string]string{}
+	k.busy = map[string]bool{}
+	k.macs = nil
+	k.writes = nil
 	for n, address := range []string{nic, management} {
 		k.plug(address, "020000", "10c9", "igb", strconv.Itoa(n+1))
 		k.put(dirOf(address)+"sriov_totalvfs", "7")
@@ -126,7 +129,8 @@ func (k *kernel) Write(path, value string) error {
 			return syscall.EBUSY
 		}
 		for n := range 7 {
-			if k.check(os.RemoveAll(filepath.Join(k.root, dirOf(vf(n))))); n < count {
+			k.check(os.RemoveAll(filepath.Join(k.root, dirOf(vf(n)))))
+			if n < count {
 				k.link(dirOf(vf(n))+"physfn", dirOf(nic))
 				k.plug(vf(n), "020000", "10ca", "igbvf", map[bool]string{false: fmt.Sprint(10 + n), true: "1"}[k.noACS])
 			}

@@ -13,7 +13,8 @@ import (
 
 func TestProxy(t *testing.T) {
 	c := &spec.Config{Interfaces: []spec.Interface{{Addresses: []string{"2001:db8::2/64"}}}}
-	c.Hosts, c.Kubernetes = []string{"192.0.2.9 registry.example"}, &spec.Kubernetes{}
+	c.Hosts = []string{"192.0.2.9 registry.example"}
+	c.Kubernetes = &spec.Kubernetes{}
 	c.Proxy = &spec.Proxy{URL: "http://p.example", Username: `a\b`, Password: `$@/ "%`, NoProxy: []string{"b.example"}}
 	proxy := (&Policy{Config: func() (*spec.Config, error) { return c, nil }}).ProxyOr(nil)
 	for host, proxied := range map[string]bool{

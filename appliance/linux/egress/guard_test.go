@@ -144,7 +144,8 @@ func TestConfine(t *testing.T) {
 		fmt.Fprint(w, "proxied "+r.Host)
 	}))
 	defer proxy.Close()
-	direct, behind := forbiddenServer(t), forbiddenServer(t)
+	direct := forbiddenServer(t)
+	behind := forbiddenServer(t)
 	base := &http.Transport{Proxy: func(r *http.Request) (*url.URL, error) {
 		if r.URL.String() == direct {
 			return nil, nil

@@ -63,7 +63,9 @@ func (Kernel) Set(nic string, f Feature, on bool) error {
 		if err != nil || info[1] == 0 {
 			return err
 		}
-		if info[0], info[2] = unix.ETHTOOL_SWOL, 0; on {
+		info[0] = unix.ETHTOOL_SWOL
+		info[2] = 0
+		if on {
 			info[2] = info[1] & wakeMagic
 		}
 		return call(nic, info)
@@ -75,7 +77,8 @@ func (Kernel) Set(nic string, f Feature, on bool) error {
 	request := []uint32{unix.ETHTOOL_SFEATURES, uint32(len(mask))}
 	for i := range mask {
 		changeable := mask[i] & state[4*i]
-		if request = append(request, changeable, 0); on {
+		request = append(request, changeable, 0)
+		if on {
 			request[len(request)-1] = changeable
 		}
 	}

@@ -37,14 +37,18 @@ func (r reader) cpus(out *api.Inventory) {
 			}
 		}
 	}
-	c.Sockets, c.Cores = min(1, c.Threads), c.Threads // unless sysfs has a topology
+	// Unless sysfs has a topology.
+	c.Sockets = min(1, c.Threads)
+	c.Cores = c.Threads
 	r.topology(c)
 }
 
 // topology counts the online CPUs in sysfs. /proc/cpuinfo has no sockets on Arm.
 func (r reader) topology(c *api.CPUInfo) {
 	const base = "sys/devices/system/cpu/"
-	sockets, cores, threads := map[string]bool{}, map[[3]string]bool{}, 0
+	sockets := map[string]bool{}
+	cores := map[[3]string]bool{}
+	threads := 0
 	for _, name := range r.names(base) {
 		dir := base + name + "/topology/"
 		socket := r.text(dir + "physical_package_id")
@@ -53,11 +57,14 @@ func (r reader) topology(c *api.CPUInfo) {
 		}
 		// Core IDs repeat on each die of a package, and the two cores of an AMD compute unit are siblings.
 		core := [3]string{socket, r.text(dir + "core_id"), r.first(dir+"core_cpus", dir+"thread_siblings")}
-		sockets[socket], cores[core] = true, true
+		sockets[socket] = true
+		cores[core] = true
 		threads++
 	}
 	if threads > 0 {
-		c.Sockets, c.Cores, c.Threads = len(sockets), len(cores), threads
+		c.Sockets = len(sockets)
+		c.Cores = len(cores)
+		c.Threads = threads
 	}
 }
 

@@ -104,7 +104,8 @@ func (r reader) isDisk(name, sysPath string) bool {
 // OnDisk reports whether a block device is a local disk of the machine at root, a partition of one, or mapped onto
 // one. Loop devices and network volumes are not.
 func OnDisk(root, device string) bool {
-	r, dir := reader{filepath.Join("/", root)}, "sys/class/block/"+device
+	r := reader{filepath.Join("/", root)}
+	dir := "sys/class/block/" + device
 	sysPath, err := filepath.EvalSymlinks(r.path(dir))
 	if err != nil { // the device was removed while its file system is still mounted
 		named := func(prefix string) bool { return strings.HasPrefix(device, prefix) }
@@ -246,7 +247,8 @@ func identify(disk *api.Disk, all []api.Disk) {
 	}
 	slices.SortStableFunc(disk.Names, func(a, b string) int { return rank(a) - rank(b) })
 	if len(disk.Names) > 0 && rank(disk.Names[0]) < shared {
-		disk.ID, disk.Names = disk.Names[0], disk.Names[1:]
+		disk.ID = disk.Names[0]
+		disk.Names = disk.Names[1:]
 	}
 	if len(disk.Names) == 0 {
 		disk.Names = nil

@@ -124,18 +124,26 @@ func (r reader) system(out *api.Inventory) {
 		return ""
 	}
 	s := &out.System
-	s.Vendor, s.Product, s.Version = dmi("sys_vendor"), dmi("product_name"), dmi("product_version")
-	s.Serial, s.UUID, s.Board = dmi("product_serial"), strings.ToLower(dmi("product_uuid")), dmi("board_name")
-	if s.Chassis = dmi("chassis_asset_tag"); s.Chassis == "" {
+	s.Vendor = dmi("sys_vendor")
+	s.Product = dmi("product_name")
+	s.Version = dmi("product_version")
+	s.Serial = dmi("product_serial")
+	s.UUID = strings.ToLower(dmi("product_uuid"))
+	s.Board = dmi("board_name")
+	s.Chassis = dmi("chassis_asset_tag")
+	if s.Chassis == "" {
 		s.Chassis = dmi("chassis_serial")
 	}
 	f := &out.Firmware
-	f.Vendor, f.Version, f.Date = dmi("bios_vendor"), dmi("bios_version"), dmi("bios_date")
+	f.Vendor = dmi("bios_vendor")
+	f.Version = dmi("bios_version")
+	f.Date = dmi("bios_date")
 }
 
 func (r reader) firmware(out *api.Inventory) {
 	f := &out.Firmware
-	f.Kind, f.SecureBoot = "bios", "unsupported"
+	f.Kind = "bios"
+	f.SecureBoot = "unsupported"
 	if r.exists("sys/firmware/efi") {
 		f.Kind = "uefi"
 	}

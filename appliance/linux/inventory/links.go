@@ -40,9 +40,11 @@ func Links(nics []api.NIC) (list []api.Link, err error) {
 		}
 		l := describeLink(link, links)
 		if nic >= 0 {
-			l.Kind, l.Neighbor = spec.KindEthernet, nics[nic].Neighbour
+			l.Kind = spec.KindEthernet
+			l.Neighbor = nics[nic].Neighbour
 		}
-		l.Addresses, l.Routes = addressesOf(a.Index, addresses), routesOf(a.Index, routes)
+		l.Addresses = addressesOf(a.Index, addresses)
+		l.Routes = routesOf(a.Index, routes)
 		list = append(list, l)
 	}
 	return list, nil

@@ -32,7 +32,8 @@ type Disk struct {
 
 // Open selects an export of a new connection. The caller closes that.
 func Open(conn net.Conn, export string) (*Disk, error) {
-	d, reply := &Disk{conn: conn}, make([]byte, len(greeting)+2)
+	d := &Disk{conn: conn}
+	reply := make([]byte, len(greeting)+2)
 	if err := d.exchange(nil, reply); err != nil {
 		return nil, err
 	}
@@ -60,7 +61,8 @@ func (d *Disk) exchange(request, reply []byte) error {
 }
 
 func (d *Disk) call(command uint16, p []byte, offset int64) (int, error) {
-	request, reply := make([]byte, 28), make([]byte, 16)
+	request := make([]byte, 28)
+	reply := make([]byte, 16)
 	binary.BigEndian.PutUint32(request, requestMagic)
 	binary.BigEndian.PutUint16(request[6:], command)
 	binary.BigEndian.PutUint64(request[16:], uint64(offset))

@@ -142,7 +142,8 @@ func TestBreaks(t *testing.T) {
 // TestTargetAway refuses connections at once while nobody listens at the target, and when the target is the route.
 func TestTargetAway(t *testing.T) {
 	x := newTarget(t)
-	away, circle := x.at("127.0.0.2"), x.at("127.0.0.3")
+	away := x.at("127.0.0.2")
+	circle := x.at("127.0.0.3")
 	circle.To = []string{circle.From.String()}
 	x.Close()
 	var log strings.Builder
@@ -162,8 +163,10 @@ func TestTargetAway(t *testing.T) {
 // TestConfigure replaces a route: its connections end, those of a route that stays go on, and so does nothing after
 // Run.
 func TestConfigure(t *testing.T) {
-	x, y := newTarget(t), newTarget(t)
-	stays, goes := x.at("127.0.0.2"), x.at("127.0.0.3")
+	x := newTarget(t)
+	y := newTarget(t)
+	stays := x.at("127.0.0.2")
+	goes := x.at("127.0.0.3")
 	f, end := run(t, stays, goes)
 	kept := dial(t, stays)
 	keptServer := x.accept()
@@ -190,7 +193,8 @@ func TestConfigure(t *testing.T) {
 
 // TestTrouble names a port that another program has, and takes it when it is free.
 func TestTrouble(t *testing.T) {
-	x, y := newTarget(t), newTarget(t)
+	x := newTarget(t)
+	y := newTarget(t)
 	taken := Route{From: netip.MustParseAddrPort(y.Addr().String()), To: []string{x.Addr().String()}}
 	f, _ := run(t, taken)
 	for began := time.Now(); f.Err() == nil; time.Sleep(time.Millisecond) {

@@ -74,7 +74,8 @@ func (p *pool) configure(r Route) {
 	var next []*target
 	for _, address := range r.To {
 		if i := slices.IndexFunc(p.targets, func(t *target) bool { return t.address == address }); i >= 0 {
-			next, p.targets = append(next, p.targets[i]), slices.Delete(p.targets, i, i+1)
+			next = append(next, p.targets[i])
+			p.targets = slices.Delete(p.targets, i, i+1)
 			continue
 		}
 		ctx, cancel := context.WithCancel(context.Background())
@@ -86,7 +87,8 @@ func (p *pool) configure(r Route) {
 		t.remove()
 		t.session.reset()
 	}
-	p.route, p.targets = r, next
+	p.route = r
+	p.targets = next
 	signal(p.changed)
 }
 
@@ -117,7 +119,8 @@ func (p *pool) current() Route {
 
 // check runs the health check of a target once, and records the result.
 func (p *pool) check(ctx context.Context, t *target) error {
-	check, began := p.current().Check, time.Now()
+	check := p.current().Check
+	began := time.Now()
 	if check == nil {
 		check = Listens
 	}
@@ -138,7 +141,8 @@ func (p *pool) record(t *target, began time.Time, err error) {
 	case err == nil:
 		t.health = healthy
 	case before != unhealthy:
-		t.health, t.failing = unhealthy, began
+		t.health = unhealthy
+		t.failing = began
 	case time.Since(t.failing) >= resetAfter && p.anyHealthy():
 		t.session.reset()
 		t.session = newSession()

@@ -91,9 +91,11 @@ func TestNoNeedlessReset(t *testing.T) {
 
 // TestNextTarget serves a client although the preferred target refuses, before any check has noticed.
 func TestNextTarget(t *testing.T) {
-	x, y := newTarget(t), newTarget(t)
+	x := newTarget(t)
+	y := newTarget(t)
 	r := x.at("127.0.0.2")
-	r.To, r.Check = append(r.To, y.Addr().String()), new(outcomes).check
+	r.To = append(r.To, y.Addr().String())
+	r.Check = new(outcomes).check
 	x.Close()
 	run(t, r)
 	says(t, dial(t, r), y.accept(), "from the second")
@@ -103,7 +105,9 @@ func TestNextTarget(t *testing.T) {
 func TestOnDemand(t *testing.T) {
 	var active sync.Map
 	r := newTarget(t).at("127.0.0.2")
-	r.To, r.OnDemand, r.Check = nil, true, Responds(nil, "/", "href='/metrics'")
+	r.To = nil
+	r.OnDemand = true
+	r.Check = Responds(nil, "/", "href='/metrics'")
 	for i := range 3 {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 			link := "http://elsewhere/metrics"
@@ -151,7 +155,8 @@ func TestStandby(t *testing.T) {
 		}()
 		return l
 	}
-	local, remote := greet(":0", "local"), greet("127.0.0.1:0", "remote")
+	local := greet(":0", "local")
+	remote := greet("127.0.0.1:0", "remote")
 	port := local.Addr().(*net.TCPAddr).AddrPort().Port()
 	var o outcomes
 	r := Route{From: netip.AddrPortFrom(netip.MustParseAddr("127.0.0.2"), port), Standby: true, Check: o.check,

@@ -29,7 +29,8 @@ type relay struct {
 
 // connect connects to the first target that accepts.
 func (r *relay) connect() (*net.TCPConn, session, error) {
-	choices, errs := r.pool.choices(), []error{errors.New("no target accepts it")}
+	choices := r.pool.choices()
+	errs := []error{errors.New("no target accepts it")}
 	onDemand := r.pool.current().OnDemand && len(choices) > 1
 	for i, next := range choices {
 		if onDemand {
@@ -39,7 +40,8 @@ func (r *relay) connect() (*net.TCPConn, session, error) {
 			}
 		}
 		dialer := r.dialer
-		if dialer.Timeout = skipTimeout; i == len(choices)-1 {
+		dialer.Timeout = skipTimeout
+		if i == len(choices)-1 {
 			dialer.Timeout = dialTimeout
 		}
 		c, err := dialer.DialContext(next.session, "tcp", next.target.address)

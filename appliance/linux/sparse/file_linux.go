@@ -24,7 +24,8 @@ func (w *Writer) File(ctx context.Context, name string, f *os.File, size int64) 
 	defer free()
 	err = w.Disk(name, size)
 	for offset := int64(0); err == nil && ctx.Err() == nil; offset += block {
-		if offset, err = f.Seek(offset, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || offset >= size {
+		offset, err = f.Seek(offset, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) || offset >= size {
 			return nil
 		} else if err != nil {
 			return err

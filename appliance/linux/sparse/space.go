@@ -15,7 +15,8 @@ func CheckRoom(dir string, size int64) error {
 	if err := unix.Statfs(dir, &s); err != nil {
 		return fmt.Errorf("cannot read the free space of %s: %w", dir, err)
 	}
-	used, free := int64(s.Blocks-s.Bfree)*s.Frsize, int64(s.Bavail)*s.Frsize
+	used := int64(s.Blocks-s.Bfree) * s.Frsize
+	free := int64(s.Bavail) * s.Frsize
 	if missing := size + max((used+free)/10, 3<<29) - free; missing > 0 {
 		return fmt.Errorf("the host needs at least %d MiB more free space for a temporary copy; delete other data",
 			missing>>20+1)

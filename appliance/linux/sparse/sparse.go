@@ -63,7 +63,8 @@ func (w *Writer) write(h header, data []byte) error {
 	if err == nil && len(data) > 0 {
 		_, err = w.To.Write(data)
 	}
-	if w.last = time.Now(); err != nil {
+	w.last = time.Now()
+	if err != nil {
 		return fmt.Errorf("%w: %v", ErrInterrupted, err)
 	}
 	return nil
@@ -125,19 +126,23 @@ func NewReader(from io.Reader) *Reader {
 
 // Next returns the next disk, or [io.EOF] after the trailer. [Reader.WriteDisk] must follow.
 func (r *Reader) Next() (name string, size int64, err error) {
-	if r.size = 0; r.next == nil {
+	r.size = 0
+	if r.next == nil {
 		if err := r.WriteDisk(nil); err != nil {
 			return "", 0, err
 		}
 	}
 	h := r.next
-	if r.Trailer = h.End; h.End != nil {
+	r.Trailer = h.End
+	if h.End != nil {
 		return "", 0, io.EOF
 	}
 	if r.names[h.Disk] || len(r.names) == maxDisks || h.Size <= 0 || h.Size > maxSize {
 		return "", 0, fmt.Errorf("the stream has an invalid disk %.80q", h.Disk)
 	}
-	r.names[h.Disk], r.size, r.next = true, h.Size, nil
+	r.names[h.Disk] = true
+	r.size = h.Size
+	r.next = nil
 	return h.Disk, h.Size, nil
 }
 

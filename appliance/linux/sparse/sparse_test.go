@@ -55,7 +55,8 @@ func TestOnlyCompleteStreamsAreRead(t *testing.T) {
 
 func TestFileIsSentWithoutZeros(t *testing.T) {
 	want := make(memory, 5<<20+3)
-	want[1<<20+1], want[len(want)-1] = 1, 2
+	want[len(want)-1] = 2
+	want[1<<20+1] = 1
 	path := filepath.Join(t.TempDir(), "disk")
 	if err := os.WriteFile(path, want, 0o600); err != nil {
 		t.Fatal(err)

@@ -18,14 +18,16 @@ func TestConnectionToRemovedAddressIsReset(t *testing.T) {
 	m.within(func() {
 		l := must(net.Listen("tcp", ":7443"))
 		defer l.Close()
-		virtual, own := must(net.Dial("tcp", "10.77.0.100:7443")), must(net.Dial("tcp", "10.77.0.1:7443"))
+		virtual := must(net.Dial("tcp", "10.77.0.100:7443"))
+		own := must(net.Dial("tcp", "10.77.0.1:7443"))
 		defer virtual.Close()
 		defer own.Close()
 		updates := make(chan netlink.AddrUpdate, 64)
 		check(netlink.AddrSubscribe(updates, t.Context().Done()))
 		check(m.link.AddrDel(m.nic, address))
 		for u := range updates {
-			if check(abort(u)); !u.NewAddr {
+			check(abort(u))
+			if !u.NewAddr {
 				break
 			}
 		}

@@ -103,7 +103,8 @@ func (f *family) set(prefix netip.Prefix) {
 	if f.known && f.prefix == prefix {
 		return
 	}
-	f.known, f.prefix = true, prefix
+	f.known = true
+	f.prefix = prefix
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
@@ -164,7 +165,8 @@ func (h *Holder) holdWithRetry(ctx context.Context, f *family, prefix netip.Pref
 	lastLogged := ""
 	for {
 		err := h.hold(ctx, prefix, probes, func() {
-			probes, lastLogged = 0, ""
+			probes = 0
+			lastLogged = ""
 			f.own(prefix.Addr())
 			f.setError(nil)
 		})
@@ -177,7 +179,8 @@ func (h *Holder) holdWithRetry(ctx context.Context, f *family, prefix netip.Pref
 		case errors.Is(err, errExpired):
 			probes = quickProbes
 		case errors.As(err, &other):
-			probes, pause = fullProbes, conflictDelay
+			probes = fullProbes
+			pause = conflictDelay
 			f.own(netip.Addr{})
 		}
 		err = fmt.Errorf("cannot hold %s %s: %w", h.role(), prefix.Addr(), err)
@@ -263,7 +266,8 @@ type binding struct {
 func (b *binding) begin() error {
 	b.since = time.Now()
 	b.probed = b.since.Add(grace - probeInterval)
-	b.announced, b.from = announcements, b.since
+	b.announced = announcements
+	b.from = b.since
 	if err := b.renew(b.since); err != nil {
 		return err
 	}
@@ -345,7 +349,8 @@ func (b *binding) inspect(now time.Time) error {
 	present, err := b.nic.has(b.address)
 	if err == nil && !present && !b.renewed.IsZero() {
 		b.holder.log.Warn("restoring "+b.holder.role()+", which another process removed", "address", b.address)
-		b.announced, b.from = announcements, now
+		b.announced = announcements
+		b.from = now
 	}
 	return err
 }
@@ -357,7 +362,8 @@ func (b *binding) defend(c claim, now time.Time) error {
 	case c.probe: // the kernel answers
 		return nil
 	case now.Sub(b.since) < grace:
-		b.announced, b.from = announcements[1:], now
+		b.announced = announcements[1:]
+		b.from = now
 		return nil
 	case !b.disputed.IsZero() && now.Sub(b.disputed) < defendInterval:
 		return &conflictError{c.by}

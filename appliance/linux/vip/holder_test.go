@@ -166,7 +166,8 @@ func (m *machine) hold(before string, addresses ...string) (process *exec.Cmd, s
 		m.t.Helper()
 		all := ""
 		for part := range text {
-			if all += part; strings.Contains(all, want) {
+			all += part
+			if strings.Contains(all, want) {
 				return
 			}
 		}
@@ -208,7 +209,8 @@ func (m *machine) serve(name string) {
 func (m *machine) reach(address, name string) time.Duration {
 	m.t.Helper()
 	target := net.JoinHostPort(netip.MustParsePrefix(address).Addr().String(), "7443")
-	began, got := time.Now(), ""
+	began := time.Now()
+	got := ""
 	for got != name && time.Since(began) < time.Minute {
 		m.within(func() {
 			c, err := net.DialTimeout("tcp", target, 50*time.Millisecond)
@@ -237,7 +239,9 @@ func TestMoves(t *testing.T) {
 		t.Run(address, func(t *testing.T) {
 			t.Parallel()
 			m := network(t, 3)
-			a, b, client := m[0], m[1], m[2]
+			a := m[0]
+			b := m[1]
+			client := m[2]
 			a.serve("a")
 			b.serve("b")
 			first, _ := a.hold(address, address)
@@ -245,7 +249,8 @@ func TestMoves(t *testing.T) {
 			check(first.Process.Signal(unix.SIGTERM))
 			second, _ := b.hold(address, address)
 			t.Logf("in order, and with the start of a process: not reachable for %s", client.reach(address, "b"))
-			if check(first.Wait()); a.has(address) {
+			check(first.Wait())
+			if a.has(address) {
 				t.Error("the former controller keeps the address")
 			}
 
@@ -269,7 +274,8 @@ func TestDuplicate(t *testing.T) {
 		t.Run(address, func(t *testing.T) {
 			t.Parallel()
 			m := network(t, 2)
-			a, other := m[0], m[1]
+			a := m[0]
+			other := m[1]
 			taken := must(netlink.ParseAddr(address))
 			taken.Flags = unix.IFA_F_NODAD
 			check(other.link.AddrAdd(other.nic, taken))
@@ -288,7 +294,9 @@ func TestDuplicate(t *testing.T) {
 
 // additions returns a channel that gets a token when the machine adds an address.
 func (m *machine) additions(address string) <-chan struct{} {
-	updates, added, done := make(chan netlink.AddrUpdate), make(chan struct{}, 1), make(chan struct{})
+	updates := make(chan netlink.AddrUpdate)
+	added := make(chan struct{}, 1)
+	done := make(chan struct{})
 	check(netlink.AddrSubscribeAt(m.ns, updates, done))
 	m.t.Cleanup(func() { close(done) })
 	go func() {
@@ -305,7 +313,8 @@ func (m *machine) additions(address string) <-chan struct{} {
 func TestLateDuplicate(t *testing.T) {
 	t.Parallel()
 	m := network(t, 2)
-	a, other := m[0], m[1]
+	a := m[0]
+	other := m[1]
 	_, said := a.hold(siteAddresses[0], siteAddresses[0])
 	said("owns [10.77.0.100]")
 	a.await(siteAddresses[0], true)

@@ -45,12 +45,14 @@ func listen(n *nic, address netip.Addr) (*link, error) {
 	var filter []bpf.RawInstruction
 	var err error
 	if len(l.packets.filter) > 0 {
-		if filter, err = bpf.Assemble(l.packets.filter); err != nil {
+		filter, err = bpf.Assemble(l.packets.filter)
+		if err != nil {
 			return nil, err
 		}
 	}
 	i := &net.Interface{Index: n.index, Name: n.name, HardwareAddr: n.mac}
-	if l.conn, err = packet.Listen(i, packet.Datagram, l.packets.protocol, &packet.Config{Filter: filter}); err != nil {
+	l.conn, err = packet.Listen(i, packet.Datagram, l.packets.protocol, &packet.Config{Filter: filter})
+	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s: %w", n.name, err)
 	}
 	go func() { l.ended <- l.read() }()

@@ -38,7 +38,9 @@ func findInterface(site netip.Prefix) (*nic, error) {
 		}
 		for _, i := range all {
 			if i.Index == a.LinkIndex && len(i.HardwareAddr) == 6 && out.index == 0 {
-				out.name, out.index, out.mac = i.Name, i.Index, i.HardwareAddr
+				out.name = i.Name
+				out.index = i.Index
+				out.mac = i.HardwareAddr
 			}
 		}
 	}
@@ -81,7 +83,8 @@ func (n *nic) has(address netip.Addr) (bool, error) {
 // already provides the route. The kernel's duplicate address detection is off, because the holder does its own.
 func (n *nic) put(address netip.Addr) error {
 	a := n.address(address)
-	a.ValidLft, a.Flags = int(lifetime.Seconds()), unix.IFA_F_NODAD
+	a.ValidLft = int(lifetime.Seconds())
+	a.Flags = unix.IFA_F_NODAD
 	if err := netlink.AddrReplace(nil, a); err != nil {
 		return fmt.Errorf("cannot add it to %s: %w", n.name, err)
 	}

@@ -27,8 +27,10 @@ func OwnerOn(ctx context.Context, name string, address netip.Prefix) net.Hardwar
 	all, _ := net.Interfaces()
 	n := &nic{name: name}
 	for _, i := range all {
-		if n.own = append(n.own, i.HardwareAddr); i.Name == name {
-			n.index, n.mac = i.Index, i.HardwareAddr
+		n.own = append(n.own, i.HardwareAddr)
+		if i.Name == name {
+			n.index = i.Index
+			n.mac = i.HardwareAddr
 		}
 	}
 	if len(n.mac) != 6 {
@@ -105,7 +107,8 @@ func interfaceFor(address netip.Addr) (found *nic, mask net.IPMask) {
 		for _, a := range list {
 			if a.LinkIndex == i.Index && len(i.HardwareAddr) == 6 && a.Contains(address.AsSlice()) &&
 				(found == nil || a.IP.Equal(address.AsSlice())) {
-				found, mask = &nic{name: i.Name, index: i.Index, mac: i.HardwareAddr, own: own}, a.Mask
+				found = &nic{name: i.Name, index: i.Index, mac: i.HardwareAddr, own: own}
+				mask = a.Mask
 			}
 		}
 	}

@@ -110,7 +110,9 @@ func ndpMessage(m ndp.Message, from, to netip.Addr) (*message, error) {
 		return nil, err
 	}
 	b := make([]byte, 8, ipv6Header+len(body))
-	b[0], b[6], b[7] = 6<<4, icmpv6, hopLimit
+	b[0] = 6 << 4
+	b[6] = icmpv6
+	b[7] = hopLimit
 	binary.BigEndian.PutUint16(b[4:], uint16(len(body)))
 	b = append(append(append(b, from.AsSlice()...), to.AsSlice()...), body...)
 	group := to.As16()

@@ -36,10 +36,13 @@ func bePool(ctx context.Context, owned []netip.Addr, addresses []string) {
 func TestPool(t *testing.T) {
 	t.Parallel()
 	m := network(t, 3)
-	a, b, client := m[0], m[1], m[2]
+	a := m[0]
+	b := m[1]
+	client := m[2]
 	a.serve("a")
 	b.serve("b")
-	held, taken := []string{"10.77.0.40/32", "10.77.0.42/32"}, "10.77.0.41/32"
+	held := []string{"10.77.0.40/32", "10.77.0.42/32"}
+	taken := "10.77.0.41/32"
 	check(client.link.AddrAdd(client.nic, must(netlink.ParseAddr(taken))))
 	first, said := a.hold("", held[0], taken, held[1])
 	said("has it, too; take it from that machine, or choose another with 'roost site config --edit' " +

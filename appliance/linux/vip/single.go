@@ -13,13 +13,17 @@ import (
 // Hold holds the address of a service group's instance until ctx ends, and fails if another machine has it. It calls
 // held whenever it has added the address: at first, when its link returns, and after this process was frozen.
 func Hold(ctx context.Context, prefix netip.Prefix, probe bool, log *slog.Logger, held func()) error {
-	h, probes, logged := New(slog.New(slog.DiscardHandler)), 0, false
+	h := New(slog.New(slog.DiscardHandler))
+	probes := 0
+	logged := false
 	if probe {
 		probes = fullProbes
 	}
 	for {
 		err := h.hold(ctx, prefix, probes, func() {
-			probes, logged = quickProbes, false // after an interruption, another host may have taken it over
+			// After an interruption, another host may have taken it over.
+			probes = quickProbes
+			logged = false
 			log.Info("holding the address", "address", prefix.Addr())
 			held()
 		})

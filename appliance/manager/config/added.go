@@ -54,7 +54,8 @@ func (m *Manager) ensureAdded(ctx context.Context) error {
 		slices.Sort(all)
 		all = slices.DeleteFunc(slices.Compact(all), func(id string) bool { return id == siteID })
 		for _, id := range append([]string{siteID}, all...) { // hosts inherit from the site
-			if m.recoverAdded(tx, id); tx.Changed() {
+			m.recoverAdded(tx, id)
+			if tx.Changed() {
 				ids = append(ids, id)
 			}
 		}

@@ -47,7 +47,8 @@ func TestAddedSettingsSurviveRelease04(t *testing.T) {
 	}
 	changeAs04 := func(change func(*spec.Shared)) {
 		o.update(func(tx *store.Tx) {
-			site, revision := o.Site(tx).Config.Known(), tx.Revision()+1
+			site := o.Site(tx).Config.Known()
+			revision := tx.Revision() + 1
 			change(&site.Shared)
 			store.SiteRevisions().Put(tx, &spec.SiteRevision{Schema: 1, Revision: revision, Config: site})
 			for _, id := range store.Configs().IDs(tx) {

@@ -13,7 +13,10 @@ import (
 func TestKernelAddons(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": {}, "old": {}})
 	for id, d := range map[string]*images.Declaration{"c": {Addons: servers("iommu nosmt")}, "old": nil} {
-		o.observe(id, func(h *api.Host) { h.Phase, h.Software.Running = api.InService, &api.Release{Declaration: d} })
+		o.observe(id, func(h *api.Host) {
+			h.Phase = api.InService
+			h.Software.Running = &api.Release{Declaration: d}
+		})
 	}
 	for names, want := range map[string]string{
 		"nosmt":       "restart the host",

@@ -55,7 +55,10 @@ func TestSiteAddresses(t *testing.T) {
 		host, want string
 		change     func(*spec.Config)
 	}{
-		{"c", "", func(c *spec.Config) { c.SiteAddresses, c.DNS = nil, []string{"10.77.0.9"} }}, // an older command
+		{"c", "", func(c *spec.Config) {
+			c.SiteAddresses = nil
+			c.DNS = []string{"10.77.0.9"}
+		}}, // an older command
 		{"c", "siteAddresses belong to the site", func(c *spec.Config) { c.SiteAddresses = []string{"10.77.0.51/24"} }},
 		{"w", "siteAddresses belong to the site", func(c *spec.Config) { c.SiteAddresses = addresses }},
 		{"w", "host w uses it", func(c *spec.Config) {

@@ -90,7 +90,8 @@ func (m *Manager) Authorize(tx *store.Tx, by store.Actor, h *api.Host, usual, ne
 // firewallOpening returns the name of a host whose firewall admits more after a change, and a source that gains access.
 // That can be any host, because all admit the addresses and subnets of the others.
 func firewallOpening(tx *store.Tx, have, next *spec.SiteConfig, hosts []hostChange) (string, netip.Prefix) {
-	former, changed := map[string]*spec.Config{}, map[string]*spec.Config{}
+	former := map[string]*spec.Config{}
+	changed := map[string]*spec.Config{}
 	for _, h := range hosts {
 		former[h.host.ID] = h.have
 		changed[h.host.ID] = h.next

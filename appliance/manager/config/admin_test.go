@@ -141,7 +141,8 @@ func TestRestoreKeepsKeysRemoved(t *testing.T) {
 	for _, by := range []store.Actor{operator, ann} {
 		o := newTown(t, map[string]*spec.Config{"c": {}})
 		earlier, _ := o.change(func(c *spec.SiteConfig) {
-			c.AuthorizedKeys, c.DNS = []string{annKey}, servers("10.0.0.1")
+			c.AuthorizedKeys = []string{annKey}
+			c.DNS = servers("10.0.0.1")
 		})
 		if err := o.patchSite(ann, `{"authorizedKeys": null, "dns": null}`); err != nil {
 			t.Fatal(err)
@@ -156,7 +157,8 @@ func TestRestoreKeepsKeysRemoved(t *testing.T) {
 		}
 
 		own, err := o.Change(t.Context(), ann, "c", o.changed("c", func(c *spec.Config) {
-			c.AuthorizedKeys, c.NTP = []string{annKey}, servers("time.example")
+			c.AuthorizedKeys = []string{annKey}
+			c.NTP = servers("time.example")
 		}))
 		if err == nil {
 			_, err = o.Follow(t.Context(), ann, "c", servers("all"))
@@ -228,7 +230,8 @@ func TestGuessedSecrets(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, role := range servers("reader operator admin") {
-			by, maySet := store.Actor{Name: "operator/x", Role: role}, slices.Contains(test.maySet, role)
+			by := store.Actor{Name: "operator/x", Role: role}
+			maySet := slices.Contains(test.maySet, role)
 			respond := func(guess string) string {
 				want := siteWith(t, fmt.Sprintf(test.fields, guess))
 				if err := CheckSecrets(by, want); api.Denied.In(err) == maySet {

@@ -66,7 +66,9 @@ func (a *Agent) Load() {
 	}
 	a.setError(err)
 	if c != nil {
-		a.revision, a.applied, a.appliedAt = c.Revision, c, time.Now()
+		a.revision = c.Revision
+		a.applied = c
+		a.appliedAt = time.Now()
 		a.resume()
 	}
 }
@@ -108,7 +110,8 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.lastResponse, a.waitsFor = time.Now(), ""
+	a.lastResponse = time.Now()
+	a.waitsFor = ""
 	next := orders.Config
 	if next == nil || a.held != nil && a.refused != 0 && next.Revision == a.refused { // the reason was already reported
 		return nil
@@ -119,7 +122,8 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 		return nil
 	}
 	if err == nil && orders.NetworkAfter != "" && a.takesTurns(next) {
-		if a.waitsFor = orders.NetworkAfter; a.held == nil || a.held.Revision != next.Revision {
+		a.waitsFor = orders.NetworkAfter
+		if a.held == nil || a.held.Revision != next.Revision {
 			a.setError(a.hold(ctx, next, a.applied, 0))
 		}
 		return nil
@@ -154,7 +158,8 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	}
 	t := newTrial(next, previous)
 	if cause := a.precheck(ctx, t); cause != nil { // before another machine is disturbed
-		a.held, a.cause = nil, cause.Error()
+		a.held = nil
+		a.cause = cause.Error()
 		return a.hold(ctx, next, previous, next.Revision)
 	}
 	if err == nil && previous != nil {
@@ -165,7 +170,8 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	record := &committed{*next, trialState{Trial: t != nil}}
 	if t != nil && a.Network != nil {
 		t.peers = a.Network.Peers(ctx) // while the previous network still works
-		record.Peers, t.since = t.peers, time.Now()
+		record.Peers = t.peers
+		t.since = time.Now()
 	}
 	if old := a.trial; t != nil && old != nil && previous.Revision == 0 && next.SameLinks(old.next) {
 		t.timeout = trialTimeout // a new host's first revisions must not shorten the trial of its installed network
@@ -176,7 +182,10 @@ func (a *Agent) commit(ctx context.Context, next *spec.Config) error {
 	if err := a.Rename(next.Hostname); err != nil {
 		return err
 	}
-	a.revision, a.refused, a.held, a.trial = next.Revision, 0, nil, t
+	a.revision = next.Revision
+	a.refused = 0
+	a.held = nil
+	a.trial = t
 	a.Log.Info("configuration committed", "revision", next.Revision)
 	return a.apply(ctx, next)
 }
@@ -193,8 +202,10 @@ func (a *Agent) apply(ctx context.Context, c *spec.Config) error {
 	if a.Changed == nil {
 		return nil
 	}
-	nics, before := a.nics(), a.applied
-	a.applied, a.appliedAt = c, time.Now()
+	nics := a.nics()
+	before := a.applied
+	a.applied = c
+	a.appliedAt = time.Now()
 	if a.fallback != nil {
 		a.fallback = withFallback(c, nics)
 	}

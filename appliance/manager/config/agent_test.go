@@ -204,11 +204,13 @@ func TestFirstTrialKeepsItsTimeout(t *testing.T) {
 			next.Revision = 7
 			a.order(t, &next)
 			time.Sleep(trialTimeout - time.Second)
-			if a.Review(t.Context()); a.revision != 7 || !a.TriesNetwork() {
+			a.Review(t.Context())
+			if a.revision != 7 || !a.TriesNetwork() {
 				t.Fatalf("before the timeout: revision %d, trial %+v", a.revision, a.trial)
 			}
 			time.Sleep(time.Second)
-			if a.Review(t.Context()); a.TriesNetwork() {
+			a.Review(t.Context())
+			if a.TriesNetwork() {
 				t.Error("the host still uses the new network after the timeout")
 			}
 		})

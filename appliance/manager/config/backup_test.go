@@ -43,11 +43,14 @@ func TestBackupTarget(t *testing.T) {
 		t.Errorf("a change without the password: %+v, %v", now, err)
 	}
 	for want, change := range map[string]func(*spec.BackupTarget){
-		"want password":             func(b *spec.BackupTarget) { b.S3.Endpoint = "https://elsewhere.example" },
-		"exactly one of directory":  func(b *spec.BackupTarget) { b.Directory = "/mnt" },
-		"not the name of a bucket":  func(b *spec.BackupTarget) { b.S3.Bucket = "A/B" },
-		"the endpoint of s3 is not": func(b *spec.BackupTarget) { b.S3.Endpoint, b.S3.Password = "s3.example", "x" },
-		"want a prefix of letters":  func(b *spec.BackupTarget) { b.S3.Prefix = "../" },
+		"want password":            func(b *spec.BackupTarget) { b.S3.Endpoint = "https://elsewhere.example" },
+		"exactly one of directory": func(b *spec.BackupTarget) { b.Directory = "/mnt" },
+		"not the name of a bucket": func(b *spec.BackupTarget) { b.S3.Bucket = "A/B" },
+		"the endpoint of s3 is not": func(b *spec.BackupTarget) {
+			b.S3.Endpoint = "s3.example"
+			b.S3.Password = "x"
+		},
+		"want a prefix of letters": func(b *spec.BackupTarget) { b.S3.Prefix = "../" },
 	} {
 		_, err := o.change(func(c *spec.SiteConfig) { change(c.Backup) })
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -129,7 +132,9 @@ func TestPlanAsksForBackups(t *testing.T) {
 	if err != nil || !strings.Contains(strings.Join(plan.Warnings, "\n"), "Kubernetes will have no backups") {
 		t.Fatalf("got %+v, %v", plan, err)
 	}
-	saved, declined, more := *next, *next, *next
+	saved := *next
+	declined := *next
+	more := *next
 	saved.Backup = &spec.BackupTarget{Data: &spec.DataBackup{}}
 	declined.Alarms = spec.Alarms{"data-backup-missing": {Off: "unneeded"}}
 	more.Ceph = &spec.Ceph{}

@@ -75,7 +75,8 @@ func diskClasses(hosts []member, inventory func(string) *api.Inventory, c *spec.
 
 // ineffectiveWarnings lists the changed settings that the disks give no effect.
 func ineffectiveWarnings(hosts []member, inventory func(string) *api.Inventory, have, next *spec.Ceph) (out []string) {
-	classes, before := diskClasses(hosts, inventory, next), poolClasses(have)
+	classes := diskClasses(hosts, inventory, next)
+	before := poolClasses(have)
 	for _, class := range poolClasses(next) {
 		if len(classes) > 0 && !slices.Contains(classes, class) && !slices.Contains(before, class) {
 			out = append(out, "No disk has the class "+class+", so no pool moves to it; the disks have "+

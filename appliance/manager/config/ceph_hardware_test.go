@@ -33,8 +33,10 @@ func TestCephHardware(t *testing.T) {
 		{have: both, next: spec.Ceph{OSDMemory: "4G"}, refusal: "want auto"},
 	} {
 		h := &api.Host{Name: "c1"}
-		h.Phase, h.Memory = api.InService, 16<<30
-		if test.next.Copies = 1; test.next.Disks == nil {
+		h.Phase = api.InService
+		h.Memory = 16 << 30
+		test.next.Copies = 1
+		if test.next.Disks == nil {
 			test.next.Disks = both
 		}
 		err := cmp.Or(test.next.Validate(),
@@ -52,7 +54,8 @@ func TestCephHardwareOfHost(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": have})
 	mixed := o.changed("c", func(c *spec.Config) {
 		c.Ceph = &spec.Ceph{Copies: 1, Disks: slices.Clone(disks)}
-		c.Ceph.Disks[0].Class, c.Ceph.Disks[1].Class = "ssd", "hdd"
+		c.Ceph.Disks[0].Class = "ssd"
+		c.Ceph.Disks[1].Class = "hdd"
 	})
 	if _, err := o.Plan(t.Context(), "c", mixed); !strings.Contains(fmt.Sprint(err), "classes hdd and ssd") {
 		t.Errorf("a mix without deviceClass: %v", err)

@@ -55,7 +55,8 @@ func (a *Agent) watchAddresses(ctx context.Context) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if conflict != nil && a.trial == t && !t.reverted {
-		t.cause, t.timeout = conflict.Error(), 0
+		t.cause = conflict.Error()
+		t.timeout = 0
 		a.expire(ctx)
 	}
 }

@@ -65,7 +65,8 @@ func TestConflictFailsTrial(t *testing.T) {
 		"at the confirmation": {time.Second, false, 30 * time.Second},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			m, start := &machine{t: t, state: memory{}, nics: []NIC{{MAC: "52:54:00:00:00:01"}}}, time.Now()
+			m := &machine{t: t, state: memory{}, nics: []NIC{{MAC: "52:54:00:00:00:01"}}}
+			start := time.Now()
 			m.taken = func() bool { return time.Since(start) >= test.from }
 			m.start()
 			ctx, cancel := context.WithCancel(t.Context())
@@ -78,22 +79,27 @@ func TestConflictFailsTrial(t *testing.T) {
 			next.NTP = servers("ntp.example")
 			m.order(t, next)
 			time.Sleep(test.until)
-			if synctest.Wait(); !test.watches {
+			synctest.Wait()
+			if !test.watches {
 				m.lastResponse = time.Now()
 			}
-			if m.Review(ctx); m.has.Has("10.77.0.4") {
+			m.Review(ctx)
+			if m.has.Has("10.77.0.4") {
 				t.Errorf("%s: the host still has the address", name)
 			}
 			cancel()
 			synctest.Wait()
-			if m.run(time.Minute, true); !strings.Contains(fmt.Sprint(m.lastErr), "2 was rolled back: taken") ||
+			m.run(time.Minute, true)
+			if !strings.Contains(fmt.Sprint(m.lastErr), "2 was rolled back: taken") ||
 				len(m.has.NTP) == 0 {
 				t.Errorf("%s: %v, %+v", name, m.lastErr, m.has)
 			}
 			retry := *next
-			m.taken, retry.Revision = nil, 3
+			m.taken = nil
+			retry.Revision = 3
 			m.order(t, &retry)
-			if m.run(time.Minute, true); m.lastErr != nil || !m.has.Has("10.77.0.4") || m.trial != nil {
+			m.run(time.Minute, true)
+			if m.lastErr != nil || !m.has.Has("10.77.0.4") || m.trial != nil {
 				t.Errorf("%s: the retry fails: %v", name, m.lastErr)
 			}
 		})

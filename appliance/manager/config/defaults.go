@@ -81,7 +81,8 @@ func (g *Migration) TakeOver() {
 
 // Ensure makes the changes that are due.
 func (g *Migration) Ensure(ctx context.Context) error {
-	now, s := g.Monotonic(), g.Configs.config.Store
+	now := g.Monotonic()
+	s := g.Configs.config.Store
 	var facts *migrationFacts
 	if err := s.View(ctx, func(tx *store.Tx) error { facts = g.readFacts(tx, now); return nil }); err != nil {
 		return err
@@ -132,7 +133,8 @@ func (g *Migration) readFacts(tx *store.Tx, now time.Time) *migrationFacts {
 	if site == nil {
 		return nil
 	}
-	hosts, update := store.Hosts().Scan(tx), store.Updates().Last(tx)
+	hosts := store.Hosts().Scan(tx)
+	update := store.Updates().Last(tx)
 	committed := slices.ContainsFunc(hosts, (*api.Host).IsCurrent) && api.AllCommitted(hosts) // not before a report
 	f := &migrationFacts{
 		revision: tx.Revision() + 1, site: site.Config, record: readMigration(tx),

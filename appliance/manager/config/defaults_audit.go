@@ -172,7 +172,8 @@ func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observe
 		d.Seen = 0
 		return d
 	}
-	list, index := slices.Clone(earlier), map[observedDenial]int{}
+	list := slices.Clone(earlier)
+	index := map[observedDenial]int{}
 	for i, d := range list {
 		index[key(d)] = i
 	}
@@ -193,7 +194,8 @@ func mergeDenials(earlier, latest []observedDenial, now time.Duration) []observe
 // rankDenials sorts a list so that a port scan displaces no client. Connections are first, followed by the sources that
 // have tried the fewest ports. Among equals, the most frequent are first.
 func rankDenials(list []observedDenial) {
-	tried, ports := map[api.FirewallDenial]bool{}, map[string]int{}
+	tried := map[api.FirewallDenial]bool{}
+	ports := map[string]int{}
 	for _, d := range list {
 		attempt := api.FirewallDenial{Source: d.Source, Protocol: d.Protocol, Port: d.Port}
 		if !tried[attempt] { // on any host
@@ -220,7 +222,8 @@ func (g *Migration) sample(ctx context.Context, f *migrationFacts, now time.Time
 	if f.record.Audit == nil {
 		return nil
 	}
-	summaries, elapsed := g.Firewalls.Summaries(), now.Sub(g.sampled)
+	summaries := g.Firewalls.Summaries()
+	elapsed := now.Sub(g.sampled)
 	early := elapsed < auditStep
 	if early && (!f.record.Audit.Starting || !f.allAudit(summaries)) {
 		return nil
@@ -242,7 +245,8 @@ func (g *Migration) query(
 ) (*auditSample, map[string]api.FirewallStatus) {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	out, responses := &auditSample{}, map[string]api.FirewallStatus{}
+	out := &auditSample{}
+	responses := map[string]api.FirewallStatus{}
 	for _, i := range rand.Perm(len(f.hosts)) { // the timeout must not always omit the same hosts
 		h := f.hosts[i]
 		summary, connected := summaries[h.ID]
@@ -330,7 +334,8 @@ func (a *firewallAudit) describeHosts() string {
 	if a.Site {
 		return ""
 	}
-	text, separator := "", " of "
+	text := ""
+	separator := " of "
 	for i, name := range a.Hosts {
 		if len(text)+len(name) > maxLength {
 			return fmt.Sprintf("%s and %d more", text, len(a.Hosts)-i)
@@ -345,7 +350,9 @@ func (a *firewallAudit) describeHosts() string {
 func (a *firewallAudit) describeDenials() string {
 	maxLength := 330 - len(a.describeHosts())
 	var sources []string
-	ports, length, omitted := map[string][]string{}, 0, map[string]bool{}
+	ports := map[string][]string{}
+	length := 0
+	omitted := map[string]bool{}
 	for _, d := range a.Denials {
 		port := d.Protocol
 		if d.Port != 0 {

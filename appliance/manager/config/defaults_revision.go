@@ -18,13 +18,15 @@ import (
 // writeMigration stores a step as one revision of the site, with the overrides that give each host its result. As for
 // any revision, [Manager.Ensure] derives the configurations of the hosts.
 func (m *Manager) writeMigration(tx *store.Tx, f *migrationFacts, step migrationStep) error {
-	have, next := m.site(tx), new(*step.site)
+	have := m.site(tx)
+	next := new(*step.site)
 	next.Schema = 1
 	next.Revision = 0
 	if err := next.Validate(); err != nil && have.Config.Validate() == nil {
 		return fmt.Errorf("cannot migrate the site's defaults: %w", err)
 	}
-	ofSite, shared := writtenValues(have.Config, next), sharedSettings(next)
+	ofSite := writtenValues(have.Config, next)
+	shared := sharedSettings(next)
 	written := slices.Clone(ofSite)
 	for i, h := range f.hosts {
 		from, overrides := m.overrides(tx, h.ID, h.config)
@@ -41,7 +43,8 @@ func (m *Manager) writeMigration(tx *store.Tx, f *migrationFacts, step migration
 			}
 		}
 	}
-	by, note := store.Actor{Name: migrationAuthor}, describeStep(written, f, step)
+	by := store.Actor{Name: migrationAuthor}
+	note := describeStep(written, f, step)
 	revision := appendRevision(tx, have, by, note, next)
 	tx.Audit(by, "migrate defaults", "site/config", fmt.Sprintf("revision %d %s", revision, note))
 	return nil
@@ -84,7 +87,8 @@ func describeStep(written []string, f *migrationFacts, step migrationStep) strin
 	if len(written) == 0 {
 		parts[0] = "gives omitted fields of network netplan's meanings, which changes no link"
 	}
-	was, is := f.continueAudit(), step.record.Audit
+	was := f.continueAudit()
+	is := step.record.Audit
 	if was.isComplete() && len(was.Denials) > 0 {
 		parts = append(parts, "the firewall now denies "+was.describeDenials())
 	}
@@ -92,7 +96,8 @@ func describeStep(written []string, f *migrationFacts, step migrationStep) strin
 		parts = append(parts, "the firewall is enforced after a week, unless you set firewall.mode")
 	}
 	none := &spec.Kubernetes{}
-	before, after := cmp.Or(f.site.Kubernetes, none), cmp.Or(step.site.Kubernetes, none)
+	before := cmp.Or(f.site.Kubernetes, none)
+	after := cmp.Or(step.site.Kubernetes, none)
 	if before.PodSecurity != after.PodSecurity {
 		parts = append(parts, "pods and the role operator can become root on the hosts until you set "+
 			"kubernetes.podSecurity=baseline")

@@ -123,7 +123,8 @@ func (f *migrationFacts) protectionBlocker() (name string, blocker api.Protectio
 			continue
 		}
 		if blocker == "" || blocker == api.ProtectionUnchecked {
-			name, blocker = cmp.Or(h.ProtectionPod, h.Name), h.ProtectionBlocker
+			name = cmp.Or(h.ProtectionPod, h.Name)
+			blocker = h.ProtectionBlocker
 		}
 	}
 	return name, blocker

@@ -43,7 +43,10 @@ func factsOf(t *testing.T, site string, hosts ...string) *migrationFacts {
 // after returns the facts that follow a step, without a sample.
 func (f *migrationFacts) after(step migrationStep) *migrationFacts {
 	next := *f
-	next.site, next.record, next.hosts, next.sample = step.site, step.record, slices.Clone(f.hosts), nil
+	next.site = step.site
+	next.record = step.record
+	next.hosts = slices.Clone(f.hosts)
+	next.sample = nil
 	for i := range next.hosts {
 		next.hosts[i].config = step.hosts[i]
 	}
@@ -61,7 +64,9 @@ func TestMigrationStep(t *testing.T) {
 	old := func(f *migrationFacts) { f.former = oldCluster() }
 	blocked := func(blocker api.ProtectionBlocker, awaits bool) func(*migrationFacts) {
 		return func(f *migrationFacts) {
-			f.former, f.awaitsChecks, f.hosts[0].ProtectionBlocker = oldCluster(), awaits, blocker
+			f.former = oldCluster()
+			f.awaitsChecks = awaits
+			f.hosts[0].ProtectionBlocker = blocker
 		}
 	}
 	due := func(change func(*migrationFacts)) func(*migrationFacts) {
@@ -114,7 +119,10 @@ func TestMigrationStep(t *testing.T) {
 			wantSite: written + "kubernetes.strictIngress=true", pending: "h0 is locked",
 		},
 		"host has rolled back": {
-			change:  func(f *migrationFacts) { f.hosts[0].Config, f.hosts[0].ConfigError = 3, "rolled back" },
+			change: func(f *migrationFacts) {
+				f.hosts[0].Config = 3
+				f.hosts[0].ConfigError = "rolled back"
+			},
 			pending: "h0 has confirmed",
 		},
 		"host hides the firewall": {
@@ -221,7 +229,9 @@ func TestMigrationProperties(t *testing.T) {
 		migrated.sample.elapsed++
 		last := migrated.after(migrated.decide())
 		for i, h := range first.hosts {
-			was, is, end := h.config, migrated.hosts[i].config, last.hosts[i].config
+			was := h.config
+			is := migrated.hosts[i].config
+			end := last.hosts[i].config
 			values := patch.Flatten(toDocument(end))
 			for path, value := range patch.Flatten(toDocument(was)) {
 				if _, isSection := value.(document); !isSection && !reflect.DeepEqual(value, values[path]) {

@@ -43,7 +43,10 @@ func newOldSite(t *testing.T, hosts map[string]string) *oldSite {
 	s.Manager = firewall.New(s.store, nil)
 	s.town.config.FormerDefaults = func(*store.Tx) spec.Kubernetes { return oldCluster() }
 	for id := range hosts {
-		s.report(id, func(h *api.Host) { h.Phase, h.Level = api.InService, images.CurrentLevel })
+		s.report(id, func(h *api.Host) {
+			h.Phase = api.InService
+			h.Level = images.CurrentLevel
+		})
 	}
 	s.restart()
 	return s
@@ -129,7 +132,8 @@ func (s *oldSite) editWithFourth(change func(*spec.SiteConfig)) {
 		next := new(*store.SiteRevisions().Last(tx))
 		next.Config = new(*next.Config)
 		change(next.Config)
-		next.Revision, next.By = tx.Revision()+1, ann.Name
+		next.Revision = tx.Revision() + 1
+		next.By = ann.Name
 		store.SiteRevisions().Put(tx, next)
 	})
 	if err := s.town.Ensure(s.t.Context()); err != nil {
@@ -146,12 +150,14 @@ func TestMigration(t *testing.T) {
 	})
 	before := map[string]*spec.Config{"c": s.has("c"), "own": s.has("own")}
 	s.report("w", func(h *api.Host) { h.Level = 0 })
-	if s.run(time.Hour); s.events() != nil {
+	s.run(time.Hour)
+	if s.events() != nil {
 		t.Fatalf("beside a host of release 0.4: %q", s.events())
 	}
 	s.report("w", func(h *api.Host) { h.Level = images.CurrentLevel })
 	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Paused}) })
-	if s.run(time.Hour); s.events() != nil {
+	s.run(time.Hour)
+	if s.events() != nil {
 		t.Fatalf("during an update: %q", s.events())
 	}
 	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Done}) })
@@ -180,7 +186,8 @@ func TestMigration(t *testing.T) {
 	s.expectModes("c=audit", "w=audit", "own=audit", "rules=enforce", "audit=audit")
 	s.run(auditPeriod)
 	s.expectModes("c=enforce", "w=enforce", "own=enforce", "rules=enforce", "audit=audit")
-	if s.run(auditPeriod); len(s.events()) != 2 || s.alarm() != "" {
+	s.run(auditPeriod)
+	if len(s.events()) != 2 || s.alarm() != "" {
 		t.Errorf("the events are %q, and the alarm %q", s.events(), s.alarm())
 	}
 }
@@ -250,7 +257,8 @@ func TestProtectionWaitsForRestore(t *testing.T) {
 // TestAuditLasts counts only the time in which a controller of this release is active, and the hosts audit.
 func TestAuditLasts(t *testing.T) {
 	s := newOldSite(t, map[string]string{"c": ""})
-	if s.run(time.Hour); !strings.Contains(s.alarm(), "starting to audit") {
+	s.run(time.Hour)
+	if !strings.Contains(s.alarm(), "starting to audit") {
 		t.Errorf("the alarm is %q", s.alarm())
 	}
 	denials := []api.FirewallDenial{
@@ -262,15 +270,18 @@ func TestAuditLasts(t *testing.T) {
 	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallAudit} // the host has restarted
 	s.clock = s.clock.Add(10 * auditPeriod)
 	s.restart()
-	if s.run(time.Hour); !strings.HasSuffix(s.alarm(), "will deny 192.0.2.7 to 9100/tcp; 192.0.2.8 to gre") {
+	s.run(time.Hour)
+	if !strings.HasSuffix(s.alarm(), "will deny 192.0.2.7 to 9100/tcp; 192.0.2.8 to gre") {
 		t.Errorf("the alarm is %q", s.alarm())
 	}
 	s.edit(`{"firewall": {"rules": {"metrics": {"port": "9100", "from": ["192.0.2.7"]}}}}`)
-	if s.run(time.Hour); !strings.HasSuffix(s.alarm(), "will deny 192.0.2.8 to gre") {
+	s.run(time.Hour)
+	if !strings.HasSuffix(s.alarm(), "will deny 192.0.2.8 to gre") {
 		t.Errorf("with a rule, the alarm is %q", s.alarm())
 	}
 	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallOff}
-	if s.run(auditPeriod); !strings.Contains(s.alarm(), "waits for c to load") {
+	s.run(auditPeriod)
+	if !strings.Contains(s.alarm(), "waits for c to load") {
 		t.Errorf("without rules, the alarm is %q", s.alarm())
 	}
 	s.statuses["c"] = api.FirewallStatus{Mode: spec.FirewallAudit}
@@ -388,7 +399,8 @@ func TestOldBackupDuringAudit(t *testing.T) {
 	hosts := map[string]string{"c": `"kubernetes": {}`, "w": `"kubernetes": {}`}
 	now := newOldSite(t, hosts)
 	now.run(time.Hour)
-	merged, repaired := newOldSite(t, hosts), newOldSite(t, hosts)
+	merged := newOldSite(t, hosts)
+	repaired := newOldSite(t, hosts)
 	for range 30 { // a restored store continues above the current revision
 		merged.update(func(tx *store.Tx) { tx.Audit(ann, "restore site", "site/lab", "") })
 	}
@@ -478,21 +490,25 @@ func TestHostChoosesAudit(t *testing.T) {
 // TestAuditOfSingleHosts has hosts without a firewall in a site that enforces. One of them is reinstalled.
 func TestAuditOfSingleHosts(t *testing.T) {
 	s := newOldSite(t, map[string]string{"c": `"firewall": {"mode": "enforce"}`, "a": "", "b": ""})
-	if s.run(time.Hour); !strings.HasPrefix(s.alarm(), "the firewall of a, b will be enforced") {
+	s.run(time.Hour)
+	if !strings.HasPrefix(s.alarm(), "the firewall of a, b will be enforced") {
 		t.Errorf("the alarm is %q", s.alarm())
 	}
 	if err := s.setMode(ann, "a", "audit", "firewall.enforce"); err != nil {
 		t.Fatal(err)
 	}
 	s.update(func(tx *store.Tx) {
-		h, c, overrides := store.Hosts().Get(tx, "b"), store.Configs().Get(tx, "b"), store.Differences().Get(tx, "b")
+		h := store.Hosts().Get(tx, "b")
+		c := store.Configs().Get(tx, "b")
+		overrides := store.Differences().Get(tx, "b")
 		store.Forget(tx, "b")
 		h.ID = "new"
 		store.Hosts().Put(tx, h)
 		store.FirstConfig(tx, h.ID, c)
 		store.SetOverrides(tx, h.ID, overrides)
 	})
-	if s.run(time.Hour); !strings.HasPrefix(s.alarm(), "the firewall of b will be enforced") {
+	s.run(time.Hour)
+	if !strings.HasPrefix(s.alarm(), "the firewall of b will be enforced") {
 		t.Errorf("after the reinstallation, the alarm is %q", s.alarm())
 	}
 	s.run(auditPeriod)
@@ -532,7 +548,10 @@ func TestEarlierHostBlocksMigration(t *testing.T) {
 			}
 		})
 	}
-	s.report("w", func(h *api.Host) { h.Level, h.Software.Running = 0, &api.Release{Name: "other"} })
+	s.report("w", func(h *api.Host) {
+		h.Level = 0
+		h.Software.Running = &api.Release{Name: "other"}
+	})
 	expect("waits for w", true)
 	s.update(func(tx *store.Tx) { store.Updates().Put(tx, &api.Update{ID: "1", State: api.Running}) })
 	expect("waits for update 1", false)

@@ -37,7 +37,9 @@ func (m *Manager) complete(tx *store.Tx, name string, have *spec.Shared, want sp
 	if have.Kubernetes == nil || want.Kubernetes == nil {
 		return next, nil
 	}
-	was, asked, is := have.Kubernetes, want.Kubernetes, next.Kubernetes
+	was := have.Kubernetes
+	asked := want.Kubernetes
+	is := next.Kubernetes
 	return next, removals{
 		"kubernetes.podSecurity": was.PodSecurity == spec.Privileged && is.PodSecurity != asked.PodSecurity,
 		"kubernetes.nodePortAddresses": was.NodePortAddresses == spec.PrimaryAddress &&

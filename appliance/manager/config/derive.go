@@ -176,7 +176,8 @@ func compare(path string, before, after document) (out []api.FieldChange) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
 	for _, name := range slices.Compact(names) {
-		was, is := before[name], after[name]
+		was := before[name]
+		is := after[name]
 		wasGroup, both := was.(document)
 		isGroup, ok := is.(document)
 		switch {
@@ -254,7 +255,8 @@ func without(patch document, field string) document {
 		}
 		group, isGroup := value.(document)
 		if below, ok := strings.CutPrefix(field, name+"."); ok && isGroup {
-			if out[name] = without(group, below); len(out[name].(document)) == 0 {
+			out[name] = without(group, below)
+			if len(out[name].(document)) == 0 {
 				delete(out, name)
 			}
 		}

@@ -37,18 +37,33 @@ func TestDerive(t *testing.T) {
 		{"nothing", func(*spec.Config) {}, func(*spec.SiteConfig) {}, func(*spec.Config) {}, "", ""},
 		{
 			"a host that follows", func(c *spec.Config) { c.PXE = "off" },
-			func(s *spec.SiteConfig) { s.DNS, s.NTP = []string{"10.0.0.54"}, nil },
+			func(s *spec.SiteConfig) {
+				s.DNS = []string{"10.0.0.54"}
+				s.NTP = nil
+			},
 			func(c *spec.Config) { c.PXE = "off" }, "", "dns ntp",
 		},
 		{
 			"a value of its own", func(c *spec.Config) { c.DNS = []string{"10.9.9.9"} },
-			func(s *spec.SiteConfig) { s.DNS, s.NTP = []string{"10.0.0.54"}, []string{"10.0.0.2"} },
+			func(s *spec.SiteConfig) {
+				s.DNS = []string{"10.0.0.54"}
+				s.NTP = []string{"10.0.0.2"}
+			},
 			func(c *spec.Config) { c.DNS = []string{"10.9.9.9"} }, "dns", "ntp",
 		},
 		{
-			"none of its own", func(c *spec.Config) { c.NTP, c.Kubernetes = nil, nil },
-			func(s *spec.SiteConfig) { s.NTP, s.Kubernetes.Domain = []string{"10.0.0.2"}, "edge.example" },
-			func(c *spec.Config) { c.NTP, c.Kubernetes = nil, nil }, "kubernetes ntp", "",
+			"none of its own", func(c *spec.Config) {
+				c.NTP = nil
+				c.Kubernetes = nil
+			},
+			func(s *spec.SiteConfig) {
+				s.NTP = []string{"10.0.0.2"}
+				s.Kubernetes.Domain = "edge.example"
+			},
+			func(c *spec.Config) {
+				c.NTP = nil
+				c.Kubernetes = nil
+			}, "kubernetes ntp", "",
 		},
 		{
 			"a part of a component", func(c *spec.Config) { c.Kubernetes.Kubelet.MaxPods = 30 },
@@ -68,7 +83,8 @@ func TestDerive(t *testing.T) {
 			func(c *spec.Config) { c.CPU = spec.CPUAllocation{} }, "processors", "",
 		},
 	} {
-		from, to := clone(&siteOfTests), clone(&siteOfTests)
+		from := clone(&siteOfTests)
+		to := clone(&siteOfTests)
 		have := clone(from.Host())
 		have.Hostname = "w"
 		test.host(have)
@@ -163,7 +179,8 @@ func FuzzPatch(f *testing.F) {
 		f.Add(seed, `{"a":{"b":2}}`)
 	}
 	f.Fuzz(func(t *testing.T, one, other string) {
-		from, to := parse([]byte(one)), parse([]byte(other))
+		from := parse([]byte(one))
+		to := parse([]byte(other))
 		dropNulls(from)
 		dropNulls(to)
 		patch := diff(from, to)

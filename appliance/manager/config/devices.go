@@ -39,7 +39,8 @@ func recordCards(tx *store.Tx, h *api.Host, list spec.Devices) spec.Devices {
 // already fails has an alarm, and does not block other changes.
 func checkDevices(tx *store.Tx, h *api.Host, have, next *spec.Config) error {
 	for _, d := range next.Devices {
-		machine, stored := store.Inventories().Peek(tx, h.ID), slices.Contains(have.Devices, d)
+		machine := store.Inventories().Peek(tx, h.ID)
+		stored := slices.Contains(have.Devices, d)
 		switch {
 		case stored && (machine == nil || machine.CheckDevice(have, d, h.Disk) != nil):
 			continue

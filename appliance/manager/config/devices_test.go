@@ -53,7 +53,10 @@ func TestDevices(t *testing.T) {
 	plug("1521")
 	change("c", "set id to 8086:1521", fast(2))
 	change("c", "<nil>", fast(4))
-	change("c", "ntp", func(c *spec.Config) { c.Devices, c.NTP = nil, servers("ntp.example") })
+	change("c", "ntp", func(c *spec.Config) {
+		c.Devices = nil
+		c.NTP = servers("ntp.example")
+	})
 	if got := o.has("c").Devices; len(got) != 1 || got[0].ID != "8086:10c9" {
 		t.Errorf("a file without the ID or the list left %v", got)
 	}

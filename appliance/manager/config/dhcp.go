@@ -106,7 +106,8 @@ func (k *leaseKeeper) review(ctx context.Context) {
 		if !time.Now().Before(k.due) {
 			next = k.renew(ctx, link, address, next)
 		}
-		if cause = k.loss(ctx, address, next); cause != nil {
+		cause = k.loss(ctx, address, next)
+		if cause != nil {
 			conditions = append(conditions, k.agent.lostAlarm(c, link, address, cause))
 		}
 	}

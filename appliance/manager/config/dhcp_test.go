@@ -151,7 +151,8 @@ func TestRouterChangesSubnet(t *testing.T) {
 	r.stop()
 	r.review(alarm) // silence does not end the fallback
 	r.awaitFallback("10.78.0.15")
-	if r.restartHost(); !r.keeper.state.Moved {
+	r.restartHost()
+	if !r.keeper.state.Moved {
 		t.Error("a restart has lost the verdict")
 	}
 

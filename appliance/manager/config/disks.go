@@ -26,7 +26,8 @@ func diskWarnings(hosts []member, inventory func(string) *api.Inventory, have, n
 	}
 	var before []spec.CephDisk
 	if have != nil {
-		before, warnings = have.Disks, cephHardwareWarnings(have, next)
+		before = have.Disks
+		warnings = cephHardwareWarnings(have, next)
 		warnings = append(warnings, ineffectiveWarnings(hosts, inventory, have, next)...)
 	}
 	approved := func(d spec.CephDisk) bool {

@@ -11,9 +11,12 @@ import (
 
 func TestDiskWarnings(t *testing.T) {
 	type disks = []spec.CephDisk
-	a, later := spec.CephDisk{Host: "c1", Path: "/dev/a"}, spec.CephDisk{Host: "c9", Path: "/dev/a"}
-	gone, leaving := a, a
-	gone.Gone, leaving.Leave = true, true
+	a := spec.CephDisk{Host: "c1", Path: "/dev/a"}
+	later := spec.CephDisk{Host: "c9", Path: "/dev/a"}
+	gone := a
+	leaving := a
+	gone.Gone = true
+	leaving.Leave = true
 	inventory := func(string) *api.Inventory { return &api.Inventory{Disks: []api.Disk{{Path: a.Path}}} }
 	if got := diskWarnings(nil, inventory, &spec.Ceph{}, nil); len(got) != 1 || !strings.Contains(got[0], "Ceph off") {
 		t.Errorf("without ceph: got %q", got)

@@ -53,7 +53,8 @@ func (a *Agent) setDrivers(c *spec.Config, machine *api.Inventory) (refused map[
 			wanted[nics[0].Name] = l.NIC
 		}
 	}
-	original, refused := a.recordDrivers(machine.NICs, wanted), map[string][]string{}
+	original := a.recordDrivers(machine.NICs, wanted)
+	refused = map[string][]string{}
 	recorded := len(original)
 	for _, nic := range machine.NICs {
 		for _, s := range driverSettings(wanted[nic.Name]) {
@@ -92,7 +93,8 @@ func (a *Agent) recordDrivers(nics []api.NIC, wanted map[string]spec.NICSettings
 			}
 		}
 	}
-	if maps.Copy(original, stored); len(original) != len(stored) {
+	maps.Copy(original, stored)
+	if len(original) != len(stored) {
 		a.saveDrivers(original)
 	}
 	return original

@@ -18,12 +18,15 @@ func TestDrivers(t *testing.T) {
 	}
 	w.ip("link set eth0 up")
 	w.await("link show eth0", "LOWER_UP")
-	state, nics, kernel := memory{}, []api.NIC{{Name: "eth0", MAC: "52:54:00:00:00:01"}}, ethtool.Kernel{}
+	state := memory{}
+	nics := []api.NIC{{Name: "eth0", MAC: "52:54:00:00:00:01"}}
+	kernel := ethtool.Kernel{}
 	apply := func(settings, want string) (alarms []api.Condition) {
 		t.Helper()
 		m := &machine{t: t, state: state}
 		m.start()
-		m.Drivers, m.Hardware = kernel, func() (*api.Inventory, error) {
+		m.Drivers = kernel
+		m.Hardware = func() (*api.Inventory, error) {
 			links, err := inventory.Links(nics)
 			return &api.Inventory{NICs: nics, Links: links}, err
 		}

@@ -41,8 +41,10 @@ func TestFirewallChanges(t *testing.T) {
 		{"admin", "10.77.0.9", closed, closed, ""},
 		{"admin", api.HubSource, &spec.Firewall{}, &spec.Firewall{Mode: spec.FirewallEnforce}, ""},
 	} {
-		by, host := store.Actor{Name: "operator/x", Role: step.role, Source: step.source}, o.has("c")
-		host.Firewall, host.Revision = step.want, 0
+		by := store.Actor{Name: "operator/x", Role: step.role, Source: step.source}
+		host := o.has("c")
+		host.Firewall = step.want
+		host.Revision = 0
 		_, ofSite := o.ChangeSite(t.Context(), by, &spec.SiteConfig{Shared: host.Shared})
 		_, ofHost := o.Change(t.Context(), by, "c", host)
 		for _, err := range []error{ofSite, ofHost} {
@@ -57,7 +59,8 @@ func TestFirewallChanges(t *testing.T) {
 }
 
 func TestFirewallSurvivesRestore(t *testing.T) {
-	backup, current := filteredTown(t, nil), filteredTown(t, nil)
+	backup := filteredTown(t, nil)
+	current := filteredTown(t, nil)
 	want := &spec.Firewall{Mode: spec.FirewallAudit}
 	_, err := current.change(func(c *spec.SiteConfig) { c.Firewall = want })
 	err = errors.Join(err, current.store.View(t.Context(), func(tx *store.Tx) error {
@@ -98,11 +101,13 @@ func TestFirewallTrial(t *testing.T) {
 		unfiltered := func(c *spec.Config) bool { return c.Firewall == nil && c.AuthorizedKeys == nil }
 		h.Filter = func(context.Context, *spec.Config) error { return errors.New("no such module") }
 		h.change(func(c *spec.Config) {
-			c.Firewall, c.AuthorizedKeys = &spec.Firewall{Mode: spec.FirewallEnforce}, nil
+			c.Firewall = &spec.Firewall{Mode: spec.FirewallEnforce}
+			c.AuthorizedKeys = nil
 		})
 		h.expect("rules that do not load", 0, unfiltered)
 
-		h.Filter, h.wanted = nil, clone(h.wanted)
+		h.Filter = nil
+		h.wanted = clone(h.wanted)
 		h.wanted.Revision++
 		for range 20 {
 			if h.inUse.Firewall == nil {

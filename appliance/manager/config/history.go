@@ -100,9 +100,12 @@ func (m *Manager) restoring(revision int64) hostSource {
 
 // restored returns the configuration that the settings of a revision yield under the current site configuration.
 func restored(tx *store.Tx, h *api.Host, have *spec.Config, r store.HostRevision) (*spec.Config, error) {
-	site, from, patch := &spec.SiteConfig{Addresses: have.SiteAddresses}, baseOf(tx, r), parse(r.Patch)
+	site := &spec.SiteConfig{Addresses: have.SiteAddresses}
+	from := baseOf(tx, r)
+	patch := parse(r.Patch)
 	if last := store.SiteRevisions().Last(tx); last != nil {
-		if site = last.Config; r.Site == 0 { // the patch is the entire configuration
+		site = last.Config
+		if r.Site == 0 { // the patch is the entire configuration
 			from = revisionAt(tx, r.Revision).Config
 			patch = diff(sharedSettings(from), patch)
 		}
@@ -143,7 +146,8 @@ func (m *Manager) hostRevision(
 // hostRevisions returns the history of a host, the oldest first. It ends with the current settings, even if they come
 // from the approval or from a writer that records no history.
 func (m *Manager) hostRevisions(tx *store.Tx, h *api.Host, have *spec.Config) []store.HostRevision {
-	list, note := cmp.Or(store.HostHistories().Get(tx, h.ID), &store.HostHistory{}).Revisions, "before the first change"
+	list := cmp.Or(store.HostHistories().Get(tx, h.ID), &store.HostHistory{}).Revisions
+	note := "before the first change"
 	if len(list) > 0 {
 		last := list[len(list)-1]
 		if c, err := restored(tx, h, have, last); last.Revision == have.Revision || err == nil && same(c, have) {
@@ -156,9 +160,11 @@ func (m *Manager) hostRevisions(tx *store.Tx, h *api.Host, have *spec.Config) []
 
 // snapshot returns a revision with the settings of c.
 func snapshot(tx *store.Tx, c *spec.Config, r spec.HostRevision) store.HostRevision {
-	out, patch := store.HostRevision{HostRevision: r}, hostSettings(c)
+	out := store.HostRevision{HostRevision: r}
+	patch := hostSettings(c)
 	if site := store.SiteRevisions().Last(tx); site != nil {
-		out.Site, patch = site.Revision, diff(sharedSettings(site.Config), patch)
+		out.Site = site.Revision
+		patch = diff(sharedSettings(site.Config), patch)
 	}
 	out.Patch, _ = json.Marshal(patch) // it was decoded from JSON
 	return out
@@ -166,11 +172,14 @@ func snapshot(tx *store.Tx, c *spec.Config, r spec.HostRevision) store.HostRevis
 
 // recordChange appends a change to the history of a host, and drops the oldest revisions beyond its limits.
 func (m *Manager) recordChange(tx *store.Tx, h *api.Host, have, next *spec.Config, r spec.HostRevision) {
-	r.Revision, r.Time = tx.Revision()+1, tx.Now()
+	r.Revision = tx.Revision() + 1
+	r.Time = tx.Now()
 	list := append(m.hostRevisions(tx, h, have), snapshot(tx, next, r))
-	first, size := len(list), 0
+	first := len(list)
+	size := 0
 	for ; first > 0 && len(list)-first < keptHostRevisions; first-- {
-		if size += len(list[first-1].Patch); size > maxHostHistory {
+		size += len(list[first-1].Patch)
+		if size > maxHostHistory {
 			break
 		}
 	}

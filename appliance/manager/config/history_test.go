@@ -47,7 +47,11 @@ func TestHostHistory(t *testing.T) {
 			c.Proxy = &spec.Proxy{URL: "http://proxy.example:3128", Username: "u", Password: "Winter"}
 		})
 		good := o.has(test.host).Revision
-		o.configure(test.host, func(c *spec.Config) { c.DNS, c.Proxy, c.NTP = nil, nil, servers("10.0.0.7") })
+		o.configure(test.host, func(c *spec.Config) {
+			c.DNS = nil
+			c.Proxy = nil
+			c.NTP = servers("10.0.0.7")
+		})
 		revoke("after")
 
 		const summary = "changed ntp, removed dns proxy"

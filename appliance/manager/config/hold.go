@@ -35,7 +35,10 @@ func (a *Agent) hold(ctx context.Context, next, good *spec.Config, refused int64
 	if err := a.Rename(c.Hostname); err != nil {
 		return err
 	}
-	a.trial, a.held, a.revision, a.refused = nil, next, c.Revision, refused
+	a.trial = nil
+	a.held = next
+	a.revision = c.Revision
+	a.refused = refused
 	var err error
 	if a.applied == nil || a.applied.Revision != c.Revision || !same(a.applied, c) {
 		err = a.apply(ctx, c)
@@ -50,9 +53,12 @@ func (a *Agent) hold(ctx context.Context, next, good *spec.Config, refused int64
 // own network. earlier is the previous configuration that was held back, or next.
 func withNetworkOf(good, next, earlier *spec.Config) *spec.Config {
 	c := *next
-	c.Revision, c.Devices, c.SiteAddresses = good.Revision, good.Devices, good.SiteAddresses
+	c.Revision = good.Revision
+	c.Devices = good.Devices
+	c.SiteAddresses = good.SiteAddresses
 	copyLinks(&c, good)
-	c.Sysctl, c.Firewall = networkSysctls(good), good.Firewall
+	c.Sysctl = networkSysctls(good)
+	c.Firewall = good.Firewall
 	for name, value := range next.Sysctl {
 		if !strings.HasPrefix(name, "net.") {
 			c.Sysctl[name] = value
@@ -76,9 +82,13 @@ func withNetworkOf(good, next, earlier *spec.Config) *spec.Config {
 }
 
 func copyLinks(to, from *spec.Config) {
-	to.Interfaces, to.Network, to.SubnetAddresses = from.Interfaces, from.Network, from.SubnetAddresses
+	to.Interfaces = from.Interfaces
+	to.Network = from.Network
+	to.SubnetAddresses = from.SubnetAddresses
 	to.NetworkDefaults = from.NetworkDefaults
-	to.Provisioning, to.PXE, to.Range = from.Provisioning, from.PXE, from.Range
+	to.Provisioning = from.Provisioning
+	to.PXE = from.PXE
+	to.Range = from.Range
 }
 
 // networkSysctls returns the sysctls that may cut a host off, as a new map.
@@ -97,11 +107,15 @@ func onNetworkOf(good, next spec.Components) (out spec.Components) {
 	}
 	if was := good.Ceph; was != nil && next.Ceph != nil {
 		out.Ceph = new(*next.Ceph)
-		out.Ceph.Network, out.Ceph.Cluster = was.Network, was.Cluster
+		out.Ceph.Network = was.Network
+		out.Ceph.Cluster = was.Cluster
 	}
 	if was := good.OpenStack; was != nil && next.OpenStack != nil {
 		o := *next.OpenStack
-		o.Physical, o.Tunnel, o.SRIOV, o.DPDK = was.Physical, was.Tunnel, was.SRIOV, was.DPDK
+		o.Physical = was.Physical
+		o.Tunnel = was.Tunnel
+		o.SRIOV = was.SRIOV
+		o.DPDK = was.DPDK
 		out.OpenStack = &o
 	}
 	return out

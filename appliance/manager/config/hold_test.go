@@ -28,7 +28,8 @@ func newHolder(t *testing.T) *holder {
 	h.restart()
 	h.change(func(c *spec.Config) {
 		c.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{"eth0": {}}}
-		c.AuthorizedKeys, c.DNS = []string{annKey}, servers("10.0.0.53")
+		c.AuthorizedKeys = []string{annKey}
+		c.DNS = servers("10.0.0.53")
 		setAddress(c, "10.0.0.2/24")
 	})
 	return h
@@ -40,7 +41,8 @@ func setAddress(c *spec.Config, address string) {
 
 func (h *holder) restart() {
 	h.Agent = agent(h.state, func(_ context.Context, c *spec.Config) error {
-		if h.inUse = c; !c.Has("10.0.0.2") {
+		h.inUse = c
+		if !c.Has("10.0.0.2") {
 			h.cuts++
 		}
 		return nil
@@ -57,7 +59,8 @@ func (h *holder) change(f func(*spec.Config)) {
 	for range 60 {
 		orders := &api.Orders{}
 		if h.revision != revision {
-			orders.Config, orders.NetworkAfter = h.wanted, h.after
+			orders.Config = h.wanted
+			orders.NetworkAfter = h.after
 		}
 		if h.inUse == nil || h.inUse.Has("10.0.0.2") {
 			if err := h.Apply(h.t.Context(), orders); err != nil {
@@ -82,7 +85,9 @@ func TestFailedNetworkIsHeld(t *testing.T) {
 		h := newHolder(t)
 		h.change(func(c *spec.Config) {
 			setAddress(c, "192.0.2.2/24")
-			c.DNS, c.AuthorizedKeys, c.Kubernetes = servers("192.0.2.53"), nil, &spec.Kubernetes{}
+			c.DNS = servers("192.0.2.53")
+			c.AuthorizedKeys = nil
+			c.Kubernetes = &spec.Kubernetes{}
 		})
 		h.expect("rollback", 1, func(c *spec.Config) bool {
 			return c.AuthorizedKeys == nil && c.DNS[0] == "10.0.0.53" && c.Kubernetes == nil

@@ -130,8 +130,10 @@ func (k *Kernel) Verify(ctx context.Context, previous, next *spec.Config, peers 
 	peers = slices.DeleteFunc(slices.Clone(peers), func(p netip.AddrPort) bool {
 		return p.Port() == 0 || slices.Contains(own, p.Addr())
 	})
-	before, after := previous.Flat(), next.Flat()
-	active, resized := slices.Contains(own, controller), mtusDiffer(before, after) || mtusDiffer(after, before)
+	before := previous.Flat()
+	after := next.Flat()
+	active := slices.Contains(own, controller)
+	resized := mtusDiffer(before, after) || mtusDiffer(after, before)
 	if !active && !resized && next.SubnetAddresses == nil {
 		peers = nil
 	}
@@ -157,7 +159,8 @@ func sample(peers []netip.AddrPort, c *spec.Config) (chosen []netip.AddrPort) {
 		group := slices.IndexFunc(c.Interfaces, func(i spec.Interface) bool {
 			return slices.ContainsFunc(i.Prefixes(), func(p netip.Prefix) bool { return p.Contains(peers[n].Addr()) })
 		})
-		if counts[group]++; counts[group] <= perInterface {
+		counts[group]++
+		if counts[group] <= perInterface {
 			chosen = append(chosen, peers[n])
 		}
 	}
@@ -194,7 +197,8 @@ func checkSubnets(c *spec.Config, peers []netip.AddrPort, reached []bool) error 
 // beside them. Another silent gateway, as on an isolated site, is not the change's fault. Nor is a new backup, which
 // may be that of the site's next location.
 func gatewaysToCheck(previous, next *spec.Config, peers []netip.AddrPort) (list []netip.Addr) {
-	before, after := uplinks(previous), uplinks(next)
+	before := uplinks(previous)
+	after := uplinks(next)
 	if previous.Revision == 0 && next.Network != nil { // the host was installed with them
 		before = after
 	}
@@ -274,9 +278,13 @@ func connect(ctx context.Context, peer netip.AddrPort) (size int, reachable bool
 
 // ping reports whether an address answers an ICMP echo request with a payload of the given size.
 func ping(ctx context.Context, address netip.Addr, size int) bool {
-	network, request, reply := "ip4:1", icmp.Type(ipv4.ICMPTypeEcho), icmp.Type(ipv4.ICMPTypeEchoReply)
+	network := "ip4:1"
+	request := icmp.Type(ipv4.ICMPTypeEcho)
+	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
 	if address.Is6() {
-		network, request, reply = "ip6:58", ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply
+		network = "ip6:58"
+		request = ipv6.ICMPTypeEchoRequest
+		reply = ipv6.ICMPTypeEchoReply
 	}
 	conn, err := net.DialIP(network, nil, &net.IPAddr{IP: address.AsSlice(), Zone: address.Zone()})
 	if err != nil {

@@ -78,7 +78,8 @@ func (w *wired) ip(commands ...string) (output string) {
 	w.Helper()
 	for _, command := range commands {
 		out, err := exec.Command("ip", strings.Fields(command)...).CombinedOutput()
-		if output = string(out); err != nil {
+		output = string(out)
+		if err != nil {
 			w.Fatalf("ip %s: %v: %s", command, err, out)
 		}
 	}
@@ -207,7 +208,8 @@ func TestVerifyOnActiveController(t *testing.T) {
 	verify("a wrong gateway", "gateway 10.77.0.1 does not answer")
 	former.Interfaces[0].Gateway = "10.77.0.1"
 	verify("the same gateway as before", "")
-	next.Interfaces[0].Gateway, peers = "", []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:22")}
+	next.Interfaces[0].Gateway = ""
+	peers = []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:22")}
 	verify("no route to the peer", "no other host")
 }
 
@@ -255,7 +257,8 @@ func TestNICs(t *testing.T) {
 
 // networkd returns an agent that applies configurations with the real systemd-networkd.
 func (w *wired) networkd() *Agent {
-	root, stop := w.TempDir(), func() {}
+	root := w.TempDir()
+	stop := func() {}
 	w.check(syscall.Mount("tmpfs", "/etc/systemd", "tmpfs", 0, "mode=755"))
 	w.check(os.MkdirAll("/run/systemd", 0o755))
 	a := agent(memory{}, func(_ context.Context, c *spec.Config) error {
@@ -288,7 +291,8 @@ func TestNetworkd(t *testing.T) {
 	w.ip("link set eth0 mtu 1450")
 	a := w.networkd()
 	c := &spec.Config{Revision: 1, Hostname: "w", Interfaces: static(1, "10.79.0.40/32")}
-	c.Interfaces[0].Gateway, c.Interfaces[0].MTU = "10.77.0.2", 9000
+	c.Interfaces[0].Gateway = "10.77.0.2"
+	c.Interfaces[0].MTU = 9000
 	a.order(t, c)
 	w.await("route", "default via 10.77.0.2")
 	w.await("link show eth0", "mtu 9000")

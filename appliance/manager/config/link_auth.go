@@ -40,7 +40,8 @@ func (a *Agent) checkAuthenticated(ctx context.Context, t *trial) error {
 		return nil
 	}
 	machine := a.machine()
-	before, changed := authenticated(t.previous, machine), authenticated(t.next, machine)
+	before := authenticated(t.previous, machine)
+	changed := authenticated(t.next, machine)
 	maps.DeleteFunc(changed, func(nic string, l *spec.Link) bool {
 		return before[nic] != nil && *before[nic].Auth == *l.Auth
 	})
@@ -79,7 +80,8 @@ func certificateAlarms(host string, c *spec.Config, machine *api.Inventory) (con
 
 // checkAuth refuses new 802.1X settings that are incomplete, or for which the host may have no supplicant.
 func checkAuth(h *api.Host, have, next *spec.Config) error {
-	auths, s := next.Network.Auths(), &h.Software
+	auths := next.Network.Auths()
+	s := &h.Software
 	switch {
 	case len(auths) == 0 || maps.Equal(auths, have.Network.Auths()):
 		return nil
@@ -97,7 +99,8 @@ func checkAuth(h *api.Host, have, next *spec.Config) error {
 // checkServerCA refuses new and changed entries that would give their credentials to any server. A stored entry remains
 // usable, also for a new host that inherits it from the site.
 func checkServerCA(h *api.Host, have, next *spec.Config) error {
-	before, auths := have.Network.Auths(), next.Network.Auths()
+	before := have.Network.Auths()
+	auths := next.Network.Auths()
 	for _, name := range slices.Sorted(maps.Keys(auths)) {
 		if a := auths[name]; a.CA == "" && a != before[name] && h.Phase == api.InService {
 			return fmt.Errorf("cannot use network.ethernets.%s.auth: without ca-certificate, the host would "+

@@ -68,7 +68,8 @@ func newSecuredRack(t *testing.T) *town {
 }
 
 func TestAuthRefused(t *testing.T) {
-	o, other := newSecuredRack(t), eapTLS(t, 90)
+	o := newSecuredRack(t)
+	other := eapTLS(t, 90)
 	for want, change := range map[string]func(*spec.Auth){
 		"key-management: want 802.1x":      func(a *spec.Auth) { a.KeyManagement = "eap" },
 		"method: want tls":                 func(a *spec.Auth) { a.Method = "leap" },
@@ -116,16 +117,19 @@ func TestAuthRefused(t *testing.T) {
 
 // TestAuthSecrets requires that no response has a secret, and that writing a response back keeps them.
 func TestAuthSecrets(t *testing.T) {
-	o, ctx := newSecuredRack(t), t.Context()
+	o := newSecuredRack(t)
+	ctx := t.Context()
 	var shown []any
 	show := func(value any, err error) {
 		t.Helper()
-		if shown = append(shown, value); err != nil {
+		shown = append(shown, value)
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
 	encrypted := eapTLS(t, 90)
-	encrypted.Key, encrypted.KeyPassword = strings.ReplaceAll(encrypted.Key, "PRIVATE", "ENCRYPTED PRIVATE"), "secret"
+	encrypted.Key = strings.ReplaceAll(encrypted.Key, "PRIVATE", "ENCRYPTED PRIVATE")
+	encrypted.KeyPassword = "secret"
 	for _, a := range []*spec.Auth{peap("secret"), encrypted, eapTLS(t, 90), peap("secret2")} {
 		show(o.Plan(ctx, "w", withAuth(a)))
 		show(o.Change(ctx, ann, "w", withAuth(a)))
@@ -158,7 +162,8 @@ func TestAuthSecrets(t *testing.T) {
 	own, _ := o.Show(ctx, "w")
 	own.Network.Ethernets["eno1"].Auth.Password = "secret3"
 	show(o.Change(ctx, ann, "w", own))
-	if show(o.ChangeSite(ctx, ann, site(nil))); len(o.has("w").Network.Auths()) > 0 {
+	show(o.ChangeSite(ctx, ann, site(nil)))
+	if len(o.has("w").Network.Auths()) > 0 {
 		t.Error("the host keeps a part of the settings that the site has removed")
 	}
 	text, _ := json.Marshal(shown)
@@ -169,7 +174,8 @@ func TestAuthSecrets(t *testing.T) {
 
 // TestStoredAuthWithoutCA has an entry that release 0.4 has accepted.
 func TestStoredAuthWithoutCA(t *testing.T) {
-	o, ctx := newSecuredRack(t), t.Context()
+	o := newSecuredRack(t)
+	ctx := t.Context()
 	if _, err := o.Change(ctx, ann, "w", withAuth(peap("p"))); err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +185,8 @@ func TestStoredAuthWithoutCA(t *testing.T) {
 		store.Configs().PutAs(tx, "w", c)
 	})
 	c, _ := o.Show(ctx, "w")
-	c.Revision, c.NTP = 0, []string{"ntp.example"}
+	c.Revision = 0
+	c.NTP = []string{"ntp.example"}
 	c.Network.Ethernets["eno2"] = spec.Ethernet{Auth: peap("p")}
 	if _, err := o.Change(ctx, ann, "w", c); err != nil {
 		t.Errorf("an unrelated change: %v", err)

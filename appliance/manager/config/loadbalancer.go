@@ -31,7 +31,8 @@ func checkLoadBalancerPool(h *api.Host, have, next *spec.Config, site *spec.Site
 
 // loadBalancerWarnings reports that a change takes addresses from the pool.
 func loadBalancerWarnings(have, next *spec.SiteConfig) []string {
-	before, after := have.Kubernetes.Pool(), next.Kubernetes.Pool()
+	before := have.Kubernetes.Pool()
+	after := next.Kubernetes.Pool()
 	switch {
 	case slices.ContainsFunc(before, func(a netip.Addr) bool { return !slices.Contains(after, a) }):
 		return []string{fmt.Sprintf("Addresses of %s leave the pool: their services and ingresses get others, if any "+

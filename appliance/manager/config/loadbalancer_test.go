@@ -20,7 +20,8 @@ func TestLoadBalancerPool(t *testing.T) {
 	})
 	o.update(func(tx *store.Tx) {
 		h := *store.Hosts().Get(tx, "c")
-		h.Personality, h.Addresses = "controller", []string{"10.77.0.20"}
+		h.Personality = "controller"
+		h.Addresses = []string{"10.77.0.20"}
 		store.Hosts().Put(tx, &h)
 	})
 	site := func(pool string) *spec.SiteConfig {
@@ -28,7 +29,8 @@ func TestLoadBalancerPool(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.Addresses, s.Kubernetes = []string{"10.77.0.50/24"}, &spec.Kubernetes{LoadBalancerPool: pool}
+		s.Addresses = []string{"10.77.0.50/24"}
+		s.Kubernetes = &spec.Kubernetes{LoadBalancerPool: pool}
 		s.Services = map[string]spec.Service{"web": {Addresses: []string{"10.77.0.60/24"}}}
 		return s
 	}
@@ -53,7 +55,8 @@ func TestLoadBalancerPool(t *testing.T) {
 		}
 	}
 	const pool = "10.77.0.40-10.77.0.49"
-	disabled, cloud := site(pool), site(pool)
+	disabled := site(pool)
+	cloud := site(pool)
 	disabled.Kubernetes.Disable = []string{spec.AddonLoadBalancer}
 	cloud.OpenStack = &spec.OpenStack{
 		Physical: map[string]string{"outside": "52:54:00:00:00:09"},

@@ -33,7 +33,9 @@ func macWarnings(machine *api.Inventory, have, next *spec.Config) (warnings []st
 	if machine == nil || have.SameLinks(next) {
 		return nil
 	}
-	status, links, before := machine.CompareLinks(next), next.AllLinks(), have.Links()
+	status := machine.CompareLinks(next)
+	links := next.AllLinks()
+	before := have.Links()
 	if len(status) == 0 {
 		return nil
 	}
@@ -43,7 +45,8 @@ func macWarnings(machine *api.Inventory, have, next *spec.Config) (warnings []st
 	}
 	var future func(l *spec.Link) string // "" for an address that is yet to be generated
 	future = func(l *spec.Link) string {
-		s, old := status[slices.Index(links, l)], before.Named(l.Name)
+		s := status[slices.Index(links, l)]
+		old := before.Named(l.Name)
 		switch {
 		case l.MAC != "":
 			return l.MAC
@@ -64,7 +67,8 @@ func macWarnings(machine *api.Inventory, have, next *spec.Config) (warnings []st
 		}
 		text := "%s gets the MAC address %s instead of %s, so DHCP reservations and port security need a change."
 		if mac == "" {
-			mac, text = "that the host generates", text+" To keep it, set macaddress on %[1]s with roost host config."
+			mac = "that the host generates"
+			text = text + " To keep it, set macaddress on %[1]s with roost host config."
 		}
 		warnings = append(warnings, fmt.Sprintf(text, desired[n].Name, mac, present[0]))
 	}

@@ -101,7 +101,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 // reconcile derives one host's configuration if it is outdated, and reports whether it wrote anything.
 func (m *Manager) reconcile(addresses *pool, id string) (changed bool, err error) {
 	tx := addresses.tx
-	site, have, recorded := store.SiteRevisions().Last(tx), store.Configs().Get(tx, id), store.Differences().Get(tx, id)
+	site := store.SiteRevisions().Last(tx)
+	have := store.Configs().Get(tx, id)
+	recorded := store.Differences().Get(tx, id)
 	switch {
 	case site == nil:
 		return false, nil
@@ -223,7 +225,8 @@ func (m *Manager) site(tx *store.Tx) *spec.SiteRevision {
 // that was added since is assigned to the controller: the same path may contain data on other hosts.
 func initialSite(now, initial *spec.Config, controller string) *spec.SiteConfig {
 	out := now.Site()
-	out.Resources, out.Network = initial.Resources, now.Network.ForSite()
+	out.Resources = initial.Resources
+	out.Network = now.Network.ForSite()
 	if out.Ceph == nil {
 		return out
 	}
@@ -254,7 +257,8 @@ func (m *Manager) Site(tx *store.Tx) *spec.SiteRevision { return m.site(tx) }
 // Progress reports whether a host has applied and confirmed the configuration that the present site configuration
 // gives it, or else whether it holds back its network because some host has rolled one back.
 func (m *Manager) Progress(tx *store.Tx, h *api.Host) (applied, holding bool) {
-	c, derived := store.Configs().Peek(tx, h.ID), store.Differences().Peek(tx, h.ID)
+	c := store.Configs().Peek(tx, h.ID)
+	derived := store.Differences().Peek(tx, h.ID)
 	site := store.SiteRevisions().Last(tx)
 	if c == nil || h.NetworkTrial || site != nil && (derived == nil || derived.Site != site.Revision) {
 		return false, false

@@ -39,7 +39,8 @@ func newTown(t *testing.T, hosts map[string]*spec.Config) *town {
 
 func (o *town) admit(tx *store.Tx, id string, c *spec.Config) {
 	store.Hosts().Put(tx, &api.Host{Schema: 1, ID: id, Name: id})
-	c.Schema, c.Hostname = 1, id
+	c.Schema = 1
+	c.Hostname = id
 	store.Configs().PutAs(tx, id, c)
 }
 
@@ -86,7 +87,8 @@ func TestSite(t *testing.T) {
 		"v": {Shared: spec.Shared{DNS: servers("10.0.0.1")}},
 		"w": {Shared: spec.Shared{DNS: servers("10.0.0.9"), NTP: servers("time.example")}},
 	})
-	w, v := o.has("w"), o.has("v")
+	w := o.has("w")
+	v := o.has("v")
 
 	// Nobody has written the site's configuration yet: it is the controller's, and nothing is stored.
 	if err := o.Ensure(t.Context()); err != nil {
@@ -103,7 +105,8 @@ func TestSite(t *testing.T) {
 	}
 
 	second, err := o.change(func(c *spec.SiteConfig) {
-		c.DNS, c.AuthorizedKeys = servers("10.0.0.2"), []string{annKey}
+		c.DNS = servers("10.0.0.2")
+		c.AuthorizedKeys = []string{annKey}
 	})
 	if err != nil || second.Revision <= first.Revision {
 		t.Fatalf("got %+v, %v", second, err)
@@ -166,7 +169,8 @@ func TestRefusedSite(t *testing.T) {
 	}{
 		"no name server": {func(c *spec.SiteConfig) { c.DNS = servers("x") }, "name server"},
 		"another revision": {func(c *spec.SiteConfig) {
-			c.Revision, c.DNS = 1, servers("10.0.0.1")
+			c.Revision = 1
+			c.DNS = servers("10.0.0.1")
 		}, "changed meanwhile"},
 		"another network": {func(c *spec.SiteConfig) { c.Kubernetes.Pods = "10.32.0.0/16" }, "it was created with"},
 		"no password": {func(c *spec.SiteConfig) {
@@ -216,7 +220,8 @@ func TestSitePasswords(t *testing.T) {
 
 // TestCommon holds what hosts of a site have in common, by the configuration that its controller has now.
 func TestCommon(t *testing.T) {
-	mine, shared := spec.CephDisk{Path: "/dev/vdb", Wipe: true}, spec.CephDisk{Path: "/dev/vdc"}
+	mine := spec.CephDisk{Path: "/dev/vdb", Wipe: true}
+	shared := spec.CephDisk{Path: "/dev/vdc"}
 	named := spec.CephDisk{Path: "/dev/vdd", Host: "worker-0"}
 	founded := &spec.Config{
 		Shared: spec.Shared{
@@ -228,7 +233,9 @@ func TestCommon(t *testing.T) {
 		},
 	}
 	now := clone(founded)
-	now.DNS, now.CPU, now.PXE = servers("10.0.0.54"), spec.CPUAllocation{Platform: "0-3"}, "off"
+	now.DNS = servers("10.0.0.54")
+	now.CPU = spec.CPUAllocation{Platform: "0-3"}
+	now.PXE = "off"
 	now.Ceph = &spec.Ceph{Objects: true, Disks: []spec.CephDisk{shared, mine, named}}
 	want := founded.Site()
 	want.DNS = now.DNS

@@ -16,7 +16,8 @@ import (
 // Ceph run at its addresses, and can follow only a move in steps. So does the firewall, whose former rules may
 // deny today's operators.
 func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) (out []api.RestoreChange, err error) {
-	now, name := m.site(current), store.Sites().Get(current, "site").Name
+	now := m.site(current)
+	name := store.Sites().Get(current, "site").Name
 	// Against the backup's revisions, before the later ones are imported.
 	m.deriveAll(ctx)
 	if err := m.config.Store.Replace(ctx, current, MigrationKind); err != nil { // it belongs to the firewall
@@ -33,11 +34,14 @@ func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) 
 		return nil, err
 	}
 	m.deriveAll(ctx)
-	was, is := document{}, document{} // a changed value of each field of the site or a controller; all share one trial
+	// A changed value of each field of the site or a controller; all share one trial.
+	was := document{}
+	is := document{}
 	record := func(kind, name string, before, after document, affectsHub bool) {
 		for field := range diff(before, after) {
 			if affectsHub {
-				was[field], is[field] = before[field], after[field]
+				was[field] = before[field]
+				is[field] = after[field]
 			}
 		}
 		if fields := changes(before, after); len(fields) > 0 {
@@ -49,7 +53,8 @@ func (m *Manager) Merge(ctx context.Context, current *store.Tx, by store.Actor) 
 			record("site", name, toDocument(now.Config), toDocument(next.Config), true)
 		}
 		for _, h := range store.Hosts().List(tx) {
-			before, after := store.Configs().Get(current, h.ID), store.Configs().Get(tx, h.ID)
+			before := store.Configs().Get(current, h.ID)
+			after := store.Configs().Get(tx, h.ID)
 			if before != nil && after != nil {
 				record("host", h.Name, toDocument(before), toDocument(after), h.Personality.RunsControlPlane())
 			}
@@ -80,7 +85,8 @@ func (m *Manager) mergeSite(ctx context.Context, current *store.Tx, by store.Act
 		return err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		last, next := store.SiteRevisions().Last(tx), *backup.Config
+		last := store.SiteRevisions().Last(tx)
+		next := *backup.Config
 		if last == nil { // there is no site configuration yet
 			return nil
 		}
@@ -116,22 +122,26 @@ func keepSiteNetwork(backup, now *spec.SiteConfig) {
 	backup.Addresses = now.Addresses
 	if backup.Ceph != nil && now.Ceph != nil {
 		backup.Ceph = new(*backup.Ceph)
-		backup.Ceph.Network, backup.Ceph.Cluster = now.Ceph.Network, now.Ceph.Cluster
+		backup.Ceph.Network = now.Ceph.Network
+		backup.Ceph.Cluster = now.Ceph.Cluster
 	}
 }
 
 // keepHostNetworks keeps the current links and addresses of each host that has or had a section network.
 func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error {
 	return m.config.Store.Each(ctx, store.Configs().IDs(current), func(tx *store.Tx, id string) (err error) {
-		backup, now := store.Configs().Get(tx, id), store.Configs().Get(current, id)
+		backup := store.Configs().Get(tx, id)
+		now := store.Configs().Get(current, id)
 		if backup == nil || now == nil || backup.Network == nil && now.Network == nil {
 			return nil
 		}
-		next, site := new(*backup), store.SiteRevisions().Last(tx)
+		next := new(*backup)
+		site := store.SiteRevisions().Last(tx)
 		if site != nil {
 			from, patch := m.overrides(tx, id, backup)
 			controller := hostByID(tx, id).Personality.RunsControlPlane()
-			if next, err = derive(site.Config, rebase(patch, from, site.Config), controller); err != nil {
+			next, err = derive(site.Config, rebase(patch, from, site.Config), controller)
+			if err != nil {
 				return err
 			}
 		}
@@ -148,7 +158,8 @@ func (m *Manager) keepHostNetworks(ctx context.Context, current *store.Tx) error
 // keepHostAccess applies [unrevoked] to the SSH keys of each host, and keeps its firewall.
 func (m *Manager) keepHostAccess(ctx context.Context, current *store.Tx) error {
 	return m.config.Store.Each(ctx, store.Configs().IDs(current), func(tx *store.Tx, id string) error {
-		backup, now := store.Configs().Get(tx, id), store.Configs().Get(current, id)
+		backup := store.Configs().Get(tx, id)
+		now := store.Configs().Get(current, id)
 		if backup == nil || now == nil {
 			return nil
 		}

@@ -34,7 +34,8 @@ func TestRestoreKeepsNetwork(t *testing.T) {
 			o.wantOfSite(func(c *spec.SiteConfig) {
 				withSubnets(78, 77)(c)
 				ceph("10.78.0.0/24")(c)
-				c.Addresses, c.NTP = servers("10.78.0.10/24"), servers("10.0.0.1")
+				c.Addresses = servers("10.78.0.10/24")
+				c.NTP = servers("10.0.0.1")
 			}, "")
 			o.update(func(tx *store.Tx) { store.SetURLs(tx, []string{"https://10.78.0.2:7443"}) })
 			o.wantOfSite(withSubnets(78), "")
@@ -60,7 +61,8 @@ func TestRestoreKeepsNetwork(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, id := range []string{"c", "w"} {
-			got, want := backup.has(id), now.has(id)
+			got := backup.has(id)
+			want := now.has(id)
 			if !got.SameLinks(want) || !slices.Equal(got.SiteAddresses, want.SiteAddresses) || got.NTP != nil ||
 				(got.Ceph != nil) != (n > 1) || got.Ceph != nil && !reflect.DeepEqual(got.Ceph, want.Ceph) {
 				t.Errorf("backup %d: host %s has %v", n, id, toDocument(got))

@@ -47,7 +47,8 @@ func (h *modelHost) derive(site values) {
 	if h.has != h.derived {
 		h.differ(h.from)
 	}
-	h.has, h.from = site, site
+	h.has = site
+	h.from = site
 	for i, value := range h.own {
 		h.has[i] = value
 	}
@@ -59,10 +60,13 @@ func (h *modelHost) derive(site values) {
 // hosts.
 func TestHistories(t *testing.T) {
 	random := rand.New(rand.NewPCG(scenario.Seed(t), 0))
-	ids, site := []string{"c", "v", "w"}, values{"10.0.0.1", "10.0.0.1", "20"}
-	hosts, first := map[string]*modelHost{}, map[string]*spec.Config{}
+	ids := []string{"c", "v", "w"}
+	site := values{"10.0.0.1", "10.0.0.1", "20"}
+	hosts := map[string]*modelHost{}
+	first := map[string]*spec.Config{}
 	for _, id := range ids {
-		first[id], hosts[id] = values{}.host(id), &modelHost{}
+		first[id] = values{}.host(id)
+		hosts[id] = &modelHost{}
 	}
 	o := newTown(t, first)
 	if _, err := o.ChangeSite(t.Context(), ann, site.config()); err != nil { // from here on the site has its own
@@ -72,7 +76,8 @@ func TestHistories(t *testing.T) {
 		h.derive(site)
 	}
 	for step := range 200 {
-		id, field := ids[random.IntN(3)], random.IntN(3)
+		id := ids[random.IntN(3)]
+		field := random.IntN(3)
 		value := []string{"", "10.0.0.1", "10.0.0.2"}[random.IntN(3)]
 		if field == 2 {
 			value = []string{"", "20", "30"}[random.IntN(3)]
@@ -97,8 +102,10 @@ func TestHistories(t *testing.T) {
 		case 2:
 			did = "host " + id + " changes"
 			_, err = o.Change(t.Context(), ann, id, next.host(id))
-			if h.derive(site); h.has != next {
-				h.has, h.derived = next, next
+			h.derive(site)
+			if h.has != next {
+				h.has = next
+				h.derived = next
 				h.differ(site)
 			}
 		case 3:
@@ -109,7 +116,9 @@ func TestHistories(t *testing.T) {
 			did = "host " + id + " follows"
 			_, err = o.Follow(t.Context(), ann, id, servers("all"))
 			h.derive(site)
-			h.has, h.derived, h.own = site, site, nil
+			h.has = site
+			h.derived = site
+			h.own = nil
 		}
 		if err != nil {
 			t.Fatalf("step %d, %s: %v", step, did, err)

@@ -19,10 +19,11 @@ func withSubnets(numbers ...int) func(*spec.SiteConfig) {
 		c.Network = &spec.Network{Ethernets: map[string]spec.Ethernet{"eno1": {}}, Subnets: map[string]spec.Subnet{}}
 		roles := []string{spec.RoleManagement}
 		for _, n := range numbers {
-			c.Network.Subnets[fmt.Sprint("net", n)], roles = spec.Subnet{
+			c.Network.Subnets[fmt.Sprint("net", n)] = spec.Subnet{
 				Roles: roles, Link: "eno1", CIDR: fmt.Sprintf("10.%d.0.0/24", n),
 				Pool: fmt.Sprintf("10.%d.0.2-10.%[1]d.0.9", n),
-			}, nil
+			}
+			roles = nil
 		}
 	}
 }
@@ -32,7 +33,10 @@ func (o *town) confirm(hosts ...string) {
 	for _, id := range hosts {
 		addresses := slices.Collect(maps.Values(o.has(id).SubnetAddresses))
 		o.observe(id, func(h *api.Host) {
-			h.Addresses, h.Availability, h.NetworkTrial, h.Bound = addresses, api.Available, false, nil
+			h.Addresses = addresses
+			h.Availability = api.Available
+			h.NetworkTrial = false
+			h.Bound = nil
 		})
 	}
 }
@@ -83,7 +87,8 @@ func TestOpenStackStays(t *testing.T) {
 	o.confirm("c")
 	o.wantOfSite(withSubnets(78, 77), "OpenStack cannot change its address")
 
-	have, site := o.has("c"), &spec.SiteConfig{}
+	have := o.has("c")
+	site := &spec.SiteConfig{}
 	withSubnets(78, 77)(site)
 	next := &spec.Config{SubnetAddresses: have.SubnetAddresses}
 	next.Network = site.Network

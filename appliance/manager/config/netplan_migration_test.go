@@ -169,7 +169,8 @@ func TestRestoreLegacyRevisions(t *testing.T) {
 
 // TestMergeLegacyBackup restores a backup from before the migration into a site that has netplan's values by now.
 func TestMergeLegacyBackup(t *testing.T) {
-	backup, now := newLegacyRack(t), newLegacyRack(t)
+	backup := newLegacyRack(t)
+	now := newLegacyRack(t)
 	now.migrateNetwork()
 	now.wantOfSite(func(c *spec.SiteConfig) { c.Network = siteWith(t, legacyNetwork).Network }, "")
 	for range 30 { // a restored store continues above the current revision

@@ -72,7 +72,8 @@ func TestNetplanFiles(t *testing.T) {
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("%d files in %s, %v", len(paths), *netplanFiles, err)
 	}
-	unsupported, accepted := regexp.MustCompile(`do not support ([^:;]+)`), 0
+	unsupported := regexp.MustCompile(`do not support ([^:;]+)`)
+	accepted := 0
 	for _, path := range paths {
 		text, _ := os.ReadFile(path)
 		c, err := firstHost(text)
@@ -197,7 +198,8 @@ func TestDefaultsOnTrial(t *testing.T) {
 		if !m.TriesNetwork() {
 			t.Error("there is no trial")
 		}
-		if m.run(2*time.Minute, true); m.refused != 2 || strings.Contains(rendered(m.has), "RouteMetric") {
+		m.run(2*time.Minute, true)
+		if m.refused != 2 || strings.Contains(rendered(m.has), "RouteMetric") {
 			t.Errorf("%v:\n%s", m.lastErr, rendered(m.has))
 		}
 	})

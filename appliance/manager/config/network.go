@@ -34,7 +34,8 @@ func withSiteSubnets(own, site *spec.Network) *spec.Network {
 	out.Subnets = maps.Clone(own.Subnets)
 	for name, shared := range site.AllSubnets() {
 		if s, has := own.Subnets[name]; has && reflect.DeepEqual(s, spec.Subnet{Link: s.Link, VLAN: s.VLAN}) {
-			shared.Link, shared.VLAN = s.Link, s.VLAN
+			shared.Link = s.Link
+			shared.VLAN = s.VLAN
 			out.Subnets[name] = shared
 		}
 	}
@@ -54,7 +55,9 @@ func checkNetwork(tx *store.Tx, h *api.Host, have, next *spec.Config, site *spec
 	}
 	for name, own := range next.Network.AllSubnets() {
 		shared := cmp.Or(site.Network, &spec.Network{}).Subnets[name]
-		if own.Link, own.VLAN = shared.Link, shared.VLAN; !reflect.DeepEqual(toDocument(own), toDocument(shared)) {
+		own.Link = shared.Link
+		own.VLAN = shared.VLAN
+		if !reflect.DeepEqual(toDocument(own), toDocument(shared)) {
 			return fmt.Errorf("cannot use network.subnets.%s: a host can only choose link and vlan of a subnet; "+
 				"define the rest with roost site config --edit", name)
 		}
@@ -94,14 +97,16 @@ func checkOutsideRange(tx *store.Tx, have, next *spec.Config) error {
 // checkSelectors requires each entry of ethernets to select a NIC of its own. An unchanged entry is exempt, so that a
 // failed NIC blocks no other change.
 func checkSelectors(machine *api.Inventory, have, next *spec.Config) error {
-	before, users := have.Links(), map[string]string{}
+	before := have.Links()
+	users := map[string]string{}
 	if next.OpenStack != nil {
 		for name, mac := range next.OpenStack.Physical {
 			users[canonicalMAC(mac)] = "the physical network " + name + " of OpenStack"
 		}
 	}
 	for _, l := range next.Links() {
-		old, nics := before.Named(l.Name), machine.Select(l.Match)
+		old := before.Named(l.Name)
+		nics := machine.Select(l.Match)
 		switch {
 		case l.Kind != spec.KindEthernet:
 			if len(machine.Select(spec.Match{Name: l.Name})) > 0 {
@@ -141,7 +146,9 @@ func networkWarnings(h *api.Host, have, next *spec.Config) (warnings []string) {
 			warnings = append(warnings, text)
 		}
 	}
-	changed, before, after := !have.SameLinks(next), have.Flat(), next.Flat()
+	changed := !have.SameLinks(next)
+	before := have.Flat()
+	after := next.Flat()
 	warn(changed, "The network change is on trial: the host rolls it back after a minute unless it reaches the site.")
 	if gateways := gatewaysToCheck(have, next, nil); len(gateways) > 0 {
 		text := "The host also rolls back if the gateway " + gateways[0].String() + " does not answer"

@@ -20,7 +20,8 @@ func newRack(t *testing.T, workers ...string) *town {
 			o.admit(tx, name, &spec.Config{})
 		}
 		for _, h := range store.Hosts().List(tx) {
-			h.Phase, h.Personality = api.InService, "worker"
+			h.Phase = api.InService
+			h.Personality = "worker"
 			if h.ID == "c" {
 				h.Personality = "controller"
 			}
@@ -62,14 +63,18 @@ func TestSubnets(t *testing.T) {
 	check("two matches", oneSubnet(pool, spec.Match{Driver: "igb"}), "matches several NICs")
 	check("adoption", oneSubnet(pool, spec.Match{}), assigned)
 	check("another pool", oneSubnet("10.77.0.50-10.77.0.59", spec.Match{}), assigned)
-	check("an omitted section", func(c *spec.SiteConfig) { c.Network, c.DNS = nil, servers("10.0.0.1") }, assigned)
+	check("an omitted section", func(c *spec.SiteConfig) {
+		c.Network = nil
+		c.DNS = servers("10.0.0.1")
+	}, assigned)
 
 	w := o.has("w")
 	w.SubnetAddresses["main"] = "10.77.0.4"
 	if _, err := o.Change(t.Context(), ann, "w", w); !strings.Contains(fmt.Sprint(err), "host a has it") {
 		t.Errorf("the address of another host: %v", err)
 	}
-	w.SubnetAddresses, w.Network.Subnets["main"] = nil, spec.Subnet{Link: "eno1", VLAN: 7}
+	w.SubnetAddresses = nil
+	w.Network.Subnets["main"] = spec.Subnet{Link: "eno1", VLAN: 7}
 	if w, err := o.Change(t.Context(), ann, "w", w); err != nil || w.Links().Named("eno1.7") == nil {
 		t.Errorf("a VLAN of its own: %+v, %v", w, err)
 	}
@@ -79,10 +84,12 @@ func TestSubnets(t *testing.T) {
 
 // TestPoolProperties checks, for hosts that join at random, that addresses are unique and never change.
 func TestPoolProperties(t *testing.T) {
-	o, random := newRack(t), rand.New(rand.NewPCG(1, 32))
+	o := newRack(t)
+	random := rand.New(rand.NewPCG(1, 32))
 	owners := map[string]string{"10.77.0.1": "the gateway", "10.77.0.2": "c"}
 	for n := range 40 {
-		first, name := 1+random.IntN(20), fmt.Sprint("w", n)
+		first := 1 + random.IntN(20)
+		name := fmt.Sprint("w", n)
 		if _, err := o.change(oneSubnet(fmt.Sprintf("10.77.0.%d-10.77.0.70", first), spec.Match{})); err != nil {
 			t.Fatal(err)
 		}
@@ -137,7 +144,8 @@ func TestLinkAlarms(t *testing.T) {
 func TestPlanHasAllWarnings(t *testing.T) {
 	c := &spec.SiteConfig{}
 	oneSubnet("10.77.0.1-10.77.0.9", spec.Match{})(c)
-	c.Syslog, c.TimeZone = &spec.Syslog{Server: "logs.example:6514"}, "UTC"
+	c.Syslog = &spec.Syslog{Server: "logs.example:6514"}
+	c.TimeZone = "UTC"
 	plan, err := newRack(t).PlanSite(t.Context(), c)
 	for _, want := range []string{"is on trial", "does not support timeZone", "Only an admin may change syslog"} {
 		if !strings.Contains(fmt.Sprint(plan), want) {
@@ -173,7 +181,9 @@ func TestAddressInDHCPRange(t *testing.T) {
 	o := newRack(t, "w")
 	o.update(func(tx *store.Tx) {
 		c := store.Configs().Get(tx, "c")
-		c.Provisioning, c.PXE, c.Range = c.Interfaces[0].MAC, "dhcp", "10.77.0.128-10.77.0.254"
+		c.Provisioning = c.Interfaces[0].MAC
+		c.PXE = "dhcp"
+		c.Range = "10.77.0.128-10.77.0.254"
 		store.Configs().PutAs(tx, "c", c)
 	})
 	o.wantOfSite(withSubnets(77), "")

@@ -230,7 +230,8 @@ func withoutNetworkdDefaults(o spec.DHCPOverrides) spec.DHCPOverrides {
 // StaleLinks returns the virtual links that are defined below root, and that c defines differently or not at all.
 // systemd-networkd deletes no link, and cannot change all properties of one.
 func StaleLinks(root string, c *spec.Config) (names []string) {
-	prefix, wanted := filepath.Join(root, linkFiles), renderLinks(c)
+	prefix := filepath.Join(root, linkFiles)
+	wanted := renderLinks(c)
 	found, _ := filepath.Glob(prefix + "*.netdev") // fails only for a malformed pattern
 	for _, path := range found {
 		current := func(f File) bool { return filepath.Join(root, f.Path) == path && isWritten(path, f) }

@@ -137,7 +137,8 @@ func FuzzNetwork(f *testing.F) {
 }
 
 func TestStaleLinks(t *testing.T) {
-	root, rack := t.TempDir(), string(examples(t)["testdata/networks/10-rack"])
+	root := t.TempDir()
+	rack := string(examples(t)["testdata/networks/10-rack"])
 	c, err := firstHost([]byte(rack))
 	if err := cmp.Or(err, writeFiles(root, c)); err != nil {
 		t.Fatal(err)

@@ -210,7 +210,8 @@ func onSiteNetwork(c *spec.Config, nics []NIC, gone []spec.Interface) (connected
 // a controller needs its address, and may itself be the only DHCP server. Duplicate address detection is enabled,
 // because the disk may be a clone of a running host.
 func withFallback(c *spec.Config, nics []NIC) *spec.Config {
-	gone, spares := missing(c, nics), unusedNICs(c, nics)
+	gone := missing(c, nics)
+	spares := unusedNICs(c, nics)
 	if c.Network != nil || len(gone) == 0 || len(nics) == 0 || onSiteNetwork(c, nics, gone) {
 		return nil
 	}
@@ -222,7 +223,9 @@ func withFallback(c *spec.Config, nics []NIC) *spec.Config {
 		if out.Provisioning != "" && canonicalMAC(out.Provisioning) == canonicalMAC(i.MAC) {
 			out.Provisioning = connected[0].MAC
 		}
-		i.MAC, i.DHCP, i.Tentative = connected[0].MAC, true, true
+		i.MAC = connected[0].MAC
+		i.DHCP = true
+		i.Tentative = true
 	}
 	for _, nic := range spares {
 		if interfaceOf(&out, nic.MAC) == nil {

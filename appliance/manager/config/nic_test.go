@@ -58,14 +58,17 @@ func (m *machine) start() {
 		m.has = c
 		return c.Validate()
 	})
-	m.Network, m.Reconcile, m.Host = m, func(_ string, wrong []api.Condition) { m.alarms = wrong }, "id"
+	m.Network = m
+	m.Reconcile = func(_ string, wrong []api.Condition) { m.alarms = wrong }
+	m.Host = "id"
 	m.Load()
 }
 
 // run lets the site answer for a while, or be silent.
 func (m *machine) run(d time.Duration, answers bool) {
 	for range d / (5 * time.Second) {
-		if time.Sleep(5 * time.Second); answers {
+		time.Sleep(5 * time.Second)
+		if answers {
 			m.lastResponse = time.Now()
 		}
 		m.Review(m.t.Context())
@@ -85,19 +88,23 @@ func TestWrongMTU(t *testing.T) {
 			}
 			order(1, 0)
 			order(2, 9000)
-			if m.run(time.Minute, true); restart {
+			m.run(time.Minute, true)
+			if restart {
 				m.start()
 			}
 			m.run(4*time.Minute, true)
-			if m.start(); m.revision != 1 || m.nics[0].MTU != 1450 || m.lastErr == nil ||
+			m.start()
+			if m.revision != 1 || m.nics[0].MTU != 1450 || m.lastErr == nil ||
 				!strings.Contains(m.lastErr.Error(), "configuration 2 was rolled back: too large") {
 				t.Errorf("revision %d, MTU %d, reason %v", m.revision, m.nics[0].MTU, m.lastErr)
 			}
 			order(3, 1400)
-			if m.run(time.Minute, true); m.trial != nil || m.nics[0].MTU != 1400 {
+			m.run(time.Minute, true)
+			if m.trial != nil || m.nics[0].MTU != 1400 {
 				t.Errorf("an MTU that works is %d, on trial: %v", m.nics[0].MTU, m.trial)
 			}
-			if order(4, 0); m.nics[0].MTU != 1450 {
+			order(4, 0)
+			if m.nics[0].MTU != 1450 {
 				t.Errorf("without mtu it is %d", m.nics[0].MTU)
 			}
 		})
@@ -111,10 +118,12 @@ func TestRollbackOfProvisioning(t *testing.T) {
 		m.start()
 		for n := range 2 {
 			c := &spec.Config{Revision: int64(n + 1), Hostname: "c", Interfaces: static(n+1, "10.0.0.2/24")}
-			c.Provisioning, c.PXE = c.Interfaces[0].MAC, "proxy"
+			c.Provisioning = c.Interfaces[0].MAC
+			c.PXE = "proxy"
 			m.order(t, c)
 		}
-		if m.run(70*time.Second, false); m.lastErr != nil || m.has.Provisioning != "52:54:00:00:00:01" {
+		m.run(70*time.Second, false)
+		if m.lastErr != nil || m.has.Provisioning != "52:54:00:00:00:01" {
 			t.Errorf("it has %+v: %v", m.has, m.lastErr)
 		}
 	})
@@ -151,7 +160,8 @@ func TestMissingNIC(t *testing.T) {
 		}
 		c = &spec.Config{Revision: 3, Hostname: "w", Interfaces: static(8, "10.0.0.2/24")}
 		m.order(t, c)
-		if m.run(time.Minute, true); m.has != c || m.alarms != nil || m.trial != nil {
+		m.run(time.Minute, true)
+		if m.has != c || m.alarms != nil || m.trial != nil {
 			t.Errorf("after the correction it has %+v and alarms %+v", m.has, m.alarms)
 		}
 	})
@@ -170,7 +180,8 @@ func TestNeedlessFallback(t *testing.T) {
 				Revision: 1, Hostname: "w", Interfaces: append(static(1, "10.0.0.2/24"), static(2, address)...),
 			}
 			m.order(t, c)
-			if m.run(time.Minute, false); (m.has != c) != want || len(m.alarms) != 1 {
+			m.run(time.Minute, false)
+			if (m.has != c) != want || len(m.alarms) != 1 {
 				t.Errorf("without the NIC of %s it has %+v and alarms %+v", address, m.has.Interfaces, m.alarms)
 			}
 		})

@@ -17,7 +17,8 @@ import (
 func (m *Manager) planHost(
 	tx *store.Tx, h *api.Host, have, next *spec.Config, patch, site document,
 ) api.HostConfigPlan {
-	before, after := toDocument(inFormOf(have, next)), toDocument(next)
+	before := toDocument(inFormOf(have, next))
+	after := toDocument(next)
 	keyList(before, after, "interfaces", "mac")
 	keyList(before, after, "devices", "name")
 	plan := api.HostConfigPlan{
@@ -85,7 +86,8 @@ func keyList(before, after document, field, key string) {
 		return out
 	}
 	if was, is := keyed(before), keyed(after); !reflect.DeepEqual(was, is) {
-		before[field], after[field] = was, is
+		before[field] = was
+		after[field] = is
 	}
 }
 
@@ -105,7 +107,8 @@ func systemRestarts(have, next *spec.Config) (list []api.ConfigRestart) {
 // siteChanges lists the changes of the site configuration that the plans of the hosts do not show: of settings that
 // only the site has, and of those that all hosts override.
 func siteChanges(have, next *spec.SiteConfig, hosts []api.HostConfigPlan) []api.FieldChange {
-	before, after := toDocument(inFormOf(have, next)), toDocument(next)
+	before := toDocument(inFormOf(have, next))
+	after := toDocument(next)
 	for _, d := range []document{before, after} {
 		for _, section := range []string{"fencing", "services", "updates"} { // name each field, even of a new section
 			if d[section] == nil {
@@ -124,7 +127,8 @@ func siteChanges(have, next *spec.SiteConfig, hosts []api.HostConfigPlan) []api.
 
 // windowWarnings reports that the update window follows a change of the site's time zone.
 func windowWarnings(have, next *spec.SiteConfig) []string {
-	was, is := have.WindowZone(), next.WindowZone()
+	was := have.WindowZone()
+	is := next.WindowZone()
 	if was == "" || is == "" || was == is || next.Updates.Window.TimeZone != "" {
 		return nil
 	}

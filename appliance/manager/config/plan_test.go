@@ -43,7 +43,10 @@ func TestAddressesOfOthers(t *testing.T) {
 	controller[0].Gateway = "10.77.0.1"
 	o := newTown(t, map[string]*spec.Config{"c": {Interfaces: controller}, "leased": {}, "away": {}, "c2": {}, "w": {}})
 	o.observe("leased", func(h *api.Host) { h.Addresses = servers("10.77.0.130") })
-	o.observe("away", func(h *api.Host) { h.Addresses, h.Availability = servers("10.77.0.131"), api.Offline })
+	o.observe("away", func(h *api.Host) {
+		h.Addresses = servers("10.77.0.131")
+		h.Availability = api.Offline
+	})
 	o.observe("w", func(h *api.Host) { h.Addresses = servers("10.77.0.132") })
 	o.update(func(tx *store.Tx) { store.Votes().PutAs(tx, "c2", &api.Member{Peer: "https://10.77.0.218:7444"}) })
 	for address, refusal := range map[string]string{
@@ -167,7 +170,10 @@ func TestHostPlan(t *testing.T) {
 func TestSitePlanWarnings(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"c": {Interfaces: static(1, "10.77.0.2/24")}, "c2": {}})
 	o.observe("c", func(h *api.Host) { h.Personality = "controller" })
-	o.observe("c2", func(h *api.Host) { h.Personality, h.Addresses = "controller", servers("10.77.0.130") })
+	o.observe("c2", func(h *api.Host) {
+		h.Personality = "controller"
+		h.Addresses = servers("10.77.0.130")
+	})
 	if _, err := o.change(func(c *spec.SiteConfig) { c.Addresses = servers("10.77.0.100/24") }); err != nil {
 		t.Fatal(err)
 	}
@@ -193,10 +199,16 @@ func TestSitePlanWarnings(t *testing.T) {
 func TestPeers(t *testing.T) {
 	o := newTown(t, map[string]*spec.Config{"1": {}, "2": {}, "3": {}, "4": {}})
 	for _, id := range servers("1 2 3") {
-		o.observe(id, func(h *api.Host) { h.Phase, h.Addresses = api.InService, servers("fd00::"+id) })
+		o.observe(id, func(h *api.Host) {
+			h.Phase = api.InService
+			h.Addresses = servers("fd00::" + id)
+		})
 	}
 	o.observe("3", func(h *api.Host) { h.Availability = api.Offline })
-	o.observe("4", func(h *api.Host) { h.Phase, h.Addresses = api.Installing, servers("fd00::4") })
+	o.observe("4", func(h *api.Host) {
+		h.Phase = api.Installing
+		h.Addresses = servers("fd00::4")
+	})
 	if list, err := o.Peers(t.Context(), "1"); err != nil || !slices.Equal(list.Items, servers("[fd00::2]:22")) {
 		t.Errorf("got %+v, %v", list, err)
 	}
@@ -233,7 +245,8 @@ func TestClientDisconnects(t *testing.T) {
 }
 
 func TestPlanWarnsWithoutAddress(t *testing.T) {
-	bare, dhcp := spec.Interface{MAC: "52:54:00:00:00:02"}, spec.Interface{MAC: "52:54:00:00:00:03", DHCP: true}
+	bare := spec.Interface{MAC: "52:54:00:00:00:02"}
+	dhcp := spec.Interface{MAC: "52:54:00:00:00:03", DHCP: true}
 	have := &spec.Config{Interfaces: static(2, "10.77.0.3/24")}
 	for _, test := range []struct {
 		interfaces []spec.Interface
@@ -260,7 +273,8 @@ func TestWindowWarnings(t *testing.T) {
 		"own zone":    {updates: &spec.Updates{Window: &spec.Window{TimeZone: "Asia/Tokyo"}}},
 		"site's zone": {&spec.Updates{Window: &spec.Window{}}, "moves from time zone Europe/Berlin to UTC"},
 	} {
-		have, next := &spec.SiteConfig{Updates: c.updates}, &spec.SiteConfig{Updates: c.updates}
+		have := &spec.SiteConfig{Updates: c.updates}
+		next := &spec.SiteConfig{Updates: c.updates}
 		have.TimeZone = "Europe/Berlin"
 		got := strings.Join(windowWarnings(have, next), "")
 		if (got == "") != (c.want == "") || !strings.Contains(got, c.want) {

@@ -103,7 +103,8 @@ func (p *pool) derive(
 		return nil, nil, err
 	}
 	const field = "subnetAddresses"
-	if patch = without(patch, field); next.SubnetAddresses != nil {
+	patch = without(patch, field)
+	if next.SubnetAddresses != nil {
 		patch[field] = toDocument(&spec.Config{SubnetAddresses: next.SubnetAddresses})[field]
 	}
 	return patch, next, nil
@@ -124,7 +125,8 @@ func (m *Manager) Connect(tx *store.Tx, h *api.Host, c *spec.Config, own *spec.H
 			return errors.New("every reader can see an approval, so it cannot have auth; " +
 				"set that with roost host config once the host is installed")
 		}
-		if c.Network = new(*own.Network); !c.Network.IsEmpty() && c.Network.Subnets == nil && site.Network != nil {
+		c.Network = new(*own.Network)
+		if !c.Network.IsEmpty() && c.Network.Subnets == nil && site.Network != nil {
 			c.Network.Subnets = site.Network.Subnets
 		}
 	}

@@ -36,7 +36,9 @@ func checkReaddress(tx *store.Tx, h *api.Host, have, next *spec.Config, active s
 
 func readdressBlocker(tx *store.Tx, h *api.Host, have *spec.Config, address, active string) string {
 	const remedy = "; add controllers until there are three, or move the site to another subnet"
-	p, hosts, votes := store.Placement(tx), store.Hosts().Scan(tx), store.Votes().Scan(tx)
+	p := store.Placement(tx)
+	hosts := store.Hosts().Scan(tx)
+	votes := store.Votes().Scan(tx)
 	at := func(role api.Instances) bool { return slices.Contains(role.Addresses(), address) }
 	hasSuccessor := slices.ContainsFunc(votes,
 		func(v *api.Member) bool { return v.Host != h.ID && v.State == api.Voter })

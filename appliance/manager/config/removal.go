@@ -13,7 +13,8 @@ type removals map[string]bool
 
 // sharedRemovals returns the losses of a host or a site.
 func sharedRemovals(have, next *spec.Shared) removals {
-	was, is := have.Firewall.EffectiveMode(), next.Firewall.EffectiveMode()
+	was := have.Firewall.EffectiveMode()
+	is := next.Firewall.EffectiveMode()
 	return removals{
 		"kubernetes":       have.Kubernetes != nil && next.Kubernetes == nil,
 		"ceph":             have.Ceph != nil && next.Ceph == nil,

@@ -40,7 +40,8 @@ func Render(c *spec.Config) []File {
 			text = fallbackInterface(i)
 		}
 		if i.Bridge != "" {
-			files, text = append(files, File{linkFiles + i.Bridge + ".network", 0o644, text}), bridgePort(&i)
+			files = append(files, File{linkFiles + i.Bridge + ".network", 0o644, text})
+			text = bridgePort(&i)
 		}
 		files = append(files, File{fmt.Sprintf("etc/systemd/network/10-roost-%02d.network", n), 0o644, text})
 	}
@@ -137,7 +138,8 @@ func network(i *spec.Interface, siteAddresses []string) string {
 	if i.MTU > 0 {
 		fmt.Fprintf(&b, "[Link]\nMTUBytes=%d\n\n", i.MTU)
 	}
-	if b.WriteString("[Network]\n"); i.Bridge == "" {
+	b.WriteString("[Network]\n")
+	if i.Bridge == "" {
 		b.WriteString("LLDP=yes\n")
 	}
 	if i.DHCP {

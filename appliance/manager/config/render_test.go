@@ -145,7 +145,8 @@ func TestInterfaceBridge(t *testing.T) {
 	if err := writeFiles(root, c); err != nil || len(StaleLinks(root, c)) > 0 {
 		t.Fatalf("stale links %v, %v", StaleLinks(root, c), err)
 	}
-	if c.Interfaces[0].Bridge = ""; !slices.Equal(StaleLinks(root, c), []string{"br-lan"}) {
+	c.Interfaces[0].Bridge = ""
+	if !slices.Equal(StaleLinks(root, c), []string{"br-lan"}) {
 		t.Errorf("stale links %v", StaleLinks(root, c))
 	}
 }

@@ -180,7 +180,8 @@ func (m *Manager) proposeChange(tx *store.Tx, host string, want hostSource) (*ho
 	proposal := &hostProposal{hostChange: hostChange{h, have, next}}
 	next.Shared, proposal.omitted = m.complete(tx, h.Name, &have.Shared, next.Shared)
 	next.Devices = recordCards(tx, h, next.Devices)
-	if next.Schema = 1; same(next, have) {
+	next.Schema = 1
+	if same(next, have) {
 		return proposal, nil
 	}
 	site := &spec.SiteConfig{}
@@ -217,7 +218,9 @@ func (m *Manager) planChange(ctx context.Context, host string, want hostSource) 
 		if err != nil {
 			return err
 		}
-		h, have, next := proposal.host, proposal.have, proposal.next
+		h := proposal.host
+		have := proposal.have
+		next := proposal.next
 		site := sharedSettings(next.Site()) // without a site configuration there are no overrides
 		if current := m.site(tx); current != nil {
 			site = sharedSettings(current.Config)
@@ -257,7 +260,9 @@ func (m *Manager) change(
 		if err != nil {
 			return err
 		}
-		h, have, next := proposal.host, proposal.have, proposal.next
+		h := proposal.host
+		have := proposal.have
+		next := proposal.next
 		if same(next, have) && !hasRolledBack(h, have) {
 			return nil
 		}
@@ -360,7 +365,8 @@ func checkKubernetesChange(have, want *spec.Kubernetes) error {
 	if have == nil || want == nil {
 		return nil
 	}
-	k, next := have.Defaults(), want.Defaults()
+	k := have.Defaults()
+	next := want.Defaults()
 	if k.Pods == next.Pods && k.Services == next.Services && k.Domain == next.Domain {
 		return nil
 	}

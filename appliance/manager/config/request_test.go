@@ -34,7 +34,8 @@ func TestChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann", Role: "admin"}
+	m := New(Config{Store: s})
+	by := store.Actor{Name: "operator/ann", Role: "admin"}
 	first, err := m.Show(t.Context(), "host-h1")
 	if err != nil || first.Revision == 0 {
 		t.Fatalf("got %+v, %v", first, err)
@@ -66,18 +67,27 @@ func TestChange(t *testing.T) {
 		{"a name server", "h1", with(func(c *spec.Config) { c.DNS = []string{"10.0.0.1"} }), ""},
 		{"the same file once more", "h1", with(func(c *spec.Config) { c.DNS = []string{"10.0.0.1"} }), ""},
 		{"from the first again", "h1", with(func(c *spec.Config) { c.DNS = nil }), api.Conflict},
-		{"from whatever there is", "h1", with(func(c *spec.Config) { c.DNS, c.Revision = nil, 0 }), ""},
+		{"from whatever there is", "h1", with(func(c *spec.Config) {
+			c.DNS = nil
+			c.Revision = 0
+		}), ""},
 		{"the site's address on another interface", "h1", with(func(c *spec.Config) {
-			c.Revision, c.Interfaces = 0, []spec.Interface{
+			c.Revision = 0
+			c.Interfaces = []spec.Interface{
 				{MAC: "52-54-00-00-00-02", Addresses: []string{"10.77.0.2/24"}},
 			}
 		}), ""},
-		{"Kubernetes", "h1", with(func(c *spec.Config) { c.Kubernetes, c.Revision = &spec.Kubernetes{}, 0 }), ""},
+		{"Kubernetes", "h1", with(func(c *spec.Config) {
+			c.Kubernetes = &spec.Kubernetes{}
+			c.Revision = 0
+		}), ""},
 		{"the same in full", "h1", with(func(c *spec.Config) {
-			c.Kubernetes, c.Revision = &spec.Kubernetes{Domain: "cluster.local"}, 0
+			c.Kubernetes = &spec.Kubernetes{Domain: "cluster.local"}
+			c.Revision = 0
 		}), ""},
 		{"other addresses of its services", "h1", with(func(c *spec.Config) {
-			c.Kubernetes, c.Revision = &spec.Kubernetes{Services: "10.97.0.0/16"}, 0
+			c.Kubernetes = &spec.Kubernetes{Services: "10.97.0.0/16"}
+			c.Revision = 0
 		}), api.Invalid},
 		{"a host that was not admitted", "h2", first, api.NotFound},
 		{"no host", "h3", first, api.NotFound},
@@ -106,7 +116,8 @@ func TestPasswords(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann", Role: "admin"}
+	m := New(Config{Store: s})
+	by := store.Actor{Name: "operator/ann", Role: "admin"}
 	for _, test := range []struct {
 		given, kept string // user:password
 	}{

@@ -34,7 +34,8 @@ func (a AccessSettings) applyTo(backup *spec.Shared) (changed bool) {
 	changed = hasRevoked(backup.AuthorizedKeys, a.AuthorizedKeys) || !backup.Firewall.Equal(a.Firewall) ||
 		backup.DiskEncryption != a.DiskEncryption
 	backup.AuthorizedKeys = unrevoked(backup.AuthorizedKeys, a.AuthorizedKeys)
-	backup.Firewall, backup.DiskEncryption = a.Firewall, a.DiskEncryption
+	backup.Firewall = a.Firewall
+	backup.DiskEncryption = a.DiskEncryption
 	return changed
 }
 

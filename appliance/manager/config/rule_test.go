@@ -133,7 +133,8 @@ func guardedOfSite(site *spec.SiteConfig) []string {
 
 // stored returns the settings, with their passwords, and the guarded ones, of the site and of each host.
 func (o *town) stored() (map[string]patch.Object, map[string][]string) {
-	settings, inEffect := map[string]patch.Object{}, map[string][]string{}
+	settings := map[string]patch.Object{}
+	inEffect := map[string][]string{}
 	o.update(func(tx *store.Tx) {
 		site := o.Site(tx).Config
 		settings["site"] = settingsOf(site, site.Firewall)
@@ -158,13 +159,16 @@ func TestOnlyNamedSettingsChange(t *testing.T) {
 	var accepted int
 	for range 200 {
 		role := []string{"admin", "admin", "admin", "operator", ""}[random.IntN(5)]
-		by, in, confirmed := store.Actor{Name: "operator/x", Role: role}, randomInput(random), random.IntN(2) == 0
+		by := store.Actor{Name: "operator/x", Role: role}
+		in := randomInput(random)
+		confirmed := random.IntN(2) == 0
 		check := ConfirmedRemovals("")
 		if confirmed {
 			check = func(*api.ConfigPlan) error { return nil }
 		}
 		site, _ := o.ShowSite(t.Context(), 0)
-		scope, named := "site", in.names
+		scope := "site"
+		named := in.names
 		switch kind, asFile := random.IntN(8), random.IntN(2) == 0; {
 		case kind == 0:
 			history, _ := o.History(t.Context())
@@ -181,11 +185,13 @@ func TestOnlyNamedSettingsChange(t *testing.T) {
 		case kind < 3:
 			scope = "w"
 			host, _ := o.Show(t.Context(), "w")
-			if host, err = requestFor(host, in, asFile); err == nil {
+			host, err = requestFor(host, in, asFile)
+			if err == nil {
 				_, err = o.Change(t.Context(), by, "w", host, check)
 			}
 		default:
-			if site, err = requestFor(site, in, asFile); err == nil {
+			site, err = requestFor(site, in, asFile)
+			if err == nil {
 				_, err = o.ChangeSite(t.Context(), by, site, check)
 			}
 		}
@@ -193,7 +199,8 @@ func TestOnlyNamedSettingsChange(t *testing.T) {
 		step := fmt.Sprintf("%+v for %s, as %q (%v)", in, scope, role, err)
 		for name := range before {
 			for _, path := range differing(before[name], after[name]) {
-				was, is := before[name][path], after[name][path]
+				was := before[name][path]
+				is := after[name][path]
 				// A new firewall has its default mode.
 				isNewMode := path == "firewall.mode" && was == nil && strings.HasPrefix(in.path, "firewall.")
 				switch top, _, _ := strings.Cut(path, "."); {
@@ -215,7 +222,8 @@ func TestOnlyNamedSettingsChange(t *testing.T) {
 			accepted++
 			in.checkEffect(t, step, after[scope])
 		}
-		before, guardedBefore = after, guardedAfter
+		before = after
+		guardedBefore = guardedAfter
 	}
 	if accepted < 50 {
 		t.Errorf("only %d changes were accepted", accepted)

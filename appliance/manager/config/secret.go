@@ -28,7 +28,8 @@ func ScrambleSecrets[T spec.Config | spec.SiteConfig](by store.Actor, want *T) (
 	if len(scramble(by, "", settings)) == 0 {
 		return want, nil
 	}
-	if text, err = json.Marshal(settings); err != nil {
+	text, err = json.Marshal(settings)
+	if err != nil {
 		return nil, err
 	}
 	out := new(T)

@@ -27,7 +27,8 @@ func keptServices(want, have map[string]spec.Service) map[string]spec.Service {
 // serviceWarnings lists the changes that interrupt a service group.
 func serviceWarnings(have, next *spec.SiteConfig) (warnings []string) {
 	for _, name := range slices.Sorted(maps.Keys(have.Services)) {
-		was, effect := have.Services[name], ""
+		was := have.Services[name]
+		effect := ""
 		switch is, kept := next.Services[name]; {
 		case !kept:
 			effect = "stops. No data is deleted."

@@ -246,7 +246,9 @@ func (m *Manager) write(
 		if err != nil || same(change.next, change.have.Config) {
 			return err
 		}
-		have, next, plan := change.have, change.next, change.plan
+		have := change.have
+		next := change.next
+		plan := change.plan
 		if err := checkAuthor(tx, by, have.Config, next, change.hosts); err != nil {
 			return err
 		}
@@ -301,7 +303,8 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		return nil, err
 	}
 	next := *inFormOf(wanted, have.Config).WithUnknownOf(have.Config)
-	next.Schema, next.Revision = 1, 0
+	next.Schema = 1
+	next.Revision = 0
 	plan := &api.ConfigPlan{Revision: have.Revision, Hosts: []api.HostConfigPlan{}}
 	shared, omitted := m.complete(tx, "", &have.Config.Shared, next.Shared)
 	next.Shared = shared
@@ -310,7 +313,8 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		return nil, api.Invalid.Wrap(err)
 	}
 	change := &siteChange{have: have, next: &next, plan: plan}
-	hosts, addresses := members(tx), &pool{tx: tx}
+	hosts := members(tx)
+	addresses := &pool{tx: tx}
 	for _, h := range hosts {
 		if h.config == nil {
 			continue

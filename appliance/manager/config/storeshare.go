@@ -10,7 +10,8 @@ import (
 
 // CheckStoreShare returns why Kubernetes' share of the store cannot change to a size now, or nil. 0 is the default.
 func CheckStoreShare(tx *store.Tx, share int64) error {
-	have, used := tx.RaisedShare(), tx.BytesInUse()
+	have := tx.RaisedShare()
+	used := tx.BytesInUse()
 	if size := cmp.Or(share, spec.DefaultStoreShare); share < have && used > size {
 		return api.Conflict.Errorf("cannot lower kubernetes.storeShare to %d MiB: the store holds %d MiB; delete "+
 			"objects first, whose space is free within 10 minutes", size>>20, used>>20)

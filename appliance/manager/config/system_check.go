@@ -65,7 +65,8 @@ func checkProxy(h *api.Host, have, next *spec.Config) error {
 }
 
 func sameRelease(a, b *api.Host) bool {
-	x, y := a.Software.Running, b.Software.Running
+	x := a.Software.Running
+	y := b.Software.Running
 	return a.ID == b.ID || x != nil && y != nil && x.Digest == y.Digest
 }
 
@@ -89,7 +90,8 @@ var (
 )
 
 func checkSysctl(root, name, value string) error {
-	dir, relative := filepath.Join(root, "proc/sys"), spec.SysctlPath(name)
+	dir := filepath.Join(root, "proc/sys")
+	relative := spec.SysctlPath(name)
 	if prefix := ofModule.FindString(relative); prefix != "" {
 		if loaded, _ := filepath.Glob(dir + "/" + prefix + "*"); len(loaded) == 0 {
 			return nil

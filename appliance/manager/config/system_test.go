@@ -111,7 +111,8 @@ func TestPlanSystem(t *testing.T) {
 		{"", "does not support ptp;", 1},
 		{"ptp", "only by a restart", 2},
 	} {
-		h, plan := &api.Host{Phase: api.InService}, &api.HostConfigPlan{}
+		h := &api.Host{Phase: api.InService}
+		plan := &api.HostConfigPlan{}
 		h.Supports = strings.Fields(test.supports)
 		planSystem(plan, h, func() *api.Inventory { return nil }, have, next)
 		if len(plan.Restarts) != test.restarts || !strings.Contains(plan.Warnings[0], test.warning) {
@@ -125,7 +126,8 @@ func TestNetworkSysctlTrial(t *testing.T) {
 		t.Error("vm.a is on trial")
 	}
 	trial := newTrial(siteWith(t, `"sysctl": {"net.a": "1"}`).Host(), &spec.Config{})
-	if trial.reverted = true; len(trial.current().Sysctl) > 0 {
+	trial.reverted = true
+	if len(trial.current().Sysctl) > 0 {
 		t.Error("the previous network has the new sysctl")
 	}
 }
@@ -148,7 +150,9 @@ func TestOwnProxy(t *testing.T) {
 // TestNetworkSysctlsTakeTurns checks that a wrong sysctl of the site cannot cut off all voters at once.
 func TestNetworkSysctlsTakeTurns(t *testing.T) {
 	for name, waits := range map[string]bool{"net.ipv4.conf.all.arp_ignore": true, "vm.swappiness": false} {
-		a, have, next := agent(memory{}, nil), &spec.Config{Revision: 1}, &spec.Config{Revision: 2}
+		a := agent(memory{}, nil)
+		have := &spec.Config{Revision: 1}
+		next := &spec.Config{Revision: 2}
 		a.Changed = func(context.Context, *spec.Config) error { return nil }
 		next.Sysctl = map[string]string{name: "8"}
 		a.order(t, have)

@@ -62,7 +62,8 @@ func (a *Agent) reviewTrial(ctx context.Context, t *trial) {
 		t.resumed = false
 		a.setError(a.apply(ctx, t.next))
 	case answered && t.reverted:
-		a.held, a.cause = nil, t.cause
+		a.held = nil
+		a.cause = t.cause
 		a.setError(a.hold(ctx, t.next, t.previous, t.next.Revision))
 	case answered && a.verify(ctx, t):
 		if err := a.save(lastFile, &committed{Config: *t.next}); err != nil {
@@ -99,7 +100,9 @@ func (a *Agent) expire(ctx context.Context) {
 				t.cause = err.Error()
 			}
 		}
-		t.reverted, t.since, t.timeout = !t.reverted, time.Now(), trialTimeout
+		t.reverted = !t.reverted
+		t.since = time.Now()
+		t.timeout = trialTimeout
 		a.Log.Warn("network not confirmed; trying the other one", "previous", t.reverted, "cause", t.cause)
 		a.setError(a.apply(ctx, t.current()))
 	}
@@ -113,7 +116,8 @@ func (a *Agent) verify(ctx context.Context, t *trial) bool {
 	go func() { probed <- a.probe(ctx, t) }()
 	err := cmp.Or(a.checkAuthenticated(ctx, t), a.Network.Verify(ctx, t.previous, t.next, t.peers))
 	if conflict := <-probed; conflict != nil {
-		err, t.timeout = conflict, 0
+		err = conflict
+		t.timeout = 0
 	}
 	if err != nil {
 		t.cause = err.Error()
@@ -127,9 +131,13 @@ func (t *trial) current() *spec.Config {
 	if !t.reverted {
 		return t.next
 	}
-	c, previous := *t.next, t.previous
+	c := *t.next
+	previous := t.previous
 	copyLinks(&c, previous)
-	c.DNS, c.Hosts, c.Sysctl, c.Firewall = previous.DNS, previous.Hosts, previous.Sysctl, previous.Firewall
+	c.DNS = previous.DNS
+	c.Hosts = previous.Hosts
+	c.Sysctl = previous.Sysctl
+	c.Firewall = previous.Firewall
 	if c.Validate() != nil {
 		return previous
 	}
@@ -174,14 +182,20 @@ func (a *Agent) resume() {
 	if err != nil || stored.Revision != a.revision {
 		return // this release cannot use it
 	}
-	if a.refused, a.held, a.cause = stored.Refused, stored.Held, stored.Cause; a.refused != 0 {
+	a.refused = stored.Refused
+	a.held = stored.Held
+	a.cause = stored.Cause
+	if a.refused != 0 {
 		a.setError(&rollbackError{host: stored.Hostname, revision: a.refused, cause: a.cause})
 	}
 	previous, err := load(a.State.Read, previousFile)
 	if stored.Revision == 0 && stored.Network != nil && previous == nil && a.Joins {
 		// The network from the installation is untested. The machine was discovered with DHCP.
-		previous, stored.Trial = new(stored.Config), true
-		previous.Network, previous.SubnetAddresses, previous.Interfaces = nil, nil, nil
+		previous = new(stored.Config)
+		stored.Trial = true
+		previous.Network = nil
+		previous.SubnetAddresses = nil
+		previous.Interfaces = nil
 	}
 	if stored.Trial && err == nil && previous != nil {
 		a.trial = &trial{

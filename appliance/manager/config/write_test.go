@@ -46,7 +46,8 @@ func TestConfigurationReplacesAnother(t *testing.T) {
 
 // TestUpdate disturbs only the services whose files change.
 func TestUpdate(t *testing.T) {
-	root, c := t.TempDir(), &spec.Config{
+	root := t.TempDir()
+	c := &spec.Config{
 		Interfaces: static(1, "10.77.0.2/24"),
 		Shared:     spec.Shared{NTP: servers("a"), DNS: servers("::1")},
 	}
@@ -73,7 +74,8 @@ func TestMatchInContainer(t *testing.T) {
 		Match: spec.Match{MAC: mac}, LinkSettings: spec.LinkSettings{DHCP4: true},
 	}}}
 	for origin, want := range map[string]string{"container": "Name=eth0", "disk": "PermanentMACAddress=" + mac} {
-		root, record := t.TempDir(), `{"origin": "`+origin+`", "interface": "eth0", "mac": "`+mac+`"}`
+		root := t.TempDir()
+		record := `{"origin": "` + origin + `", "interface": "eth0", "mac": "` + mac + `"}`
 		err := linux.Replace(filepath.Join(root, "run/roost/boot.json"), []byte(record), 0o644)
 		if err == nil {
 			err = writeFiles(root, c)

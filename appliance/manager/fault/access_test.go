@@ -10,7 +10,8 @@ import (
 // TestRefusedBy: a controller that is not the active one names a few addresses, in a way that its host may tell of.
 func TestRefusedBy(t *testing.T) {
 	var kinds *Kinds
-	h, refused := &api.Host{ID: "b", Name: "controller-1"}, map[string]int{"10.0.0.8": 19, "10.0.0.9": 20}
+	h := &api.Host{ID: "b", Name: "controller-1"}
+	refused := map[string]int{"10.0.0.8": 19, "10.0.0.9": 20}
 	got := kinds.RefusedBy(h, refused)
 	if len(got) != 1 || got[0].Entity != "host/b/address/10.0.0.9" ||
 		!mayReport(h, got[0].Entity) || !allowedCommand(got[0]) {

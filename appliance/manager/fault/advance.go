@@ -43,24 +43,35 @@ func advance(a *api.Alarm, kind catalogue.Kind, age time.Duration, now time.Time
 	case a.State == api.Cleared && age >= clearedRetention:
 		return nil, ""
 	case a.State == api.Active && kind.Off != "": // the kind is disabled; the condition may persist
-		next.State, next.Cleared, next.QuietSince, next.Unstable = api.Pending, now, time.Time{}, false
+		next.State = api.Pending
+		next.Cleared = now
+		next.QuietSince = time.Time{}
+		next.Unstable = false
 		if !a.QuietSince.IsZero() {
 			next.State = api.Cleared
 		}
 		return next, cleared
 	case a.State == api.Pending && kind.Off == "" && age >= time.Duration(kind.After):
-		next.State, next.Cleared = api.Active, time.Time{}
+		next.State = api.Active
+		next.Cleared = time.Time{}
 		change = raised
 		countOccurrence(next, now)
 		if next.Occurrences >= flapThreshold {
-			next.Unstable, change = true, unstable
+			next.Unstable = true
+			change = unstable
 		}
 	case a.State == api.Active && !a.QuietSince.IsZero() && !kind.Manual && age >= clearDelay(a, kind):
-		next.State, next.Cleared, next.QuietSince, next.Unstable = api.Cleared, a.QuietSince, time.Time{}, false
+		next.State = api.Cleared
+		next.Cleared = a.QuietSince
+		next.QuietSince = time.Time{}
+		next.Unstable = false
 		return next, cleared
 	case escalates(a, kind) && age >= time.Duration(kind.Worse.After):
-		next.Severity, next.Changed, change = api.Severity(kind.Worse.Severity), now, worse
-		next.AgedSeverity, next.Acknowledged = next.Severity, nil
+		next.Severity = api.Severity(kind.Worse.Severity)
+		next.Changed = now
+		change = worse
+		next.AgedSeverity = next.Severity
+		next.Acknowledged = nil
 		if next.Severity == api.Critical {
 			next.Shelved = nil
 		}
@@ -116,7 +127,8 @@ func clearDelay(a *api.Alarm, kind catalogue.Kind) time.Duration {
 // countOccurrence counts one occurrence of an alarm for flap detection.
 func countOccurrence(a *api.Alarm, now time.Time) {
 	if since := now.Sub(a.CountedSince); since > flapWindow || since < 0 {
-		a.Occurrences, a.CountedSince = 0, now
+		a.Occurrences = 0
+		a.CountedSince = now
 	}
 	a.Occurrences++
 }
@@ -124,11 +136,15 @@ func countOccurrence(a *api.Alarm, now time.Time) {
 // describe copies the title, remedy and impact of the alarm's kind into the alarm.
 func describe(a *api.Alarm, kind catalogue.Kind) {
 	severity := catalogue.Severity(a.Severity)
-	a.Title, a.Service, a.Holds = kind.Title, affectsService(a, kind), string(kind.HoldsAt(severity))
-	if a.Remedy = ""; len(kind.Remedy) > 0 {
+	a.Service = affectsService(a, kind)
+	a.Title = kind.Title
+	a.Holds = string(kind.HoldsAt(severity))
+	a.Remedy = ""
+	if len(kind.Remedy) > 0 {
 		a.Remedy = kind.Remedy[0].Do
 	}
-	a.Title, a.Remedy = cmp.Or(a.CustomTitle, a.Title), cmp.Or(a.CustomRemedy, a.Remedy)
+	a.Title = cmp.Or(a.CustomTitle, a.Title)
+	a.Remedy = cmp.Or(a.CustomRemedy, a.Remedy)
 }
 
 // affectsService reports whether an alarm is service-affecting.

@@ -25,11 +25,18 @@ func TestAdvance(t *testing.T) {
 	standing := api.Alarm{
 		Condition: api.Condition{Severity: api.Major}, State: api.Active, Raised: start, Logged: api.Major,
 	}
-	gone, ended, often, flapping, worsened := standing, standing, pending, standing, standing
+	gone := standing
+	ended := standing
+	often := pending
+	flapping := standing
+	worsened := standing
 	gone.QuietSince = start
-	ended.State, ended.Cleared = api.Cleared, start
-	often.Occurrences, often.CountedSince = 4, start.Add(-50*time.Minute)
-	flapping.QuietSince, flapping.Unstable = start, true
+	ended.State = api.Cleared
+	ended.Cleared = start
+	often.Occurrences = 4
+	often.CountedSince = start.Add(-50 * time.Minute)
+	flapping.QuietSince = start
+	flapping.Unstable = true
 	worsened.Severity = api.Critical
 	for _, test := range []struct {
 		name   string
@@ -70,7 +77,8 @@ func TestAdvance(t *testing.T) {
 
 // TestAgesDoNotJump sets the site's clock by an hour while an alarm is pending.
 func TestAgesDoNotJump(t *testing.T) {
-	g, a := ages{}, &api.Alarm{ID: "a", State: api.Pending, Raised: start}
+	g := ages{}
+	a := &api.Alarm{ID: "a", State: api.Pending, Raised: start}
 	for _, test := range []struct{ steady, clock, want time.Duration }{
 		{0, 5 * time.Second, 5 * time.Second}, // it was raised before it was seen
 		{time.Minute, 65*time.Second + time.Hour, 65 * time.Second},
@@ -138,7 +146,8 @@ func TestCauses(t *testing.T) {
 			}
 		}
 	}
-	missing, unplugged := "disk-missing host/b/disk/1", "link-down host/b/link/eth0"
+	missing := "disk-missing host/b/disk/1"
+	unplugged := "link-down host/b/link/eth0"
 	check(map[int]string{1: offline.ID, 3: offline.ID, 4: offline.ID, 5: offline.ID, 8: missing, 10: unplugged})
 	offline.State = api.Cleared
 	check(map[int]string{4: "service-failed host/a/service/x", 8: missing, 10: unplugged})
@@ -158,7 +167,8 @@ func TestConsequencesAreNoWorse(t *testing.T) {
 				ID: "b", Condition: api.Condition{Kind: id, Severity: api.Severity(cause.Severity)},
 				State: api.Active,
 			}
-			a.Entity, b.Entity = sample(kind.Entity), sample(cause.Entity)
+			a.Entity = sample(kind.Entity)
+			b.Entity = sample(cause.Entity)
 			hidden := causesAmong([]*api.Alarm{a, b}, nil, nil).of(a) != ""
 			worse := !cause.Severity.AtLeast(kind.Severity)
 			if hidden == worse {
@@ -192,7 +202,8 @@ func TestDrop(t *testing.T) {
 	r.update(func(tx *store.Tx) {
 		for i := range 200 {
 			e := &api.Entry{ID: tx.NextID(), Change: raised, Time: start, Raised: start}
-			if e.Severity = api.Minor; i%2 == 1 {
+			e.Severity = api.Minor
+			if i%2 == 1 {
 				e.Change = cleared
 			}
 			if i == 151 {

@@ -125,7 +125,8 @@ func bounded(conditions []api.Condition) []api.Condition {
 	})
 	size := 0
 	for i := range conditions {
-		if size += sizeOf(&conditions[i]); size > maxBytes {
+		size += sizeOf(&conditions[i])
+		if size > maxBytes {
 			return conditions[:i]
 		}
 	}
@@ -141,9 +142,11 @@ func sizeOf(c *api.Condition) int {
 func isSignificant(before, now []api.Condition) bool {
 	return !slices.EqualFunc(before, now, func(a, b api.Condition) bool {
 		if a.Kind != custom {
-			a.Text, b.Text = withoutDigits(a.Text), withoutDigits(b.Text)
+			a.Text = withoutDigits(a.Text)
+			b.Text = withoutDigits(b.Text)
 		}
-		a.Since, b.Since = time.Time{}, time.Time{}
+		a.Since = time.Time{}
+		b.Since = time.Time{}
 		return a == b
 	})
 }
@@ -166,7 +169,8 @@ func (a *Agent) Apply(_ context.Context, o *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if o.Epoch != a.epoch || time.Since(a.resynced) >= resyncInterval {
-		a.epoch, a.resynced = o.Epoch, time.Now()
+		a.epoch = o.Epoch
+		a.resynced = time.Now()
 		a.resync()
 	}
 	return nil
@@ -200,7 +204,8 @@ func (a *Agent) Run(ctx context.Context) error {
 			case err == nil && failed != nil:
 				a.log.Info("sending alarms to the site works again")
 			}
-			if failed = err; err != nil {
+			failed = err
+			if err != nil {
 				a.signal()
 				sleep.For(ctx, retryInterval)
 			}
@@ -226,7 +231,8 @@ func (a *Agent) send(ctx context.Context) error {
 		}
 		a.mu.Lock()
 		for name, version := range versions {
-			a.sources[name].sent, done[name] = version, true
+			a.sources[name].sent = version
+			done[name] = true
 		}
 		a.mu.Unlock()
 	}

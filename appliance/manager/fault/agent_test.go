@@ -48,7 +48,8 @@ func (r *remembering) told(source string) (requests int, texts []string) {
 	synctest.Wait()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	requests, r.requests = r.requests, 0
+	requests = r.requests
+	r.requests = 0
 	for _, c := range r.wrong[source] {
 		texts = append(texts, c.Text)
 	}

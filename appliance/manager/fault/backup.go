@@ -120,7 +120,8 @@ func withReason(text, reason string) string {
 // dumps reports backups without recent databases of OpenStack.
 func (f *collector) dumps() {
 	const kind = "backup-incomplete"
-	dump, failure := f.facts.Backup.OpenStack, f.facts.Backup.OpenStackError
+	dump := f.facts.Backup.OpenStack
+	failure := f.facts.Backup.OpenStackError
 	switch {
 	case dump == nil:
 	case dump.Time.IsZero():

@@ -103,7 +103,8 @@ func TestBackupAlarmProperties(t *testing.T) {
 		since := time.Duration(minutes) * time.Minute
 		stale := backupSite{age: week + since, workloads: workloads, target: target, hub: hub, fetched: week + since}
 		punctual := backupSite{age: week, workloads: workloads, target: target, hub: hub || !target}
-		punctual.limit, punctual.fetched = float64(limit)/64, 1+since%(24*time.Hour)
+		punctual.limit = float64(limit) / 64
+		punctual.fetched = 1 + since%(24*time.Hour)
 		if target {
 			punctual.uploaded = 1 + since%time.Hour
 		}

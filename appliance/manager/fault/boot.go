@@ -38,7 +38,8 @@ func (f *collector) boots() {
 	if at < 0 {
 		return
 	}
-	name, entity := f.facts.Hosts[at].Name, "host/"+b.Host
+	name := f.facts.Hosts[at].Name
+	entity := "host/" + b.Host
 	fill := placeholders{"HOST": name}
 	f.owns(fromBoots, "boot-server-down")
 	if b.Err != nil {

@@ -87,7 +87,8 @@ const QuorumLost = "quorum-lost"
 
 // Outage returns the quorum-lost alarm in its display form, or nil if it is not active on this controller.
 func (m *Manager) Outage(now time.Time) *api.Alarm {
-	monotonic, c := m.config.Monotonic(), api.Condition{Kind: QuorumLost, Entity: "site"}
+	monotonic := m.config.Monotonic()
+	c := api.Condition{Kind: QuorumLost, Entity: "site"}
 	m.buffer.mu.Lock()
 	defer m.buffer.mu.Unlock()
 	k, found := m.buffer.found[c.AlarmID()]
@@ -127,7 +128,9 @@ func (m *Manager) Unstored(tx *store.Tx, l List) (alarms []*api.Alarm) {
 	if none { // the usual case; avoid reading all alarms
 		return nil
 	}
-	monotonic, stored, all := m.config.Monotonic(), false, read(tx)
+	monotonic := m.config.Monotonic()
+	stored := false
+	all := read(tx)
 	l.Entity = all.names.path(l.Entity)
 	m.buffer.mu.Lock()
 	defer m.buffer.mu.Unlock()

@@ -29,7 +29,10 @@ func TestKept(t *testing.T) {
 		}
 		return kinds
 	}
-	pass := func(d time.Duration) { r.steady, r.clock = r.steady.Add(d), r.clock.Add(d) }
+	pass := func(d time.Duration) {
+		r.steady = r.steady.Add(d)
+		r.clock = r.clock.Add(d)
+	}
 	r.manager.Buffer(lost)
 	if got := unstored(List{}); got != nil {
 		t.Errorf("%q stand at once", got)

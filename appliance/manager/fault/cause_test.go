@@ -92,7 +92,8 @@ func TestSuppressionHidesNoNews(t *testing.T) {
 		var all []*api.Alarm
 		for range 40 {
 			if a := randomAlarm(random); byID[a.ID] == nil {
-				byID[a.ID], all = a, append(all, a)
+				byID[a.ID] = a
+				all = append(all, a)
 			}
 		}
 		Explain(all, onFirst(), cloud()...)
@@ -114,10 +115,12 @@ func TestSuppressionHidesNoNews(t *testing.T) {
 
 func randomAlarm(random *rand.Rand) *api.Alarm {
 	kinds := catalogue.All()
-	kind, host := kinds[random.IntN(len(kinds))], "host/"+cloud()[random.IntN(4)].ID
+	kind := kinds[random.IntN(len(kinds))]
+	host := "host/" + cloud()[random.IntN(4)].ID
 	entity := strings.Replace(sample(kind.Entity), "host/a", host, 1)
 	if random.IntN(10) == 0 {
-		kind.ID, entity = custom, fmt.Sprintf("%s/person/%d", []string{host, "site"}[random.IntN(2)], random.IntN(3))
+		kind.ID = custom
+		entity = fmt.Sprintf("%s/person/%d", []string{host, "site"}[random.IntN(2)], random.IntN(3))
 	}
 	a := active(kind.ID, entity, []api.Severity{api.Warning, api.Minor, api.Major, api.Critical}[random.IntN(4)])
 	a.Raised = start.Add(time.Duration(random.IntN(10)) * time.Minute)
@@ -136,7 +139,8 @@ func randomAlarm(random *rand.Rand) *api.Alarm {
 
 func wronglyHidden(a, cause *api.Alarm) string {
 	kind, _ := catalogue.Get(a.Kind)
-	host, other := hostOf(a.Entity), hostOf(cause.Entity)
+	host := hostOf(a.Entity)
+	other := hostOf(cause.Entity)
 	switch {
 	case a.Kind == custom:
 		return "it is a custom alarm"

@@ -13,7 +13,8 @@ const skew = time.Minute
 // preserved. Raised is unchanged, because receivers identify an occurrence by it; see [api.Alarm.Began].
 func rewind(a *api.Alarm, now time.Time) {
 	if s := a.Shelved; s != nil && s.Time.After(now) {
-		s.Time, s.Until = now, now.Add(s.Until.Sub(s.Time))
+		s.Until = now.Add(s.Until.Sub(s.Time))
+		s.Time = now
 	}
 	times := []*time.Time{&a.Changed, &a.QuietSince, &a.Cleared}
 	if a.Acknowledged != nil {

@@ -59,7 +59,8 @@ func TestShelfEndsAfterClockWasSetBack(t *testing.T) {
 		r.after(time.Second)
 		setBack()
 		corrected := r.clock
-		if r.after(29 * time.Minute); len(r.list(false)) != 0 {
+		r.after(29 * time.Minute)
+		if len(r.list(false)) != 0 {
 			t.Error("the shelf ends early")
 		}
 		r.after(time.Minute)
@@ -81,7 +82,8 @@ func TestCrashIsReportedAfterClockWasSetBack(t *testing.T) {
 		}
 		setBack()
 		r.after(time.Minute)
-		if r.report("host-crashed", r.clock); len(r.list(false)) != 1 {
+		r.report("host-crashed", r.clock)
+		if len(r.list(false)) != 1 {
 			t.Error("the next crash is taken for the one that was cleared")
 		}
 	})
@@ -92,17 +94,20 @@ func TestAlarmsEndAfterClockWasSetBack(t *testing.T) {
 		h := worker("a")
 		h.Boots = []time.Time{r.clock, r.clock, r.clock}
 		r.put(h)
-		if r.after(time.Second); len(r.list(false)) != 1 {
+		r.after(time.Second)
+		if len(r.list(false)) != 1 {
 			t.Fatal("three restarts raise no alarm")
 		}
 		setBack()
 		r.restart()
 		r.after(time.Second)
-		if r.after(7 * time.Hour); len(r.list(false)) != 0 {
+		r.after(7 * time.Hour)
+		if len(r.list(false)) != 0 {
 			t.Error("restarts of the future keep their alarm active")
 		}
 		r.after(time.Second)
-		if r.after(25 * time.Hour); len(r.list(true)) != 0 {
+		r.after(25 * time.Hour)
+		if len(r.list(true)) != 0 {
 			t.Error("the alarm is kept for more than a day")
 		}
 	})
@@ -115,7 +120,8 @@ func TestEventsSinceAfterClockWasSetBack(t *testing.T) {
 		for _, text := range []string{"yesterday", "today"} {
 			r.after(24 * time.Hour)
 			var err error
-			if last, err = r.manager.Note(t.Context(), ann, &api.ManualReport{Text: text}); err != nil {
+			last, err = r.manager.Note(t.Context(), ann, &api.ManualReport{Text: text})
+			if err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -16,12 +16,16 @@ func (r *rig) cluster() (hosts []*api.Host) {
 	data := &api.DataStatus{OSDs: 1, Replicas: 3, MinReplicas: 2, ReplicasPerHost: 1}
 	for _, id := range []string{"a", "b", "c"} {
 		h := worker(id)
-		h.Personality, h.LastSeen, h.Stop = "controller", r.clock, &api.RestartImpact{}
+		h.Personality = "controller"
+		h.LastSeen = r.clock
+		h.Stop = &api.RestartImpact{}
 		h.Components = []api.Component{{Name: "kubernetes", State: api.Ready}, {Name: "ceph", State: api.Ready}}
 		h.Kubernetes = &api.KubernetesStatus{APIServer: true}
 		h.Monitor = &api.MonitorStatus{Exists: true, Running: true, InQuorum: true}
-		h.Data, data.Hosts = data, append(data.Hosts, h.Name)
-		hosts, all = append(hosts, h), append(all, api.Instance{Host: id, Name: h.Name, State: api.Joined})
+		h.Data = data
+		data.Hosts = append(data.Hosts, h.Name)
+		hosts = append(hosts, h)
+		all = append(all, api.Instance{Host: id, Name: h.Name, State: api.Joined})
 	}
 	r.update(func(tx *store.Tx) {
 		p := &api.Placement{Clustered: true, Active: "a", Servers: all, Monitors: all, Managers: all}
@@ -91,7 +95,8 @@ func TestLossOfOneOfThreeHostsIsOneAlarm(t *testing.T) {
 
 	r.reportCluster("b", "ceph-objects-down")
 	r.after(time.Second)
-	if r.after(time.Hour); !slices.Contains(r.shown(), "ceph-objects-down") {
+	r.after(time.Hour)
+	if !slices.Contains(r.shown(), "ceph-objects-down") {
 		t.Error("a redundant host hides that the gateway of another one is down")
 	}
 }

@@ -9,7 +9,8 @@ import (
 
 // revisions returns the desired configuration revision of each host, by host ID.
 func revisions(tx *store.Tx) map[string]int64 {
-	ids, configs := store.Configs().IDs(tx), store.Configs().Scan(tx)
+	ids := store.Configs().IDs(tx)
+	configs := store.Configs().Scan(tx)
 	if len(ids) != len(configs) { // a record is unreadable, which fails the transaction
 		return nil
 	}

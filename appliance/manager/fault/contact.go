@@ -43,7 +43,8 @@ func (f *collector) contacts() {
 }
 
 func (f *collector) certificate(h *api.Host, expires time.Time) {
-	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
+	entity := "host/" + h.ID
+	fill := placeholders{"HOST": h.Name}
 	day := expires.UTC().Format(time.DateOnly)
 	if !f.facts.Time.Before(expires) {
 		f.add(fromCertificates, "certificate-expired", entity, fill, h.Name+": its certificate expired on "+day).
@@ -58,7 +59,8 @@ func (f *collector) certificate(h *api.Host, expires time.Time) {
 }
 
 func (f *collector) clock(h *api.Host, offset time.Duration) {
-	seconds, direction := offset.Seconds(), "ahead of"
+	seconds := offset.Seconds()
+	direction := "ahead of"
 	if seconds < 0 {
 		direction = "behind"
 	}

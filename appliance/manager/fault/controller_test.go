@@ -17,7 +17,8 @@ import (
 func TestRecords(t *testing.T) {
 	find(t, []factCase{
 		{"a host is locked", func(_ *Facts, h *api.Host) {
-			h.Administrative, h.Lock = api.Locked, &api.Lock{By: "operator/ann", Time: start}
+			h.Administrative = api.Locked
+			h.Lock = &api.Lock{By: "operator/ann", Time: start}
 		}, []string{"warning host-locked-long host/a: roost host unlock worker-0"}},
 		{"two machines are one host", func(_ *Facts, h *api.Host) { h.Conflicts = []string{"b"} },
 			[]string{"major host-identity-conflict host/a: roost host list -o wide"}},
@@ -54,7 +55,8 @@ func TestRecords(t *testing.T) {
 			h.Boots = []time.Time{start.Add(-61 * time.Minute), start.Add(-10 * time.Minute), start.Add(-time.Minute)}
 		}, nil},
 		{"a configuration is refused", func(f *Facts, h *api.Host) {
-			f.Configs, h.Config = map[string]int64{"a": 7}, 5
+			f.Configs = map[string]int64{"a": 7}
+			h.Config = 5
 		},
 			[]string{"major host-configuration-refused host/a: roost host config worker-0"}},
 		{
@@ -63,15 +65,22 @@ func TestRecords(t *testing.T) {
 		},
 		{
 			"a configuration is in use",
-			func(f *Facts, h *api.Host) { f.Configs, h.Config = map[string]int64{"a": 7}, 7 }, nil,
+			func(f *Facts, h *api.Host) {
+				f.Configs = map[string]int64{"a": 7}
+				h.Config = 7
+			}, nil,
 		},
 		{"a host that is shut down does not have its configuration yet", func(f *Facts, h *api.Host) {
-			f.Configs, h.Config = map[string]int64{"a": 7}, 5
-			h.Availability, h.Restart = api.Offline, &api.Restart{Off: true}
+			f.Configs = map[string]int64{"a": 7}
+			h.Config = 5
+			h.Availability = api.Offline
+			h.Restart = &api.Restart{Off: true}
 		}, nil},
 		{"a host that refused its configuration is shut down", func(f *Facts, h *api.Host) {
-			f.Configs, h.Config = map[string]int64{"a": 7}, 5
-			h.Availability, h.Restart = api.Offline, &api.Restart{Off: true}
+			f.Configs = map[string]int64{"a": 7}
+			h.Config = 5
+			h.Availability = api.Offline
+			h.Restart = &api.Restart{Off: true}
 			f.Current = map[string]api.Severity{"host-configuration-refused host/a": api.Major}
 		}, []string{"major host-configuration-refused host/a: roost host config worker-0"}},
 		{"a host runs a release for debugging", func(_ *Facts, h *api.Host) { h.Software.Running.Name = "edge-debug" },
@@ -202,7 +211,9 @@ func TestScopes(t *testing.T) {
 			},
 		},
 	} {
-		test.facts.Time, test.facts.Hosts, test.facts.Current = start, hosts, over
+		test.facts.Time = start
+		test.facts.Hosts = hosts
+		test.facts.Current = over
 		said := test.facts.Conditions()
 		for _, at := range []Scope{
 			{fromDHCPConflicts, "host/old"}, {fromMachines, "machine/52:54:00:00:00:02"},

@@ -25,15 +25,21 @@ func TestDataWithoutBackups(t *testing.T) {
 			func(s *spec.SiteConfig) { s.Services = map[string]spec.Service{"a": {Volume: "1GiB"}} }, "service groups",
 		},
 		"pods": {func(s *spec.SiteConfig) { s.Kubernetes = &spec.Kubernetes{} }, "Kubernetes"},
-		"VMs":  {func(s *spec.SiteConfig) { s.OpenStack, s.Ceph = &spec.OpenStack{}, &spec.Ceph{} }, "OpenStack, Ceph"},
+		"VMs": {func(s *spec.SiteConfig) {
+			s.OpenStack = &spec.OpenStack{}
+			s.Ceph = &spec.Ceph{}
+		}, "OpenStack, Ceph"},
 		"the site's own target": {func(s *spec.SiteConfig) {
-			s.Ceph, s.Backup = &spec.Ceph{}, &spec.BackupTarget{Directory: "/a"}
+			s.Ceph = &spec.Ceph{}
+			s.Backup = &spec.BackupTarget{Directory: "/a"}
 		}, "Ceph"},
 		"a target": {func(s *spec.SiteConfig) {
-			s.Ceph, s.Backup = &spec.Ceph{}, &spec.BackupTarget{Data: &spec.DataBackup{Directory: "/a"}}
+			s.Ceph = &spec.Ceph{}
+			s.Backup = &spec.BackupTarget{Data: &spec.DataBackup{Directory: "/a"}}
 		}, ""},
 	} {
-		facts, got := &Facts{config: &spec.SiteConfig{}}, ""
+		facts := &Facts{config: &spec.SiteConfig{}}
+		got := ""
 		c.change(facts.config)
 		for _, condition := range facts.Conditions()[Scope{fromRecords, "site"}] {
 			if condition.Kind == missingDataBackup {

@@ -29,9 +29,12 @@ func logChange(tx *store.Tx, a *api.Alarm, change string, mark *api.Annotation) 
 		Schema: 1, ID: tx.NextID(), Time: tx.Now(), Change: change, Alarm: a.ID, Condition: a.Condition, Title: a.Title,
 		Raised: a.Raised,
 	}
-	e.CustomTitle, e.CustomRemedy = "", "" // stored in the alarm only
+	// Stored in the alarm only.
+	e.CustomTitle = ""
+	e.CustomRemedy = ""
 	if mark != nil {
-		e.By, e.Note = mark.By, mark.Note
+		e.By = mark.By
+		e.Note = mark.Note
 	}
 	Events().PutAs(tx, e.ID, &e)
 }
@@ -101,10 +104,12 @@ func (m *Merged) add(id string, e *api.Entry) {
 	if e == nil || e.Change != cleared {
 		return
 	}
-	if m.Alarms++; m.Alarms == 1 {
+	m.Alarms++
+	if m.Alarms == 1 {
 		m.Since = e.Raised
 	}
-	if m.Until = e.Time; e.Severity.Rank() > m.Worst.Rank() {
+	m.Until = e.Time
+	if e.Severity.Rank() > m.Worst.Rank() {
 		m.Worst = e.Severity
 	}
 }

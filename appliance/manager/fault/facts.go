@@ -219,10 +219,12 @@ func (f *collector) site() {
 	}
 	f.firewallAudit()
 	f.exposures()
-	end, subject := expiryOf(site.Root), "the site's root CA"
+	end := expiryOf(site.Root)
+	subject := "the site's root CA"
 	for _, a := range f.facts.Authorities {
 		if !a.Expires.IsZero() && (end.IsZero() || a.Expires.Before(end)) {
-			end, subject = a.Expires, "the CA of controller "+a.Name
+			end = a.Expires
+			subject = "the CA of controller " + a.Name
 		}
 	}
 	if !end.IsZero() {
@@ -277,7 +279,8 @@ func (f *collector) update() {
 	if u == nil {
 		return
 	}
-	entity, fill := "update/"+u.ID, placeholders{"UPDATE": u.ID}
+	entity := "update/" + u.ID
+	fill := placeholders{"UPDATE": u.ID}
 	f.conditions[Scope{fromRecords, entity}] = nil
 	to := "the update to " + u.Release.Name + " " + string(u.Release.Version)
 	switch {

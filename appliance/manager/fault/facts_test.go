@@ -20,16 +20,25 @@ func TestConditions(t *testing.T) {
 			[]string{"major host-offline host/a: roost host list -o wide"}},
 		{"the host of the components is silent", func(f *Facts, h *api.Host) {
 			f.site = &api.Topology{Hosts: f.Hosts, Placement: api.FirstPlacement(h.ID, h.Name, []string{"https://a"})}
-			h.Availability, h.Personality, h.Components = api.Offline, "controller", []api.Component{{Name: "ceph"}}
+			h.Availability = api.Offline
+			h.Personality = "controller"
+			h.Components = []api.Component{{Name: "ceph"}}
 		}, []string{"critical host-offline host/a: roost host list -o wide"}},
-		{"a host restarts", func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{} },
+		{"a host restarts", func(_ *Facts, h *api.Host) {
+			h.Availability = api.Offline
+			h.Restart = &api.Restart{}
+		},
 			[]string{"major host-restart-late host/a: roost host health worker-0"}},
 		{
 			"a host is shut down",
-			func(_ *Facts, h *api.Host) { h.Availability, h.Restart = api.Offline, &api.Restart{Off: true} }, nil,
+			func(_ *Facts, h *api.Host) {
+				h.Availability = api.Offline
+				h.Restart = &api.Restart{Off: true}
+			}, nil,
 		},
 		{"somebody switches off a host to work on it", func(_ *Facts, h *api.Host) {
-			h.Availability, h.Administrative = api.Offline, api.Locked
+			h.Availability = api.Offline
+			h.Administrative = api.Locked
 		}, []string{"warning host-locked-long host/a: roost host unlock worker-0"}},
 		{"a health check fails", func(_ *Facts, h *api.Host) { h.Availability = api.Degraded },
 			[]string{"major host-unhealthy host/a: roost host health worker-0"}},
@@ -46,17 +55,26 @@ func TestConditions(t *testing.T) {
 			}
 		}, []string{"major openstack-not-ready host/a: roost host health worker-0"}},
 		{"a host returns with release 0.3", func(_ *Facts, h *api.Host) {
-			h.Level, h.Software.Running = 0, &api.Release{Version: "1.0"}
+			h.Level = 0
+			h.Software.Running = &api.Release{Version: "1.0"}
 		}, []string{"minor release-unsupported host/a: roost update start RELEASE --only worker-0"}},
 		{"a host runs release 0.4", func(_ *Facts, h *api.Host) {
-			h.Level, h.Software.Running = 0, &api.Release{Declaration: &images.Declaration{Level: images.PreviousLevel}}
+			h.Level = 0
+			h.Software.Running = &api.Release{Declaration: &images.Declaration{Level: images.PreviousLevel}}
 		}, nil},
-		{"a host has reported no release", func(_ *Facts, h *api.Host) { h.Level, h.Software.Running = 0, nil }, nil},
+		{"a host has reported no release", func(_ *Facts, h *api.Host) {
+			h.Level = 0
+			h.Software.Running = nil
+		}, nil},
 		{"a machine is not installed", func(_ *Facts, h *api.Host) {
-			h.Phase, h.Availability = api.Installing, api.Offline
+			h.Phase = api.Installing
+			h.Availability = api.Offline
 		},
 			[]string{"major host-installation-stuck host/a: roost host forget worker-0 --keep-disks"}},
-		{"an installation failed", func(_ *Facts, h *api.Host) { h.Phase, h.Availability = api.Installing, api.Failed },
+		{"an installation failed", func(_ *Facts, h *api.Host) {
+			h.Phase = api.Installing
+			h.Availability = api.Failed
+		},
 			[]string{"major host-installation-failed host/a: roost host disks worker-0"}},
 		{"a release failed", func(_ *Facts, h *api.Host) {
 			h.Software.Failures = []api.Failure{
@@ -76,7 +94,8 @@ func TestConditions(t *testing.T) {
 			[]string{"major update-paused update/u1: roost update status u1"}},
 		{"hosts differ", func(f *Facts, h *api.Host) {
 			other := *h
-			other.ID, other.Software.Running = "b", &api.Release{Name: "edge", Version: "2.0.0"}
+			other.ID = "b"
+			other.Software.Running = &api.Release{Name: "edge", Version: "2.0.0"}
 			f.Hosts = append(f.Hosts, &other)
 		}, []string{"warning releases-differ site: roost host list"}},
 		{"a host's release blocks a change", func(f *Facts, _ *api.Host) {
@@ -84,8 +103,10 @@ func TestConditions(t *testing.T) {
 		}, []string{"warning releases-differ site: roost host list"}},
 		{"hosts differ during an update", func(f *Facts, h *api.Host) {
 			other := *h
-			other.ID, other.Software.Running = "b", &api.Release{Name: "edge", Version: "2.0.0"}
-			f.Hosts, f.Update = append(f.Hosts, &other), &api.Update{ID: "u1", State: api.Running}
+			other.ID = "b"
+			other.Software.Running = &api.Release{Name: "edge", Version: "2.0.0"}
+			f.Hosts = append(f.Hosts, &other)
+			f.Update = &api.Update{ID: "u1", State: api.Running}
 		}, nil},
 		{"one admin is left", func(f *Facts, _ *api.Host) { delete(f.Site.Operators, "sha256:2") },
 			[]string{"warning administrator-single site: roost operator add NAME --role admin"}},
@@ -126,7 +147,8 @@ func TestRolloutConditions(t *testing.T) {
 			f.Update = &api.Update{ID: "u1", State: api.Running, Reason: "the window is too short"}
 		}, []string{"minor update-waiting update/u1: roost update status u1"}},
 		{"a release cannot be staged", func(_ *Facts, h *api.Host) {
-			h.Software.Stage, h.Software.Staged = &api.StageOrder{ID: "1"}, &api.StageStatus{ID: "1", Error: "no room"}
+			h.Software.Stage = &api.StageOrder{ID: "1"}
+			h.Software.Staged = &api.StageStatus{ID: "1", Error: "no room"}
 		}, []string{"warning staging-failed host/a: roost update stage"}},
 	})
 }
@@ -180,7 +202,8 @@ func find(t *testing.T, cases []factCase) {
 				}
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, test.want) {
+		slices.Sort(got)
+		if !slices.Equal(got, test.want) {
 			t.Errorf("%s:\n got %q\nwant %q", test.name, got, test.want)
 		}
 	}

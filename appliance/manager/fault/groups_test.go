@@ -10,7 +10,8 @@ import (
 )
 
 func TestServiceGroups(t *testing.T) {
-	plain, standby := &spec.Service{}, &spec.Service{Standby: 1}
+	plain := &spec.Service{}
+	standby := &spec.Service{Standby: 1}
 	for want, g := range map[string]*api.ServiceGroup{
 		"":                             {Spec: standby, State: api.InstanceStopped, Stopped: true},
 		"service-alone major":          {Spec: standby, State: api.Up},
@@ -24,7 +25,8 @@ func TestServiceGroups(t *testing.T) {
 		var got []string
 		for _, c := range (&Facts{Groups: []*api.ServiceGroup{g}}).Conditions()[Scope{fromRecords, "site/service"}] {
 			scenario.SawAlarm(t, c.Kind)
-			if got = append(got, c.Kind, string(c.Severity)); c.Next != "roost service show db" {
+			got = append(got, c.Kind, string(c.Severity))
+			if c.Next != "roost service show db" {
 				t.Errorf("%s suggests %q", c.Kind, c.Next)
 			}
 		}

@@ -33,7 +33,8 @@ func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entr
 		since = tx.IDPrefix(h.Since)
 	}
 	names := namesOf(tx)
-	entity, size := names.path(h.Entity), scanBatch
+	entity := names.path(h.Entity)
+	size := scanBatch
 	if entity == "" && h.Filter.Empty() && limit > 0 {
 		size = min(size, limit+16) // allow for skipped entries
 	}
@@ -51,7 +52,8 @@ func (h History) Page(tx *store.Tx, before string, limit int) (items []*api.Entr
 			if !h.Filter.MatchesEntry(e) || h.predates(e, tx) {
 				continue
 			}
-			if items = append(items, e); len(items) == limit {
+			items = append(items, e)
+			if len(items) == limit {
 				return items, before
 			}
 		}
@@ -89,7 +91,8 @@ const putManifest = "put manifest"
 // auditEntry converts an audit record to an event log entry.
 func auditEntry(r *api.Record) *api.Entry {
 	e := &api.Entry{Schema: 1, ID: r.ID, Time: r.Time, Change: r.Action, By: r.Actor}
-	e.Entity, e.Text = r.Subject, r.Detail
+	e.Entity = r.Subject
+	e.Text = r.Detail
 	// a denied request has its URL path as the subject
 	if path, refused := strings.CutPrefix(r.Subject, "hosts/"); refused {
 		host, _, _ := strings.Cut(path, "/")
@@ -97,7 +100,9 @@ func auditEntry(r *api.Record) *api.Entry {
 	}
 	name, tag, tagged := strings.Cut(strings.TrimPrefix(r.Subject, "registry/"), "/manifests/")
 	if r.Action == putManifest && tagged && !strings.HasPrefix(tag, "sha256") {
-		e.Change, e.Entity, e.Text = "push release", "release/"+name, name+" "+tag
+		e.Change = "push release"
+		e.Entity = "release/" + name
+		e.Text = name + " " + tag
 	}
 	if r.Result != "ok" {
 		e.Result = r.Result

@@ -10,7 +10,8 @@ import (
 
 // TestPushIsOneEvent: the parts of a release are no events, unless the site refused them.
 func TestPushIsOneEvent(t *testing.T) {
-	r, ann := newRig(t), store.Actor{Name: "operator/ann"}
+	r := newRig(t)
+	ann := store.Actor{Name: "operator/ann"}
 	r.update(func(tx *store.Tx) {
 		for _, tag := range []string{"sha256:1e69", "sha256-1e69.sig", "2.0.0"} {
 			tx.Audit(ann, "put manifest", "registry/edge/manifests/"+tag, "")

@@ -13,7 +13,8 @@ import (
 // host collects the conditions of one host record. The last report of an offline host remains in effect, so going
 // offline clears nothing.
 func (f *collector) host(h *api.Host) {
-	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
+	entity := "host/" + h.ID
+	fill := placeholders{"HOST": h.Name}
 	add := func(kind, part, text string) *api.Condition {
 		return f.add(fromRecords, kind, entity+part, fill, h.Name+": "+text)
 	}
@@ -48,7 +49,8 @@ func (f *collector) host(h *api.Host) {
 
 // presence reports a host that is offline or unhealthy, unless an operator caused that.
 func (f *collector) presence(h *api.Host) {
-	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
+	entity := "host/" + h.ID
+	fill := placeholders{"HOST": h.Name}
 	switch {
 	case h.Restart != nil && h.Restart.Off, h.Availability == api.Offline && isOffOnPurpose(h):
 	case h.Availability == api.Offline && isRestarting(h):
@@ -57,7 +59,8 @@ func (f *collector) presence(h *api.Host) {
 		outage(c, h, f.facts.services())
 	case h.Availability == api.Offline:
 		c := f.add(fromRecords, "host-offline", entity, fill, h.Name+": "+cmp.Or(h.Reason, "no heartbeat"))
-		if f.power(c, h); outage(c, h, f.facts.services()) {
+		f.power(c, h)
+		if outage(c, h, f.facts.services()) {
 			c.Severity = api.Critical
 		}
 	case h.Availability != api.Available && len(f.waitsFor(h)) > 0:
@@ -93,7 +96,8 @@ func isRestarting(h *api.Host) bool {
 
 // installation reports an approved machine whose installation fails or is not progressing.
 func (f *collector) installation(h *api.Host) {
-	entity, fill := "host/"+h.ID, placeholders{"HOST": h.Name}
+	entity := "host/" + h.ID
+	fill := placeholders{"HOST": h.Name}
 	switch {
 	case h.InstallationFailed():
 		f.add(fromRecords, "host-installation-failed", entity, fill, h.Name+": "+h.Reason)
@@ -111,7 +115,9 @@ const debugSuffix = "-debug"
 
 // software collects the conditions of a host's releases.
 func (f *collector) software(h *api.Host) {
-	entity, fill, s := "host/"+h.ID, placeholders{"HOST": h.Name}, &h.Software
+	entity := "host/" + h.ID
+	fill := placeholders{"HOST": h.Name}
+	s := &h.Software
 	committed := s.Running
 	if s.Trial {
 		committed = s.Fallback

@@ -39,7 +39,8 @@ func (m *Manager) IngestLog(ctx context.Context, host string, batch *api.HostLog
 				}
 				last.Serial = message.Serial
 				e := entryOf(host, &message)
-				e.ID, e.Time = tx.NextID(), message.Time.Add(clockOffset(batch.Now, tx.Now())).UTC()
+				e.ID = tx.NextID()
+				e.Time = message.Time.Add(clockOffset(batch.Now, tx.Now())).UTC()
 				Events().PutAs(tx, e.ID, e)
 				logCursors().PutAs(tx, host, &last)
 			}
@@ -56,7 +57,8 @@ func (m *Manager) IngestLog(ctx context.Context, host string, batch *api.HostLog
 // AppendMessage logs another manager's message about a host, with the time of the transaction.
 func (m *Manager) AppendMessage(tx *store.Tx, host string, message *api.Message) {
 	e := entryOf(host, message)
-	e.ID, e.Time = tx.NextID(), tx.Now()
+	e.ID = tx.NextID()
+	e.Time = tx.Now()
 	Events().PutAs(tx, e.ID, e)
 	m.untrimmed.Add(1)
 }

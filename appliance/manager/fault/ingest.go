@@ -65,7 +65,8 @@ func (m *Manager) Ingest(ctx context.Context, host string, report *api.HostAlarm
 		err = m.reconcile(ctx, conditions)
 	}
 	if err == nil {
-		last.run, last.serial = report.Run, report.Serial
+		last.run = report.Run
+		last.serial = report.Serial
 	}
 	return err
 }
@@ -74,7 +75,8 @@ func (m *Manager) Ingest(ctx context.Context, host string, report *api.HostAlarm
 func (m *Manager) permitted(h *api.Host, all *api.HostAlarms, offset time.Duration) map[Scope][]api.Condition {
 	conditions := map[Scope][]api.Condition{}
 	for _, s := range all.Sources {
-		source, refused := sourceOn(h.ID, s.Name), ""
+		source := sourceOn(h.ID, s.Name)
+		refused := ""
 		for _, c := range s.Conditions {
 			if !mayReport(h, c.Entity) {
 				refused = c.Entity

@@ -16,7 +16,8 @@ func TestHear(t *testing.T) {
 		{ID: "a", Name: "worker-0", Components: []api.Component{{Name: "ceph"}}}, {ID: "b", Name: "worker-1"},
 	}
 	for _, h := range hosts {
-		h.Phase, h.Availability = api.InService, api.Available
+		h.Phase = api.InService
+		h.Availability = api.Available
 		r.update(func(tx *store.Tx) { store.Hosts().Put(tx, h) })
 	}
 	failing := func(entity string) api.Condition {

@@ -13,14 +13,17 @@ import (
 // configProblems returns, by entity, the stored values that current validation would reject. Problems that hosts
 // inherit are listed once, for the site.
 func configProblems(tx *store.Tx) map[string][]string {
-	ids, configs := store.Configs().IDs(tx), store.Configs().Scan(tx)
+	ids := store.Configs().IDs(tx)
+	configs := store.Configs().Scan(tx)
 	if len(ids) != len(configs) { // a record is unreadable, which fails the transaction
 		return nil
 	}
-	out, owners := map[string][]string{}, map[netip.Addr][]string{}
+	out := map[string][]string{}
+	owners := map[netip.Addr][]string{}
 	var siteKeys []string
 	if site := store.SiteRevisions().Last(tx); site != nil {
-		out["site"], siteKeys = site.Config.Problems(), site.Config.AuthorizedKeys
+		out["site"] = site.Config.Problems()
+		siteKeys = site.Config.AuthorizedKeys
 	}
 	for _, c := range configs {
 		for _, address := range c.UniqueAddresses() {

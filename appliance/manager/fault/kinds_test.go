@@ -161,7 +161,8 @@ func TestSiteDelaysFromTheStart(t *testing.T) {
 		slow := api.Condition{Kind: "disk-slow", Entity: "host/a/disk/x", Severity: api.Minor, Text: "x"}
 		tx.Reconcile("x", "host/a", []api.Condition{slow})
 	})
-	r.steady, r.clock = r.steady.Add(time.Hour), r.clock.Add(time.Hour)
+	r.steady = r.steady.Add(time.Hour)
+	r.clock = r.clock.Add(time.Hour)
 	r.restart()
 	if err := r.manager.Advance(t.Context()); err != nil {
 		t.Fatal(err)

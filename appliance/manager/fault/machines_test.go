@@ -12,7 +12,9 @@ func TestCopiedAndReplacedDisks(t *testing.T) {
 	const mac = "52:54:00:00:00:01"
 	networkBoot := func(availability api.State, afterLastSeen time.Duration) func(*Facts, *api.Host) {
 		return func(f *Facts, h *api.Host) {
-			h.MACs, h.Availability, h.LastSeen = []string{mac}, availability, start.Add(-time.Hour)
+			h.MACs = []string{mac}
+			h.Availability = availability
+			h.LastSeen = start.Add(-time.Hour)
 			h.Restart = &api.Restart{Off: true}
 			f.Boots = &BootServer{Host: "a", FromDisk: map[string]time.Time{mac: h.LastSeen.Add(afterLastSeen)}}
 		}

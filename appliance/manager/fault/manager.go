@@ -72,7 +72,8 @@ func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	clear(m.ages)
-	m.alarms, m.due = nil, time.Time{}
+	m.alarms = nil
+	m.due = time.Time{}
 }
 
 // Ensure reconciles the stored alarms with the conditions that follow from the site's records.
@@ -84,7 +85,8 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		alarms := store.Alarms().Scan(tx)
 		facts.read(tx, alarms)
 		if m.config.Operations != nil {
-			facts.Operations, facts.Departures = m.config.Operations(tx), store.Placement(tx).Departures
+			facts.Operations = m.config.Operations(tx)
+			facts.Departures = store.Placement(tx).Departures
 		}
 		if m.config.FirewallAudit != nil {
 			facts.FirewallAudit = m.config.FirewallAudit(tx)
@@ -196,15 +198,20 @@ func (m *Manager) gatherFacts(ctx context.Context) *Facts {
 
 // read adds the facts from the store.
 func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
-	f.Time, f.Site, f.kinds = tx.Now(), store.Sites().Get(tx, "site"), ReadKinds(tx)
-	f.Hosts, f.Update = store.Hosts().Scan(tx), store.Updates().Last(tx)
+	f.Time = tx.Now()
+	f.Site = store.Sites().Get(tx, "site")
+	f.kinds = ReadKinds(tx)
+	f.Hosts = store.Hosts().Scan(tx)
+	f.Update = store.Updates().Last(tx)
 	f.Groups = store.ServiceGroups().Scan(tx)
 	f.Exposures = store.Placement(tx).Secrets.Exposures
-	f.Configs, f.problems = revisions(tx), configProblems(tx)
+	f.Configs = revisions(tx)
+	f.problems = configProblems(tx)
 	if site := store.SiteRevisions().Last(tx); site != nil {
 		f.config = site.Config
 	}
-	f.site, f.model = store.Topology(tx), nil
+	f.site = store.Topology(tx)
+	f.model = nil
 	f.Current = map[string]api.Severity{}
 	for _, a := range alarms {
 		// hosts apply thresholds to their own alarms
@@ -218,10 +225,12 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 // addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host, or an earlier
 // update), and for the cluster-wide alarms of a lost coordinator. It returns the scopes that have alarms.
 func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
-	hosts, known := map[string]bool{}, map[Scope]bool{}
+	hosts := map[string]bool{}
+	known := map[Scope]bool{}
 	byID := map[string]*api.Host{}
 	for _, h := range facts.Hosts {
-		hosts["host/"+h.ID], byID[h.ID] = true, h
+		hosts["host/"+h.ID] = true
+		byID[h.ID] = h
 	}
 	var last Scope
 	for _, a := range alarms {
@@ -252,7 +261,8 @@ func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, fact
 func (m *Manager) Advance(ctx context.Context) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	monotonic, kinds := m.config.Monotonic(), m.kinds.Load()
+	monotonic := m.config.Monotonic()
+	kinds := m.kinds.Load()
 	var due map[string]aged
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		if kinds == nil { // this controller has just started
@@ -288,7 +298,8 @@ func step(tx *store.Tx, a *api.Alarm, kind catalogue.Kind, age time.Duration) {
 	case isFuture(a, tx.Now()):
 		rewind(next, tx.Now())
 	case shelvedFor(a, tx.Now()) <= 0:
-		if next.Shelved = nil; a.State == api.Active {
+		next.Shelved = nil
+		if a.State == api.Active {
 			change = unshelved
 		}
 	default:
@@ -314,7 +325,8 @@ func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, monotonic, now time.
 		return nil
 	}
 	m.ages.prune(alarms)
-	due, wait := map[string]aged{}, time.Hour
+	due := map[string]aged{}
+	wait := time.Hour
 	for _, a := range alarms {
 		age := m.ages.of(a, monotonic, now)
 		left := min(transitionAge(a, kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
@@ -326,7 +338,10 @@ func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, monotonic, now time.
 		}
 		wait = min(wait, left)
 	}
-	m.alarms, m.reviewedKinds, m.due, m.dueWall = alarms, kinds, monotonic.Add(wait), now.Add(wait)
+	m.alarms = alarms
+	m.reviewedKinds = kinds
+	m.due = monotonic.Add(wait)
+	m.dueWall = now.Add(wait)
 	return due
 }
 

@@ -48,7 +48,8 @@ func (r *rig) update(f func(tx *store.Tx)) {
 // after lets time go by, and then does what the managers' rounds do.
 func (r *rig) after(passed time.Duration) {
 	r.t.Helper()
-	r.steady, r.clock = r.steady.Add(passed), r.clock.Add(passed)
+	r.steady = r.steady.Add(passed)
+	r.clock = r.clock.Add(passed)
 	if err := r.manager.Ensure(r.t.Context()); err != nil {
 		r.t.Fatal(err)
 	}
@@ -235,7 +236,8 @@ func TestBudget(t *testing.T) {
 		return text.Len()
 	}
 	err := r.store.View(t.Context(), func(tx *store.Tx) error {
-		alarm, event := store.Alarms().List(tx), Events().List(tx)
+		alarm := store.Alarms().List(tx)
+		event := Events().List(tx)
 		if len(alarm) != 1 || len(event) != 1 {
 			t.Fatalf("%d alarms and %d events, want one of each", len(alarm), len(event))
 		}

@@ -120,7 +120,10 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string) (out *a
 // clearNow clears an alarm without delay. mark is the operator's mark, or nil. If the kind reports a past event, the
 // source may keep reporting it for a while; [store.Tx.Reconcile] ignores that because QuietSince is set.
 func clearNow(tx *store.Tx, a *api.Alarm, mark *api.Annotation) {
-	a.State, a.Cleared, a.QuietSince, a.Unstable = api.Cleared, tx.Now(), time.Time{}, false
+	a.State = api.Cleared
+	a.Cleared = tx.Now()
+	a.QuietSince = time.Time{}
+	a.Unstable = false
 	if kindOf(a.Kind).Manual {
 		a.QuietSince = tx.Now()
 	}

@@ -83,7 +83,8 @@ func TestCustomAlarmsAreFoundByName(t *testing.T) {
 	r.put(worker("a"))
 	remarks := []api.ManualReport{{Name: "leak", Host: "worker-a"}, {Name: "leak"}, {Name: "gate", Host: "worker-a"}}
 	for _, remark := range remarks {
-		remark.Text, remark.Severity = "look", api.Major
+		remark.Text = "look"
+		remark.Severity = api.Major
 		if _, err := r.manager.Raise(t.Context(), ann, &remark); err != nil {
 			t.Fatal(err)
 		}
@@ -111,7 +112,8 @@ func TestCustomAlarmsAreFoundByName(t *testing.T) {
 	if _, err := r.manager.Raise(t.Context(), ann, &api.ManualReport{Name: "leak", Text: "again"}); err != nil {
 		t.Fatal(err)
 	}
-	if r.after(time.Second); len(r.list(false)) != 2 {
+	r.after(time.Second)
+	if len(r.list(false)) != 2 {
 		t.Error("a cleared alarm cannot be raised again")
 	}
 }

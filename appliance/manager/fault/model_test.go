@@ -101,9 +101,10 @@ func (m *model) step() {
 	}
 	dying := m.dying()
 	m.say(dying, host)
-	m.steady, m.clock = m.steady.Add(
-		time.Duration(m.random.IntN(90))*time.Second,
-	), m.clock.Add(time.Duration(m.random.IntN(90))*time.Second)
+	m.steady = m.steady.Add(
+		time.Duration(m.random.IntN(90)) * time.Second,
+	)
+	m.clock = m.clock.Add(time.Duration(m.random.IntN(90)) * time.Second)
 	_ = m.manager.Ensure(dying) // what it fails to do, it does later
 	_ = m.manager.Advance(dying)
 	dying.end()
@@ -141,7 +142,8 @@ func (m *model) compare(round int) {
 	}
 	slices.Sort(got)
 	slices.Sort(want)
-	if want = slices.Compact(want); !slices.Equal(got, want) {
+	want = slices.Compact(want)
+	if !slices.Equal(got, want) {
 		m.t.Fatalf("round %d: alarms are about %q, wrong are %q", round, got, want)
 	}
 }

@@ -20,9 +20,11 @@ func outage(c *api.Condition, h *api.Host, model *redundancy.Model) (stops bool)
 	for _, component := range h.Components {
 		switch d := api.Describe(component.Name); {
 		case d.Units == nil:
-			down, affected = append(down, d.Name), true
+			down = append(down, d.Name)
+			affected = true
 		case d.Workloads && !idle:
-			down, affected = append(down, "its "+d.Local), true
+			down = append(down, "its "+d.Local)
+			affected = true
 		case !d.Workloads && d.Local != "" && h.HasOSDs():
 			down = append(down, "its "+d.Title+" "+d.Local)
 		}

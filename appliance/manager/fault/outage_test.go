@@ -13,11 +13,16 @@ import (
 // TestOfflineHostNamesWhatIsDown switches off the controller of the control planes. The other one cannot reach them.
 func TestOfflineHostNamesWhatIsDown(t *testing.T) {
 	r := newRig(t)
-	first, second := worker("a"), worker("b")
-	first.Personality, second.Personality, second.Later = "controller", "controller", true
-	first.Availability, first.LastSeen = api.Offline, r.clock
+	first := worker("a")
+	second := worker("b")
+	first.Personality = "controller"
+	second.Personality = "controller"
+	second.Later = true
+	first.Availability = api.Offline
+	first.LastSeen = r.clock
 	first.Components = []api.Component{{Name: "kubernetes", State: api.Ready}, {Name: "ceph", State: api.Ready}}
-	second.Availability, second.Findings = api.Degraded, []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
+	second.Availability = api.Degraded
+	second.Findings = []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
 	second.Components = []api.Component{{Name: "ceph", State: api.Failed, Since: r.clock.Add(time.Second)}}
 	r.put(first)
 	r.put(second)
@@ -36,14 +41,17 @@ func TestOfflineHostNamesWhatIsDown(t *testing.T) {
 	second.Components[0].Since = start.Add(-time.Hour)
 	r.put(second)
 	r.after(time.Second)
-	if r.after(time.Hour); len(r.list(false)) != 2 {
+	r.after(time.Hour)
+	if len(r.list(false)) != 2 {
 		t.Error("a component that had failed before the outage has no alarm")
 	}
 }
 
 func TestUsersDoNotNoticeSpareController(t *testing.T) {
-	r, h := newRig(t), worker("a")
-	h.Personality, h.Availability = "controller", api.Offline
+	r := newRig(t)
+	h := worker("a")
+	h.Personality = "controller"
+	h.Availability = api.Offline
 	r.put(h)
 	r.after(time.Second)
 	r.after(time.Minute)
@@ -72,11 +80,13 @@ func TestOfflineHostHasItsPowerState(t *testing.T) {
 
 func TestOfflineWitnessHasNoOSDs(t *testing.T) {
 	h := worker("a")
-	h.Personality, h.Components = "witness", []api.Component{{Name: api.Ceph}}
+	h.Personality = "witness"
+	h.Components = []api.Component{{Name: api.Ceph}}
 	for data, want := range map[*api.DataStatus]bool{nil: false, {}: false, {OSDs: 1}: true} {
 		var c api.Condition
 		h.Data = data
-		if outage(&c, h, (&Facts{}).services()); strings.Contains(c.Text, "OSDs") != want {
+		outage(&c, h, (&Facts{}).services())
+		if strings.Contains(c.Text, "OSDs") != want {
 			t.Errorf("with %+v: %s", data, c.Text)
 		}
 	}
@@ -84,9 +94,11 @@ func TestOfflineWitnessHasNoOSDs(t *testing.T) {
 
 // TestSecondOutageHasItsOwnText lets a host return for less, and for more, than it takes its alarm to end.
 func TestSecondOutageHasItsOwnText(t *testing.T) {
-	r, h := newRig(t), worker("a")
+	r := newRig(t)
+	h := worker("a")
 	for _, back := range []time.Duration{time.Second, 2 * time.Minute, 0} {
-		h.Availability, h.Reason = api.Offline, "no report since "+r.clock.Format(time.RFC3339)
+		h.Availability = api.Offline
+		h.Reason = "no report since " + r.clock.Format(time.RFC3339)
 		r.put(h)
 		r.after(time.Second)
 		r.after(30 * time.Second)
@@ -113,7 +125,9 @@ func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
 			HostStatus:   api.HostStatus{Reason: "locked by ann"},
 		},
 	} {
-		h.ID, h.Phase, h.Availability = "a", api.InService, api.Available
+		h.ID = "a"
+		h.Phase = api.InService
+		h.Availability = api.Available
 		facts := &Facts{Hosts: []*api.Host{&h}, Configs: map[string]int64{"a": 7}}
 		got := facts.Conditions()[Scope{fromRecords, "host/a"}]
 		if len(got) != 1 || !strings.HasSuffix(got[0].Text, want) {
@@ -124,10 +138,12 @@ func TestConfigurationErrorIsInTheAlarm(t *testing.T) {
 
 // TestForgottenHostsAlarmsEndAtOnce takes a kind with a long quiet time, and one that only an operator ends.
 func TestForgottenHostsAlarmsEndAtOnce(t *testing.T) {
-	r, h := newRig(t), worker("a")
+	r := newRig(t)
+	h := worker("a")
 	h.Boots = []time.Time{r.clock, r.clock, r.clock}
 	r.put(h)
-	if r.report("host-crashed", r.clock); len(r.list(false)) != 2 {
+	r.report("host-crashed", r.clock)
+	if len(r.list(false)) != 2 {
 		t.Fatalf("the alarms are %+v", r.list(false))
 	}
 	r.update(func(tx *store.Tx) { store.Forget(tx, "a") })

@@ -14,7 +14,8 @@ func Outline(tx *store.Tx) (alarms []*api.Alarm, complete func(*api.Overview)) {
 	all := read(tx)
 	alarms = make([]*api.Alarm, len(all.alarms))
 	for i, a := range all.alarms {
-		if alarms[i] = a; a.Cause != all.causes.of(a) || a.Service != affectsService(a, kindOf(a.Kind)) {
+		alarms[i] = a
+		if a.Cause != all.causes.of(a) || a.Service != affectsService(a, kindOf(a.Kind)) {
 			alarms[i] = all.show(a)
 		}
 	}

@@ -79,7 +79,8 @@ func read(tx *store.Tx) *snapshot {
 func (r *snapshot) show(a *api.Alarm) *api.Alarm {
 	out := *a
 	describe(&out, kindOf(a.Kind))
-	out.Name, out.Cause = r.names.of(a.Entity), r.causes.of(a)
+	out.Name = r.names.of(a.Entity)
+	out.Cause = r.causes.of(a)
 	if a.State == api.Active && len(kindOf(a.Kind).Consequences) > 0 {
 		out.Consequences = r.consequences(a.ID)
 	}
@@ -110,11 +111,15 @@ func (r *snapshot) consequences(id string) []string {
 // alarm. A HOST/ or site/ prefix, or the entity of a VM, network or pod, limits the search.
 func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 	all := read(tx)
-	name, within := ref, ""
+	name := ref
+	within := ""
 	if entity, rest := api.CutEntity(ref); rest != "" {
-		name, within = rest, entity
+		name = rest
+		within = entity
 	} else if prefix, rest, limited := strings.Cut(ref, "/"); limited {
-		if name, within = rest, prefix; prefix != "site" {
+		name = rest
+		within = prefix
+		if prefix != "site" {
 			h, err := store.FindHost(tx, prefix)
 			if err != nil {
 				return nil, err
@@ -156,7 +161,8 @@ func Find(tx *store.Tx, ref string) (*api.Alarm, error) {
 // raised again.
 func (m *Manager) Acknowledge(ctx context.Context, by store.Actor, ref string, in *api.Annotation) (*api.Alarm, error) {
 	return m.mark(ctx, by, ref, acknowledged, in, func(a *api.Alarm, mark *api.Annotation) error {
-		mark.Until, a.Acknowledged = time.Time{}, mark
+		a.Acknowledged = mark
+		mark.Until = time.Time{}
 		return nil
 	})
 }
@@ -173,7 +179,8 @@ func (m *Manager) Shelve(ctx context.Context, by store.Actor, ref string, in *ap
 			problem.Hint = "use roost alarm acknowledge to show that you are working on it"
 			return problem
 		}
-		mark.Until, a.Shelved = mark.Until.UTC(), mark
+		a.Shelved = mark
+		mark.Until = mark.Until.UTC()
 		return nil
 	})
 }
@@ -213,7 +220,9 @@ func (m *Manager) mark(
 		store.Alarms().Put(tx, a)
 		logChange(tx, a, change, mark)
 		tx.Audit(by, strings.TrimSuffix(change, "d")+" alarm", "alarm/"+a.ID, a.Kind+" on "+found.Name)
-		found.Acknowledged, found.Shelved, found.Revision = a.Acknowledged, a.Shelved, 0
+		found.Acknowledged = a.Acknowledged
+		found.Shelved = a.Shelved
+		found.Revision = 0
 		out = found
 		return nil
 	})

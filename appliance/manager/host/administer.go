@@ -43,7 +43,9 @@ func setLock(tx *store.Tx, h *api.Host, by store.Actor, force, forget bool) {
 	if h.Lock != nil {
 		lock = *h.Lock
 	}
-	if lock.Force, lock.Forget = lock.Force || force, lock.Forget || forget; force {
+	lock.Force = lock.Force || force
+	lock.Forget = lock.Forget || forget
+	if force {
 		h.Administrative = api.Locked
 	}
 	lock.Temporary = false
@@ -63,7 +65,8 @@ func (m *Manager) Unlock(
 			if h.Lock != nil && h.ReasonCode == api.CodeLocked {
 				h.SetReason("", "")
 			}
-			h.Lock, h.Administrative = nil, api.Unlocked
+			h.Lock = nil
+			h.Administrative = api.Unlocked
 		},
 	})
 }

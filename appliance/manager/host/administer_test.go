@@ -44,7 +44,10 @@ func TestLockFollowsTheLoads(t *testing.T) {
 		t.Errorf("a lock is not one operation: %+v", first.Lock)
 	}
 	leaving := func(left ...string) func(*api.Report) {
-		return func(r *api.Report) { r.Locked, r.Left = first.Lock.ID, left }
+		return func(r *api.Report) {
+			r.Locked = first.Lock.ID
+			r.Left = left
+		}
 	}
 	if orders := w.modern("h000", leaving("pod a/web is ending")); orders.Lock == nil ||
 		orders.Lock.ID != first.Lock.ID {
@@ -56,23 +59,29 @@ func TestLockFollowsTheLoads(t *testing.T) {
 		t.Errorf("while a pod is left: %s %s %q", h.Administrative, h.Availability, h.Reason)
 	}
 	w.modern("h000", leaving())
-	if h = w.host("h000"); h.Administrative != api.Locked || h.Reason != "locked by ann" {
+	h = w.host("h000")
+	if h.Administrative != api.Locked || h.Reason != "locked by ann" {
 		t.Errorf("once all have left: %s %q", h.Administrative, h.Reason)
 	}
 	// it has just restarted, and has not looked at its loads yet
 	w.modern("h000", func(r *api.Report) { r.BootID = "b2" })
-	if h = w.host("h000"); h.Administrative != api.Locked {
+	h = w.host("h000")
+	if h.Administrative != api.Locked {
 		t.Error("a restart unlocks the host")
 	}
 	if answer, err := w.Unlock(t.Context(), ann, "h000", &api.AdminRequest{}); err != nil ||
 		answer.Host.Administrative != api.Unlocked || answer.Host.Lock != nil {
 		t.Errorf("unlock: %+v, %v", answer, err)
 	}
-	late := func(r *api.Report) { r.BootID, r.Locked = "b2", first.Lock.ID }
+	late := func(r *api.Report) {
+		r.BootID = "b2"
+		r.Locked = first.Lock.ID
+	}
 	if orders := w.modern("h000", late); orders.Lock != nil || w.host("h000").Administrative != api.Unlocked {
 		t.Error("a late report locks the host again")
 	}
-	if h = lock(true); h.Administrative != api.Locked {
+	h = lock(true)
+	if h.Administrative != api.Locked {
 		t.Error("a forced lock waits")
 	}
 }
@@ -99,7 +108,10 @@ func TestShutDownIsNoFault(t *testing.T) {
 		!strings.Contains(err.Error(), "roost host power h000 on") {
 		t.Errorf("restart of a host that is off: %v", err)
 	}
-	w.modern("h000", func(r *api.Report) { r.BootID, r.Restarted = "b2", orders.Shutdown.ID })
+	w.modern("h000", func(r *api.Report) {
+		r.BootID = "b2"
+		r.Restarted = orders.Shutdown.ID
+	})
 	if h := w.host("h000"); h.Availability != api.Available || h.Restart != nil || h.Reason != "" {
 		t.Errorf("switched on again: %s %+v %q", h.Availability, h.Restart, h.Reason)
 	}
@@ -110,7 +122,8 @@ func TestBlockers(t *testing.T) {
 		var list []*api.Host
 		for i := range n {
 			h := joined()
-			h.ID, h.Personality = string(rune('a'+i)), "all-in-one"
+			h.ID = string(rune('a' + i))
+			h.Personality = "all-in-one"
 			h.Components = []api.Component{{Name: "kubernetes"}}
 			h.Stop = &api.RestartImpact{Workloads: []string{"3 pods"}}
 			list = append(list, h)
@@ -144,7 +157,8 @@ func TestBlockers(t *testing.T) {
 		"during its update": {3, func(h *api.Host) { h.Software.Phase = "written" },
 			"its update is in progress (written)", "its update is in progress (written)", nil},
 		"offline": {3, func(h *api.Host) {
-			h.Availability, h.Reason = api.Offline, "no report"
+			h.Availability = api.Offline
+			h.Reason = "no report"
 		}, "", "it is offline: no report", nil},
 		"waiting for approval": {3, func(h *api.Host) { h.Phase = api.Discovered },
 			"it is discovered, not in service", "it is discovered, not in service", nil},
@@ -161,7 +175,8 @@ func TestBlockers(t *testing.T) {
 			t.Errorf("%s: shutdown: %s", name, got)
 		}
 	}
-	soft, firm := []api.Blocker{{Reason: "x"}}, []api.Blocker{{Reason: "x"}, {Reason: "y", Final: true}}
+	soft := []api.Blocker{{Reason: "x"}}
+	firm := []api.Blocker{{Reason: "x"}, {Reason: "y", Final: true}}
 	if api.Refusal("lock", "h", soft, true) != nil || api.Refusal("lock", "h", soft, false) == nil ||
 		api.Refusal("lock", "h", firm, true) == nil {
 		t.Error("--force overrides what can be overridden, and nothing else")

@@ -30,7 +30,8 @@ func (a *Agent) requestReadmission(
 		Schema: 1, Name: cmp.Or(config.Hostname, own.Name), Personality: own.Personality, Disk: own.Disk,
 		Config: *config, Report: *report,
 	}
-	adoption.Report.Inventory, a.reported = inventory, nil
+	adoption.Report.Inventory = inventory
+	a.reported = nil
 	waiting, err := a.Site.Adopt(ctx, adoption)
 	switch {
 	case api.Gone.In(err) || api.NotFound.In(err): // an operator has removed the host

@@ -83,7 +83,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	if a.Interval == 0 {
 		a.Interval = defaultInterval
 	}
-	failing, waiting := false, false
+	failing := false
+	waiting := false
 	for {
 		if a.Alive != nil {
 			a.Alive()
@@ -106,7 +107,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		if !failing && errors.As(err, &unanswered{}) {
 			next = min(next, quickRetry)
 		}
-		failing, waiting = err != nil, errors.Is(err, errAwaitingReadmission)
+		failing = err != nil
+		waiting = errors.Is(err, errAwaitingReadmission)
 		if !sleep.For(ctx, next) {
 			return nil
 		}

@@ -22,7 +22,8 @@ func unreachable(t *testing.T, called *int, parts ...Part) *Agent {
 	t.Helper()
 	id := &trust.Identity{Assignment: &api.Assignment{Controllers: []string{"https://10.0.0.1:7443"}}}
 	site, err := Connect(id, nil, func(c *client.Config) {
-		c.Root, c.Pin = nil, images.DigestOf(nil)
+		c.Root = nil
+		c.Pin = images.DigestOf(nil)
 		c.Dial = func(context.Context, string, string) (net.Conn, error) {
 			*called++
 			return nil, errors.New("nobody there")
@@ -55,7 +56,9 @@ func TestStuckAgentStopsFeeding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		watchdog := linux.NewWatchdog(time.Now, slog.New(slog.DiscardHandler))
-		called, stuck, release := 0, false, make(chan struct{})
+		called := 0
+		stuck := false
+		release := make(chan struct{})
 		a := unreachable(t, &called, Facts(func(context.Context, *api.Report) error {
 			if stuck {
 				<-release
@@ -85,7 +88,8 @@ func TestStuckAgentStopsFeeding(t *testing.T) {
 // TestSecondTry: the first report without an answer is repeated soon; after that the host keeps its beat.
 func TestSecondTry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		called, start := 0, time.Now()
+		called := 0
+		start := time.Now()
 		var reports []time.Duration
 		ctx, cancel := context.WithTimeout(t.Context(), 2*defaultInterval)
 		defer cancel()

@@ -22,7 +22,8 @@ func TestUnplannedRestarts(t *testing.T) {
 		{"it returns from a trial", func(h *api.Host, _ *api.Report) { h.Software.Phase = "trial" }, 0},
 		{"it joins", func(h *api.Host, _ *api.Report) { h.Phase = api.Installed }, 0},
 	} {
-		h, r := joined(), &api.Report{
+		h := joined()
+		r := &api.Report{
 			Phase:      api.InService,
 			HostReport: api.HostReport{Healthy: true, BootID: "b2", Origin: "disk"},
 		}

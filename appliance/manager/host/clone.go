@@ -48,7 +48,8 @@ func (m *Manager) admit(h *api.Host, r *api.Report) error {
 	if h.Phase != api.InService || h.BootID == "" || r.BootID == "" {
 		return nil
 	}
-	now, last := m.config.Now(), m.last(h.ID)
+	now := m.config.Now()
+	last := m.last(h.ID)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.contacts[h.ID]
@@ -83,7 +84,9 @@ func (s *machines) admit(h *api.Host, r *api.Report, alive bool, now time.Time) 
 	}
 	// A replaced boot ID never returns, unless it belongs to another machine.
 	before := slices.IndexFunc(s.former, func(m machine) bool { return m.boot == r.BootID })
-	sender, another, original := machine{r.BootID, s.owner.hardware}, before >= 0, false
+	sender := machine{r.BootID, s.owner.hardware}
+	another := before >= 0
+	original := false
 	if another {
 		sender = s.former[before]
 	}
@@ -95,7 +98,9 @@ func (s *machines) admit(h *api.Host, r *api.Report, alive bool, now time.Time) 
 		original = slices.Contains(reported.MACs, h.BootMAC) && !slices.Contains(h.MACs, h.BootMAC)
 	}
 	if another && alive && !original { // the machine that was installed has precedence
-		s.refused, s.refusedAt, s.cloned = sender, now, s.ownerSince
+		s.refused = sender
+		s.refusedAt = now
+		s.cloned = s.ownerSince
 		return false
 	}
 	if sender.boot == s.refused.boot {

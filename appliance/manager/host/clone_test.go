@@ -22,7 +22,9 @@ func newClonedHost(t *testing.T) *watchtower {
 	w := newWatchtower(t, 1)
 	if _, err := w.store.Update(t.Context(), func(tx *store.Tx) error {
 		h := store.Hosts().Get(tx, "h000")
-		h.BootID, h.BootMAC, h.MACs = "before", originalMAC, []string{originalMAC}
+		h.BootID = "before"
+		h.BootMAC = originalMAC
+		h.MACs = []string{originalMAC}
 		store.Hosts().Put(tx, h)
 		return nil
 	}); err != nil {
@@ -45,7 +47,8 @@ func (w *watchtower) beats(d time.Duration, senders ...*sender) {
 				r.Inventory = &api.Inventory{NICs: []api.NIC{{MAC: s.mac}}}
 			}
 			_, err := w.Report(w.t.Context(), "h000", r)
-			if s.accepted = err == nil; s.accepted {
+			s.accepted = err == nil
+			if s.accepted {
 				w.RecordContact("h000", noon, r)
 			} else if !api.Conflict.In(err) {
 				w.t.Fatal(err)
@@ -76,7 +79,8 @@ func (w *watchtower) wantOwner(when string, owner, clone *sender) {
 
 func TestClone(t *testing.T) {
 	w := newClonedHost(t)
-	original, clone := &sender{boot: "a", mac: originalMAC}, &sender{boot: "b", mac: cloneMAC}
+	original := &sender{boot: "a", mac: originalMAC}
+	clone := &sender{boot: "b", mac: cloneMAC}
 	w.beats(time.Minute, original)
 	w.beats(time.Minute, clone, original)
 	w.wantOwner("both are running", original, clone)
@@ -100,7 +104,8 @@ func TestClone(t *testing.T) {
 // TestCloneStartsFirst checks that a moved disk works, and that the installed machine regains its record.
 func TestCloneStartsFirst(t *testing.T) {
 	w := newClonedHost(t)
-	original, clone := &sender{boot: "a", mac: originalMAC}, &sender{boot: "b", mac: cloneMAC}
+	original := &sender{boot: "a", mac: originalMAC}
+	clone := &sender{boot: "b", mac: cloneMAC}
 	w.beats(missedHeartbeats*defaultInterval, clone)
 	w.wantOwner("the disk was moved", clone, nil)
 	w.beats(time.Minute, original, clone)
@@ -110,7 +115,8 @@ func TestCloneStartsFirst(t *testing.T) {
 // TestIdenticalClone checks a copy of a VM that differs only in its boot ID.
 func TestIdenticalClone(t *testing.T) {
 	w := newClonedHost(t)
-	first, second := &sender{boot: "a", mac: originalMAC}, &sender{boot: "b", mac: originalMAC}
+	first := &sender{boot: "a", mac: originalMAC}
+	second := &sender{boot: "b", mac: originalMAC}
 	w.beats(time.Minute, first)
 	w.beats(defaultInterval, second, first, second)
 	w.wantOwner("one report of the previous boot arrives late", second, nil)

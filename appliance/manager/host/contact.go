@@ -53,7 +53,8 @@ func (m *Manager) Contacts() map[string]Contact {
 		}
 		next := Contact{Expires: c.expires}
 		if c.cloned && m.config.Now().Sub(c.refusedAt) <= m.config.Offline {
-			next.Owner, next.Clone = c.owner.hardware, c.refused.hardware
+			next.Owner = c.owner.hardware
+			next.Clone = c.refused.hardware
 		}
 		if len(c.delays) == clockSamples {
 			offset := -slices.Min(c.delays)

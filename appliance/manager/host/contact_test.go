@@ -28,7 +28,8 @@ func TestClocks(t *testing.T) {
 	if c := m.Contacts()["h"]; c.ClockOffset != nil {
 		t.Errorf("a host that does not tell its time is %v ahead", *c.ClockOffset)
 	}
-	if m.TakeOver(); len(m.Contacts()) != 0 {
+	m.TakeOver()
+	if len(m.Contacts()) != 0 {
 		t.Error("what another controller may have learned since is still believed")
 	}
 }

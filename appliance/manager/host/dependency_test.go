@@ -13,7 +13,8 @@ func TestHostIsNotFailedForAnother(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	m, ceph := New(Config{Store: s}), []api.Component{{Name: "ceph", State: api.Ready}}
+	m := New(Config{Store: s})
+	ceph := []api.Component{{Name: "ceph", State: api.Ready}}
 	monitor := &api.MonitorStatus{Exists: true, Running: true, InQuorum: true}
 	for _, test := range []struct {
 		first api.State

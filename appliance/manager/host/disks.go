@@ -30,7 +30,8 @@ func (m *Manager) MoveDisks(
 		apply: func(tx *store.Tx, h *api.Host) {
 			temporary := h.Lock == nil
 			setLock(tx, h, by, false, false)
-			h.Lock.MoveDisks, h.Lock.Temporary = true, temporary
+			h.Lock.MoveDisks = true
+			h.Lock.Temporary = temporary
 			h.SetReason(api.CodeLocked, lockReason(h))
 		},
 	})
@@ -85,7 +86,9 @@ func freeInCeph(hosts []*api.Host) (free int64, known bool) {
 			continue
 		}
 		size := h.Data.Capacity / 100 * fullPercent
-		if sizes, total = append(sizes, size), total+size; h.Data.Replicas > 0 {
+		sizes = append(sizes, size)
+		total = total + size
+		if h.Data.Replicas > 0 {
 			data = *h.Data
 		}
 	}
@@ -94,9 +97,12 @@ func freeInCeph(hosts []*api.Host) (free int64, known bool) {
 	}
 	// A host takes only so many replicas, however large it is. The smaller ones must hold the rest.
 	slices.Sort(sizes)
-	room, replicas := total/int64(data.Replicas), int64(data.Replicas)
+	room := total / int64(data.Replicas)
+	replicas := int64(data.Replicas)
 	for _, size := range slices.Backward(sizes) {
-		if total, replicas = total-size, replicas-int64(max(data.ReplicasPerHost, 1)); replicas > 0 {
+		total = total - size
+		replicas = replicas - int64(max(data.ReplicasPerHost, 1))
+		if replicas > 0 {
 			room = min(room, total/replicas)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 )
 
 func TestMoveDisks(t *testing.T) {
-	w, ann := newWatchtower(t, 1), store.Actor{Name: "ann"}
+	w := newWatchtower(t, 1)
+	ann := store.Actor{Name: "ann"}
 	report := func(disks api.LocalDisks, trial bool) *api.Orders {
 		return w.modern("h000", func(r *api.Report) {
 			r.Software.Trial = trial
@@ -45,7 +46,8 @@ func TestMoveDisks(t *testing.T) {
 		if orders := report(small, false); orders.Lock != nil {
 			t.Fatalf("it is locked without a request: %+v", orders.Lock)
 		}
-		if move(api.AdminRequest{}, "Disks:2"); lockedToo {
+		move(api.AdminRequest{}, "Disks:2")
+		if lockedToo {
 			if _, err := w.Lock(t.Context(), ann, "h000", &api.AdminRequest{}); err != nil {
 				t.Fatal(err)
 			}
@@ -70,7 +72,9 @@ func TestFreeInCeph(t *testing.T) {
 	if _, known := freeInCeph(hosts); known {
 		t.Error("the space is known without a coordinator")
 	}
-	hosts[0].Data.Replicas, hosts[0].Data.ReplicasPerHost, hosts[0].Data.Stored = 3, 1, 30
+	hosts[0].Data.Replicas = 3
+	hosts[0].Data.ReplicasPerHost = 1
+	hosts[0].Data.Stored = 30
 	hosts[1].Lock = &api.Lock{MoveDisks: true}
 	hosts[1].OpenStack = &api.OpenStackStatus{LocalDisks: api.LocalDisks{Bytes: 20}}
 	if free, _ := freeInCeph(hosts); free != 80-30-20 {

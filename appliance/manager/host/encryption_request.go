@@ -21,7 +21,8 @@ func (m *Manager) ChangeEncryption(
 			"include-credentials or omit-credentials", want.Action)
 	}
 	request := func(tx *store.Tx) error {
-		if h, err = store.FindHost(tx, ref); err != nil {
+		h, err = store.FindHost(tx, ref)
+		if err != nil {
 			return err
 		}
 		if reason := encryptionBlocker(h, want, store.Updates().Last(tx)); reason != "" {

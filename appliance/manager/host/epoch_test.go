@@ -47,7 +47,9 @@ func TestStaleEpochTriesNextController(t *testing.T) {
 	answer := func(epoch int) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintf(w, `{"epoch": %d}`, epoch) }
 	}
-	stale, off, current := start(answer(3)), start(answer(3)), start(answer(1_000_003))
+	stale := start(answer(3))
+	off := start(answer(3))
+	current := start(answer(1_000_003))
 	off.Close()
 	dir, err := durable.Open(t.TempDir(), 0o600)
 	if err != nil {

@@ -18,9 +18,12 @@ func Health(h *api.Host, alarms []*api.Alarm) *api.Health {
 	for _, d := range details(h) {
 		at := slices.IndexFunc(alarms, func(a *api.Alarm) bool { return slices.Contains(d.kinds, a.Kind) })
 		if at >= 0 {
-			d.Alarm, d.Severity, detailed[alarms[at].Kind] = alarms[at].ID, alarms[at].Severity, true
+			d.Alarm = alarms[at].ID
+			d.Severity = alarms[at].Severity
+			detailed[alarms[at].Kind] = true
 			if a := alarms[at]; a.CustomRemedy != "" { // it is more specific than the record
-				d.Problem, d.Next = strings.TrimPrefix(a.Text, h.Name+": "), a.Next
+				d.Problem = strings.TrimPrefix(a.Text, h.Name+": ")
+				d.Next = a.Next
 			}
 			d.Problem += pendingSuffix(alarms[at])
 		}
@@ -65,18 +68,22 @@ func findingOf(h *api.Host, a *api.Alarm) api.Finding {
 	}
 	switch part, name, _ := strings.Cut(strings.TrimPrefix(a.Entity, a.Root()+"/"), "/"); part {
 	case "service":
-		f.Kind, f.Name = api.UnitFinding, name
+		f.Kind = api.UnitFinding
+		f.Name = name
 	case "disk":
-		f.Kind, f.Name = api.DiskFinding, name
+		f.Kind = api.DiskFinding
+		f.Name = name
 		for _, reported := range h.Findings { // these have the path of the device
 			if reported.Kind == api.DiskFinding && a.Text == h.Name+": "+reported.Problem {
 				f.Name = reported.Name
 			}
 		}
 	case "filesystem":
-		f.Kind, f.Name = api.DiskFinding, "/"+name
+		f.Kind = api.DiskFinding
+		f.Name = "/" + name
 	case "component":
-		f.Kind, f.Name = api.ComponentFinding, name
+		f.Kind = api.ComponentFinding
+		f.Name = name
 	}
 	return f
 }

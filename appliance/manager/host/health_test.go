@@ -14,7 +14,9 @@ func TestHealth(t *testing.T) {
 	}{
 		"well": {func(*api.Host) {}, []api.Finding{}},
 		"off": {func(h *api.Host) {
-			h.Availability, h.Reason, h.Restart = api.Offline, "shut down by ann", &api.Restart{Off: true}
+			h.Availability = api.Offline
+			h.Reason = "shut down by ann"
+			h.Restart = &api.Restart{Off: true}
 			h.Components = []api.Component{{Name: "ceph", State: api.Failed}}
 		}, []api.Finding{{Kind: "host", Name: "w1", Problem: "shut down by ann", Next: "roost host power w1 on"}}},
 		"several": {func(h *api.Host) {
@@ -37,7 +39,10 @@ func TestHealth(t *testing.T) {
 			{Kind: "gate", Name: "network", Problem: "no route", Next: "roost host logs w1 --priority warning"},
 			{Kind: "release", Name: "2.0", Problem: "panic", Next: "roost host clear w1 allows a retry"},
 		}},
-		"only a reason": {func(h *api.Host) { h.Availability, h.Reason = api.Failed, "health gate x failed" },
+		"only a reason": {func(h *api.Host) {
+			h.Availability = api.Failed
+			h.Reason = "health gate x failed"
+		},
 			[]api.Finding{
 				{
 					Kind: "host", Name: "w1", Problem: "health gate x failed",
@@ -56,7 +61,8 @@ func TestHealth(t *testing.T) {
 
 func TestHealthListsAlarms(t *testing.T) {
 	h := joined()
-	h.Name, h.Findings = "w1", []api.Finding{{Kind: "gate", Name: "network", Problem: "no route"}}
+	h.Name = "w1"
+	h.Findings = []api.Finding{{Kind: "gate", Name: "network", Problem: "no route"}}
 	alarm := func(kind, part string, severity api.Severity, state api.State) *api.Alarm {
 		return &api.Alarm{ID: "id-" + kind, State: state, Condition: api.Condition{
 			Kind: kind, Entity: "host/" + h.ID + part, Severity: severity, Text: "w1: bad",
@@ -87,7 +93,8 @@ func TestHealthListsAlarms(t *testing.T) {
 }
 
 func TestHealthNamesDiskByPath(t *testing.T) {
-	h, problem := joined(), "disk sda (S6): it does not answer"
+	h := joined()
+	problem := "disk sda (S6): it does not answer"
 	h.Findings = []api.Finding{{Kind: api.DiskFinding, Name: "/dev/sda", Problem: problem}}
 	c := api.Condition{Kind: "disk-errors", Entity: "host/" + h.ID + "/disk/S6", Text: h.Name + ": " + problem}
 	got := Health(h, []*api.Alarm{{State: api.Active, Condition: c}}).Findings
@@ -97,10 +104,13 @@ func TestHealthNamesDiskByPath(t *testing.T) {
 }
 
 func TestHealthOfPoweredOffHost(t *testing.T) {
-	h, a := joined(), &api.Alarm{State: api.Active}
+	h := joined()
+	a := &api.Alarm{State: api.Active}
 	h.Availability = api.Offline
-	a.Kind, a.Text = "host-offline", "it is powered off"
-	a.CustomRemedy, a.Next = "Power it on.", "roost host power w1 on"
+	a.Kind = "host-offline"
+	a.Text = "it is powered off"
+	a.CustomRemedy = "Power it on."
+	a.Next = "roost host power w1 on"
 	if got := Health(h, []*api.Alarm{a}).Findings; len(got) != 1 || got[0].Problem != a.Text || got[0].Next != a.Next {
 		t.Errorf("got %+v", got)
 	}

@@ -93,7 +93,8 @@ func (l *Locks) Report(_ context.Context, r *api.Report) error {
 	defer l.mu.Unlock()
 	r.Cordoned = r.Cordoned || l.record.Cordoned
 	if l.record.ID != "" && l.drained == l.record.ID {
-		r.Locked, r.Left = l.drained, l.left
+		r.Locked = l.drained
+		r.Left = l.left
 	}
 	return nil
 }
@@ -116,7 +117,8 @@ func (l *Locks) BeginMove() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := l.record
-	next.Cordoned, l.moving = true, true
+	next.Cordoned = true
+	l.moving = true
 	return l.saveLocked(next)
 }
 
@@ -157,7 +159,9 @@ func (l *Locks) Run(ctx context.Context) error {
 	}
 	for ctx.Err() == nil {
 		l.mu.Lock()
-		record, changed, moving := l.record, l.change, l.moving
+		record := l.record
+		changed := l.change
+		moving := l.moving
 		l.mu.Unlock()
 		if record == (lockRecord{}) {
 			select {
@@ -199,6 +203,7 @@ func (l *Locks) reconcile(ctx context.Context, record lockRecord) error {
 	if l.drained != record.ID || !slices.Equal(left, l.left) {
 		l.Log.Info("the host is locked", "left", left)
 	}
-	l.drained, l.left = record.ID, left
+	l.drained = record.ID
+	l.left = left
 	return nil
 }

@@ -31,7 +31,8 @@ func (b *berth) Uncordon(context.Context) error { b.cordoned = false; return nil
 // TestLockOutlivesRestarts has the daemon end at any time while it drains a host.
 func TestLockOutlivesRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		files, loads := memoryFiles{}, &berth{left: []string{"a", "b"}}
+		files := memoryFiles{}
+		loads := &berth{left: []string{"a", "b"}}
 		during := func(orders *api.Orders) (before, after api.Report) {
 			l := &Locks{Workloads: loads, Files: files, Log: slog.New(slog.DiscardHandler)}
 			if err := l.Load(); err != nil {

@@ -21,8 +21,10 @@ func updateLock(h *api.Host, r *api.Report) {
 		lock := *h.Lock
 		lock.Left = r.Left
 		if cloud := h.Cloud(); lock.MoveDisks && cloud.Hypervisor && cloud.LocalDisks.Count == 0 {
-			if lock.MoveDisks = false; lock.Temporary {
-				h.Lock, h.Administrative = nil, api.Unlocked
+			lock.MoveDisks = false
+			if lock.Temporary {
+				h.Lock = nil
+				h.Administrative = api.Unlocked
 				return
 			}
 		}

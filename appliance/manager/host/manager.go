@@ -97,7 +97,8 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	now := m.config.Now()
 	var changed []string
 	var silent []silence
-	known, installed := map[string]bool{}, 0
+	known := map[string]bool{}
+	installed := 0
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
 		for _, h := range store.Hosts().Scan(tx) {
 			known[h.ID] = true
@@ -185,7 +186,8 @@ func (m *Manager) flushLastSeen(ctx context.Context, now time.Time, known map[st
 	var ids []string
 	return m.config.Store.Each(ctx, slices.Sorted(maps.Keys(fresh)), func(tx *store.Tx, id string) error {
 		if tx != listed {
-			listed, ids = tx, store.Hosts().IDs(tx)
+			listed = tx
+			ids = store.Hosts().IDs(tx)
 		}
 		if _, there := slices.BinarySearch(ids, id); there {
 			store.SetLastSeen(tx, id, tx.Now().Add(fresh[id].at.Sub(now)), fresh[id].vitals)

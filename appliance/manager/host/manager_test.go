@@ -36,7 +36,8 @@ func newWatchtower(t *testing.T, hosts int) *watchtower {
 	}
 	if err := s.Each(t.Context(), ids, func(tx *store.Tx, id string) error {
 		h := joined()
-		h.ID, h.Name = id, id
+		h.ID = id
+		h.Name = id
 		store.Hosts().Put(tx, h)
 		return nil
 	}); err != nil {
@@ -46,7 +47,10 @@ func newWatchtower(t *testing.T, hosts int) *watchtower {
 	return w
 }
 
-func (w *watchtower) pass(d time.Duration) { w.wall, w.now = w.wall.Add(d), w.now.Add(d) }
+func (w *watchtower) pass(d time.Duration) {
+	w.wall = w.wall.Add(d)
+	w.now = w.now.Add(d)
+}
 
 func (w *watchtower) report(id string) {
 	w.t.Helper()

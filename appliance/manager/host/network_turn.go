@@ -47,7 +47,9 @@ func (t *networkTurns) hosts(tx *store.Tx, c *spec.Config, active string, now ti
 			others = append(others, h.ID)
 		}
 	}
-	t.built, t.revision, t.order = now, tx.Revision(), slices.Concat(others, voters, []string{active})
+	t.built = now
+	t.revision = tx.Revision()
+	t.order = slices.Concat(others, voters, []string{active})
 	return t.order
 }
 
@@ -56,9 +58,11 @@ func networkBlocker(tx *store.Tx, order []string, h *api.Host, c *spec.Config) s
 	if other := storageBlocker(tx, order, h, c); other != "" {
 		return other
 	}
-	voter, earlier := mayVote(tx, h), true
+	voter := mayVote(tx, h)
+	earlier := true
 	for _, id := range order {
-		other, theirs := store.Hosts().Peek(tx, id), store.Configs().Peek(tx, id)
+		other := store.Hosts().Peek(tx, id)
+		theirs := store.Configs().Peek(tx, id)
 		switch {
 		case id == h.ID && !voter:
 			return ""
@@ -89,7 +93,8 @@ func storageBlocker(tx *store.Tx, order []string, h *api.Host, c *spec.Config) s
 		if id == h.ID {
 			break
 		}
-		other, theirs := store.Hosts().Peek(tx, id), store.Configs().Peek(tx, id)
+		other := store.Hosts().Peek(tx, id)
+		theirs := store.Configs().Peek(tx, id)
 		if _, found := theirs.RoleAddress(spec.RoleStorage); found && other != nil && other.StoresData() &&
 			(other.NetworkTrial || other.Config != theirs.Revision || other.Bound[spec.RoleStorage] == "") {
 			return other.Name

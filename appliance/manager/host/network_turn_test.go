@@ -22,7 +22,8 @@ func TestNetworkTurns(t *testing.T) {
 	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
 		for _, name := range names {
 			h := &api.Host{Schema: 1, ID: name, Name: name, Phase: api.InService}
-			h.LastSeen, h.Personality = tx.Now(), map[byte]api.Personality{'c': "controller", 'w': "worker"}[name[0]]
+			h.LastSeen = tx.Now()
+			h.Personality = map[byte]api.Personality{'c': "controller", 'w': "worker"}[name[0]]
 			store.Hosts().Put(tx, h)
 			store.Configs().PutAs(tx, name, &spec.Config{Schema: 1})
 		}
@@ -33,13 +34,17 @@ func TestNetworkTurns(t *testing.T) {
 	for seed := uint64(0); seed < 20 && err == nil; seed++ {
 		err = s.View(t.Context(), func(tx *store.Tx) error {
 			order := new(networkTurns).hosts(tx, &spec.Config{}, "c1", tx.Now())
-			random, events := rand.New(rand.NewPCG(seed, 1)), ""
+			random := rand.New(rand.NewPCG(seed, 1))
+			events := ""
 			for range 300 {
 				h := store.Hosts().Get(tx, names[random.IntN(len(names))])
 				if c := store.Configs().Get(tx, h.ID); h.NetworkTrial {
-					h.NetworkTrial, events = false, events+h.ID
+					h.NetworkTrial = false
+					events = events + h.ID
 				} else if h.Config != c.Revision && networkBlocker(tx, order, h, c) == "" {
-					h.NetworkTrial, h.Config, events = true, c.Revision, events+strings.ToUpper(h.ID)
+					h.NetworkTrial = true
+					h.Config = c.Revision
+					events = events + strings.ToUpper(h.ID)
 				}
 				store.Hosts().Put(tx, h)
 			}
@@ -60,7 +65,8 @@ func TestOSDsChangeAddressesInTurn(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	order, c := []string{"a", "b", "c"}, &spec.Config{Schema: 1, SubnetAddresses: map[string]string{"n": "10.0.0.2"}}
+	order := []string{"a", "b", "c"}
+	c := &spec.Config{Schema: 1, SubnetAddresses: map[string]string{"n": "10.0.0.2"}}
 	c.Network = &spec.Network{Subnets: map[string]spec.Subnet{"n": {Roles: []string{"storage"}, CIDR: "10.0.0.0/24"}}}
 	err = s.View(t.Context(), func(tx *store.Tx) error {
 		for arrived, want := range []string{"a", "b", ""} {
@@ -68,7 +74,8 @@ func TestOSDsChangeAddressesInTurn(t *testing.T) {
 			for i, id := range order {
 				store.Configs().PutAs(tx, id, c)
 				h = &api.Host{Schema: 1, ID: id, Name: id, Phase: api.InService}
-				h.Components, h.Config = []api.Component{{Name: "ceph"}}, store.Configs().Get(tx, id).Revision
+				h.Components = []api.Component{{Name: "ceph"}}
+				h.Config = store.Configs().Get(tx, id).Revision
 				if i < arrived {
 					h.Bound = map[string]string{spec.RoleStorage: "10.0.0.2"}
 				}

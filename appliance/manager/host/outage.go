@@ -24,13 +24,15 @@ type outage struct {
 // unless they are at least three and more than half of all hosts, in which case a network fault is the likely cause.
 func findOutage(silent []silence, all int, limit time.Duration) *outage {
 	slices.SortFunc(silent, func(a, b silence) int { return a.last.Compare(b.last) })
-	first, count := 0, 0
+	first := 0
+	count := 0
 	for start, end := 0, 0; end < len(silent); end++ {
 		for silent[end].last.Sub(silent[start].last) > limit {
 			start++
 		}
 		if n := end - start + 1; n > count {
-			first, count = start, n
+			first = start
+			count = n
 		}
 	}
 	if count < 3 || 2*count <= all {

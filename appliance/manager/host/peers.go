@@ -30,13 +30,15 @@ func (r *ring) successors(tx *store.Tx, id string, now time.Time) (out []api.Pee
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.built.IsZero() || now.Sub(r.built) >= ringRefresh {
-		r.built, r.all = now, peers(tx)
+		r.built = now
+		r.all = peers(tx)
 	}
 	others := len(r.all)
 	byHost := func(p api.Peer, id string) int { return strings.Compare(p.Host, id) }
 	first, found := slices.BinarySearchFunc(r.all, id, byHost)
 	if found {
-		first, others = first+1, others-1
+		first = first + 1
+		others = others - 1
 	}
 	for i := range min(others, maxPeers) {
 		out = append(out, r.all[(first+i)%len(r.all)])

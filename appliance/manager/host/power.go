@@ -22,7 +22,8 @@ func PowerBlockers(tx *store.Tx, h *api.Host, off func(*api.Host) bool) []api.Bl
 	for i, other := range all {
 		if off(other) {
 			all[i] = new(*other)
-			all[i].Operational, all[i].Availability = api.Disabled, api.Offline
+			all[i].Operational = api.Disabled
+			all[i].Availability = api.Offline
 		}
 	}
 	return checkOutage(h, siteState{all, store.Votes().Scan(tx), hold.Of(store.Alarms().Scan(tx), all, nil)})

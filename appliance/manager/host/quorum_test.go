@@ -31,7 +31,8 @@ func TestRequestsKeepQuorum(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ada"}
+	m := New(Config{Store: s})
+	by := store.Actor{Name: "operator/ada"}
 	for _, id := range []string{"a", "w"} {
 		_, restart := m.Restart(t.Context(), by, id, &api.Restart{Now: true}, false)
 		_, shutdown := m.Shutdown(t.Context(), by, id, &api.AdminRequest{})

@@ -30,13 +30,16 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	var releaseKeys []*api.ReleaseKey
 	// Most reports change nothing, so a write transaction is opened only if needed.
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
-		if h = store.Hosts().Peek(tx, id); h != nil {
+		h = store.Hosts().Peek(tx, id)
+		if h != nil {
 			report = degradeIfWaiting(tx, h, report)
 			changed = observeReport(tx, h, report) != nil || report.Inventory != nil
 			peers = m.ring.successors(tx, id, m.config.Now())
 		}
-		config, placement = store.Configs().Peek(tx, id), store.Placement(tx)
-		shutdown, now = tx.Shutdown(), tx.Now()
+		config = store.Configs().Peek(tx, id)
+		placement = store.Placement(tx)
+		shutdown = tx.Shutdown()
+		now = tx.Now()
 		releaseKeys = store.ReleaseKeys().Scan(tx)
 		if revisions := store.SiteRevisions().Scan(tx); len(revisions) > 0 { // unlike Last, Scan is cached
 			rate, _ = revisions[len(revisions)-1].Config.UpdateRate() // validated when it was stored
@@ -61,13 +64,16 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	// Before storing the host, or Ensure could find a host in service that never reported.
 	m.markSeen(id, report.Vitals)
 	if changed {
-		if h, err = m.store(ctx, id, report); err != nil {
+		h, err = m.store(ctx, id, report)
+		if err != nil {
 			return nil, err
 		}
 	}
 	out := orders(h, config, report, sleep.AlignToSecond(m.config.Now(), m.config.Interval))
 	orderShutdown(out, shutdown, h, now)
-	out.Peers, out.NetworkAfter, out.UpdateRate = peers, waitsFor, rate
+	out.Peers = peers
+	out.NetworkAfter = waitsFor
+	out.UpdateRate = rate
 	for _, k := range releaseKeys {
 		if k.State == api.KeyRevoked || now.Before(k.Expires) {
 			out.ReleaseKeys = append(out.ReleaseKeys, k)
@@ -89,7 +95,8 @@ func checkApproval(h *api.Host, r *api.Report) error {
 
 func (m *Manager) store(ctx context.Context, id string, report *api.Report) (h *api.Host, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if h = store.Hosts().Get(tx, id); h == nil {
+		h = store.Hosts().Get(tx, id)
+		if h == nil {
 			return api.Gone.Errorf("cannot accept report: host %s is no longer part of this site", id)
 		}
 		if err := checkApproval(h, report); err != nil {
@@ -115,7 +122,8 @@ func (m *Manager) change(
 	ctx context.Context, by store.Actor, ref, action string, f func(*store.Tx, *api.Host) error,
 ) (h *api.Host, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if h, err = store.FindHost(tx, ref); err != nil {
+		h, err = store.FindHost(tx, ref)
+		if err != nil {
 			return err
 		}
 		if err := f(tx, h); err != nil {

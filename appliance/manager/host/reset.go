@@ -34,7 +34,8 @@ func (m *Manager) Reset(
 		done: func(h *api.Host) bool { return h.Lock != nil && h.Lock.Reset && (h.Lock.Force || !want.Force) },
 		apply: func(tx *store.Tx, h *api.Host) {
 			setLock(tx, h, by, want.Force, false)
-			h.Lock.Reset, h.Lock.Forget = true, !alone(tx, h)
+			h.Lock.Forget = !alone(tx, h)
+			h.Lock.Reset = true
 			h.SetReason(api.CodeLocked, lockReason(h))
 		},
 	})
@@ -82,7 +83,8 @@ func (r *Resets) Report(_ context.Context, report *api.Report) error {
 
 // Apply arms or disarms the host.
 func (r *Resets) Apply(_ context.Context, orders *api.Orders) error {
-	lock, text := orders.Lock, ""
+	lock := orders.Lock
+	text := ""
 	if lock != nil && lock.Reset {
 		text = lock.ID
 	}

@@ -42,17 +42,20 @@ func TestReset(t *testing.T) {
 		if reset(true) == nil {
 			t.Errorf("%s: a host that cannot erase its disks was reset", name)
 		}
-		if heartbeat(); (reset(false) != nil) != (c.hosts == 1) || reset(true) != nil {
+		heartbeat()
+		if (reset(false) != nil) != (c.hosts == 1) || reset(true) != nil {
 			t.Fatalf("%s: want --force to be needed exactly for the only host", name)
 		}
 		heartbeat()
-		if heartbeat(); !w.host("h000").Lock.ResetArmed {
+		heartbeat()
+		if !w.host("h000").Lock.ResetArmed {
 			t.Errorf("%s: the site would never forget the host", name)
 		}
 		if c.cancel {
 			w.Unlock(t.Context(), store.Actor{}, "h000", &api.AdminRequest{})
 		}
-		if heartbeat(); c.forget {
+		heartbeat()
+		if c.forget {
 			agent.Forgotten()
 		}
 		if due := len(agent.due) > 0; due != c.due {
@@ -86,7 +89,10 @@ func TestEncryptionRequest(t *testing.T) {
 	encrypted := &api.Encryption{State: api.Encrypted}
 	report(encrypted)
 	request(api.OmitCredentials, "update it")
-	w.modern("h000", func(r *api.Report) { r.Level, r.Encryption = images.CurrentLevel, encrypted })
+	w.modern("h000", func(r *api.Report) {
+		r.Level = images.CurrentLevel
+		r.Encryption = encrypted
+	})
 	request(api.OmitCredentials, "")
 	controller := &api.Host{Phase: api.InService, Personality: "controller",
 		HostStatus: api.HostStatus{Encryption: plain}}

@@ -83,7 +83,8 @@ func (r *Restarts) accept(want *api.Restart, off bool) error {
 		Off:   off,
 	}
 	if want.ID == r.record.ID { // the same request, now without waiting
-		next.Boot, next.Time = r.record.Boot, r.record.Time
+		next.Boot = r.record.Boot
+		next.Time = r.record.Time
 	}
 	b, err := json.Marshal(next)
 	if err == nil {

@@ -38,7 +38,8 @@ func restartsOf(t *testing.T, files memoryFiles, boot string, wait func() []stri
 
 func TestRestartOnRequestHappensOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		files, none := memoryFiles{}, func() []string { return nil }
+		files := memoryFiles{}
+		none := func() []string { return nil }
 		order := &api.Restart{ID: "7"}
 		reboots := 0
 		for _, boot := range []string{"b1", "b1", "b2", "b3"} { // the daemon ends once before the machine does

@@ -16,7 +16,9 @@ func TestRestartRequest(t *testing.T) {
 	}
 	defer s.Close()
 	able := joined()
-	able.ID, able.Name, able.Stop = "a", "able", &api.RestartImpact{Stops: []string{"pods"}}
+	able.ID = "a"
+	able.Name = "able"
+	able.Stop = &api.RestartImpact{Stops: []string{"pods"}}
 	if _, err := s.Update(t.Context(), func(tx *store.Tx) error {
 		store.Hosts().Put(tx, able)
 		return nil
@@ -33,10 +35,12 @@ func TestRestartRequest(t *testing.T) {
 		t.Fatalf("got %+v, %v", h, err)
 	}
 	id := h.Restart.ID
-	if h, err = ask("able", true); err != nil || h.Restart.ID != id || !h.Restart.Now {
+	h, err = ask("able", true)
+	if err != nil || h.Restart.ID != id || !h.Restart.Now {
 		t.Errorf("asked again, to go on at once: %+v, %v", h.Restart, err)
 	}
-	if h, err = ask("able", false); err != nil || h.Restart.ID != id || !h.Restart.Now {
+	h, err = ask("able", false)
+	if err != nil || h.Restart.ID != id || !h.Restart.Now {
 		t.Errorf("asked a third time: %+v, %v", h.Restart, err)
 	}
 	report := &api.Report{
@@ -47,11 +51,14 @@ func TestRestartRequest(t *testing.T) {
 	if err != nil || orders.Restart == nil || orders.Restart.ID != id {
 		t.Fatalf("the host hears %+v, %v", orders, err)
 	}
-	report.BootID, report.Restarted = "b2", id
-	if orders, err = m.Report(t.Context(), "a", report); err != nil || orders.Restart != nil {
+	report.BootID = "b2"
+	report.Restarted = id
+	orders, err = m.Report(t.Context(), "a", report)
+	if err != nil || orders.Restart != nil {
 		t.Errorf("after it restarted the host hears %+v, %v", orders.Restart, err)
 	}
-	if h, err = ask("able", false); err != nil || h.Restart.ID == id {
+	h, err = ask("able", false)
+	if err != nil || h.Restart.ID == id {
 		t.Errorf("the next request has the id of the last: %+v, %v", h.Restart, err)
 	}
 }

@@ -73,11 +73,13 @@ func (r *Restarts) Blocked() bool { return r.blocked.Load() }
 // move returns when the workloads have moved to other hosts, or the time limit has expired. Those that remain are
 // stopped gracefully by the shutdown.
 func (r *Restarts) move(ctx context.Context, wanted func() bool) {
-	end, fewest := time.Time{}, math.MaxInt
+	end := time.Time{}
+	fewest := math.MaxInt
 	for ctx.Err() == nil && wanted() {
 		left := r.Move(ctx)
 		if len(left) < fewest {
-			end, fewest = time.Now().Add(moveLimit), len(left)
+			end = time.Now().Add(moveLimit)
+			fewest = len(left)
 		}
 		now, _, changed := r.overrides()
 		if len(left) == 0 {

@@ -59,7 +59,8 @@ func TestAwaitBlockersAndMoves(t *testing.T) {
 // TestCordonOfRestart checks that the cordon lasts until the next boot is not on trial, and that a lock outlasts it.
 func TestCordonOfRestart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		files, node := memoryFiles{}, &berth{}
+		files := memoryFiles{}
+		node := &berth{}
 		boot := func(trial bool, during func(*Locks)) bool {
 			l := &Locks{Workloads: node, Files: files, Log: slog.New(slog.DiscardHandler)}
 			l.OnTrial = func() bool { return trial }

@@ -61,7 +61,8 @@ func (s *SiteShutdowns) Load() error {
 }
 
 func (s *SiteShutdowns) adoptLocked(record shutdownRecord) {
-	s.record, s.silence = record, 0
+	s.record = record
+	s.silence = 0
 	if !s.Restarts.held.Swap(true) {
 		s.Log.Info("stopping workloads, because the site is shutting down", "id", record.ID)
 		close(s.begun)
@@ -72,7 +73,8 @@ func (s *SiteShutdowns) adoptLocked(record shutdownRecord) {
 func (s *SiteShutdowns) Apply(_ context.Context, orders *api.Orders) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	order, before := orders.SiteShutdown, s.record
+	order := orders.SiteShutdown
+	before := s.record
 	if order == nil {
 		return s.endLocked(false)
 	}
@@ -143,7 +145,8 @@ func (s *SiteShutdowns) Run(ctx context.Context) error {
 func (s *SiteShutdowns) setLeft(left []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.left, s.stopped = left, len(left) == 0
+	s.left = left
+	s.stopped = len(left) == 0
 }
 
 // countDown powers off at the deadline. After the first stage it also does so if the site is gone: the other voters

@@ -16,14 +16,17 @@ import (
 func (m *Manager) ShutDownSite(
 	ctx context.Context, by store.Actor, want *api.SiteShutdownRequest,
 ) (out *api.SiteShutdown, err error) {
-	least, most := int(api.MinShutdownTimeout.Seconds()), int(api.MaxShutdownTimeout.Seconds())
+	least := int(api.MinShutdownTimeout.Seconds())
+	most := int(api.MaxShutdownTimeout.Seconds())
 	if n := want.TimeoutSeconds; n != 0 && (n < least || n > most) {
 		return nil, api.Invalid.Errorf("cannot shut down the site in %d seconds: want %d to %d", n, least, most)
 	}
 	timeout := cmp.Or(time.Duration(want.TimeoutSeconds)*time.Second, api.DefaultShutdownTimeout)
 	plan := func(tx *store.Tx) error {
-		now, hosts := tx.Now(), store.Hosts().Scan(tx)
-		if out = tx.Shutdown(); out == nil || hasExpired(out, now) || hasRestarted(out, hosts) {
+		now := tx.Now()
+		hosts := store.Hosts().Scan(tx)
+		out = tx.Shutdown()
+		if out == nil || hasExpired(out, now) || hasRestarted(out, hosts) {
 			out = &api.SiteShutdown{
 				By: by.Name, Time: now, Deadline: now.Add(timeout), Stage: api.StopWorkloads, Since: now,
 			}
@@ -73,7 +76,8 @@ func (m *Manager) advanceShutdown(ctx context.Context) error {
 		return err
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		s, by := tx.Shutdown(), store.Actor{Name: "manager/host"}
+		s := tx.Shutdown()
+		by := store.Actor{Name: "manager/host"}
 		if s == nil {
 			return nil
 		}
@@ -83,7 +87,8 @@ func (m *Manager) advanceShutdown(ctx context.Context) error {
 			tx.SetShutdown(nil)
 			tx.Audit(by, "end shutdown of site", "site", "in stage "+string(s.Stage))
 		default:
-			s.Stage, s.Since = next, tx.Now()
+			s.Stage = next
+			s.Since = tx.Now()
 			tx.SetShutdown(s)
 			detail := "stage " + string(next)
 			if len(late) > 0 {
@@ -104,6 +109,7 @@ func observeReport(tx *store.Tx, h *api.Host, r *api.Report) *api.Host {
 	if reflect.DeepEqual(request, next.Restart) {
 		return changed
 	}
-	next.Restart, next.LastSeen = request, tx.Now()
+	next.Restart = request
+	next.LastSeen = tx.Now()
 	return &next
 }

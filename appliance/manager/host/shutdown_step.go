@@ -62,9 +62,11 @@ func stepShutdown(s *api.SiteShutdown, hosts []*api.Host, now time.Time) (next a
 			late = append(late, h.Name)
 		}
 	}
-	next, reserve := api.PowerOffAll, lastReserve
+	next = api.PowerOffAll
+	reserve := lastReserve
 	if s.Stage == api.StopWorkloads {
-		next, reserve = api.PowerOffWorkers, min(powerOffReserve, s.Deadline.Sub(s.Time)/2)
+		next = api.PowerOffWorkers
+		reserve = min(powerOffReserve, s.Deadline.Sub(s.Time)/2)
 	}
 	if len(late) > 0 && now.Before(s.Deadline.Add(-reserve)) {
 		return s.Stage, nil
@@ -87,7 +89,8 @@ func hasExpired(s *api.SiteShutdown, now time.Time) bool { return now.Sub(s.Dead
 
 // hasRestarted reports whether most voters have booted since the request, which means that the power has returned.
 func hasRestarted(s *api.SiteShutdown, hosts []*api.Host) bool {
-	voters, restarted := 0, 0
+	voters := 0
+	restarted := 0
 	for _, m := range s.Hosts {
 		if !m.Voter {
 			continue

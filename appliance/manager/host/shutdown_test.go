@@ -19,10 +19,12 @@ import (
 func siteOfSix() (site siteState) {
 	for _, name := range []string{"w1", "w0", "s0", "c0", "c1", "c2"} {
 		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker"}
-		h.BootID, h.Availability = "b1", api.Available
+		h.BootID = "b1"
+		h.Availability = api.Available
 		switch name[0] {
 		case 'c':
-			h.Personality, site.votes = "controller", append(site.votes, &api.Member{Host: name, State: api.Voter})
+			h.Personality = "controller"
+			site.votes = append(site.votes, &api.Member{Host: name, State: api.Voter})
 		case 's':
 			h.Components = []api.Component{{Name: api.Ceph}}
 		}
@@ -110,12 +112,15 @@ func answerReport(s *api.SiteShutdown, h *api.Host, now time.Time) *api.Orders {
 // TestShutdownOrder lets hosts report in any order.
 func TestShutdownOrder(t *testing.T) {
 	for seed := range uint64(300) {
-		random, site := rand.New(rand.NewPCG(seed, 0)), siteOfSix()
-		s, now := shutdownOf(site), noon
+		random := rand.New(rand.NewPCG(seed, 0))
+		site := siteOfSix()
+		s := shutdownOf(site)
+		now := noon
 		for steps := 0; slices.ContainsFunc(site.hosts, isOnline); steps++ {
 			now = now.Add(100 * time.Millisecond)
 			if next, _ := stepShutdown(s, site.hosts, now); next != s.Stage {
-				s.Stage, s.Since = next, now
+				s.Stage = next
+				s.Since = now
 			}
 			h := site.hosts[random.IntN(6)]
 			if steps > 2000 {
@@ -126,7 +131,8 @@ func TestShutdownOrder(t *testing.T) {
 				}
 				continue
 			}
-			out, m := answerReport(s, h, now), s.Member(h)
+			out := answerReport(s, h, now)
+			m := s.Member(h)
 			if out.Restart != nil || out.SiteShutdown == nil {
 				t.Fatalf("seed %d: %s gets %+v", seed, h.Name, out.HostOrders)
 			}
@@ -159,7 +165,9 @@ func isOnline(h *api.Host) bool { return h.Availability != api.Offline }
 
 func TestShutdownSparesHostsThatMissedIt(t *testing.T) {
 	site := siteOfSix()
-	s, missed, hung := shutdownOf(site), site.hosts[0], site.hosts[1]
+	s := shutdownOf(site)
+	missed := site.hosts[0]
+	hung := site.hosts[1]
 	answerReport(s, hung, noon)
 	s.Stage = api.PowerOffAll
 	for _, out := range []*api.Orders{answerReport(s, missed, noon), answerReport(s, hung, noon.Add(time.Hour))} {
@@ -173,7 +181,8 @@ func TestShutdownOfAHost(t *testing.T) {
 	order := func(stage api.ShutdownStage) api.HostOrders {
 		return api.HostOrders{SiteShutdown: &api.ShutdownOrder{ID: "7", Stage: stage, SecondsLeft: 100}}
 	}
-	stop, last := order(api.StopWorkloads), order(api.PowerOffAll)
+	stop := order(api.StopWorkloads)
+	last := order(api.PowerOffAll)
 	last.Shutdown = &api.Restart{ID: "7", Now: true, Force: true}
 	waiting := api.HostOrders{Restart: &api.Restart{ID: "6"}}
 	for name, test := range map[string]struct {
@@ -187,7 +196,9 @@ func TestShutdownOfAHost(t *testing.T) {
 		"a restart was waiting":  {[]api.HostOrders{waiting, stop}, "off after 1m42s"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			files, began, got := memoryFiles{}, time.Now(), make(chan string, 1)
+			files := memoryFiles{}
+			began := time.Now()
+			got := make(chan string, 1)
 			boot := func(id string) *SiteShutdowns {
 				end := func(how string) func(context.Context) error {
 					return func(ctx context.Context) error {
@@ -198,7 +209,8 @@ func TestShutdownOfAHost(t *testing.T) {
 				}
 				busy := func() []string { return []string{"work"}[:max(0, 1-int(time.Since(began)/(5*time.Second)))] }
 				r := restartsOf(t, files, id, busy, nil)
-				r.Reboot, r.PowerOff = end("restart"), end("off")
+				r.Reboot = end("restart")
+				r.PowerOff = end("off")
 				s := &SiteShutdowns{Restarts: r, Files: files, Boot: id, Log: slog.New(slog.DiscardHandler),
 					Stop: func(ctx context.Context) []string { <-ctx.Done(); return nil }} // it hangs
 				if err := s.Load(); err != nil {

@@ -20,18 +20,24 @@ func applyReport(h *api.Host, r *api.Report, now time.Time) *api.Host {
 		next.Phase = r.Phase
 	}
 	next.Boots = unplannedBoots(h, r, now)
-	next.BootID, next.Origin, next.PublicKey = r.BootID, r.Origin, r.PublicKey
+	next.BootID = r.BootID
+	next.Origin = r.Origin
+	next.PublicKey = r.PublicKey
 	if r.SecureBoot != "" {
 		next.SecureBoot = r.SecureBoot
 	}
-	next.ConfigStatus, next.ServiceStatus = r.ConfigStatus, r.ServiceStatus
+	next.ConfigStatus = r.ConfigStatus
+	next.ServiceStatus = r.ServiceStatus
 	if r.Software.Running.SeriesOf(images.Kubernetes) == "" { // after a change of recipe they are still on its disk
 		next.LocalVolumes = max(r.LocalVolumes, h.LocalVolumes)
 	}
 	if r.Addresses != nil {
-		next.Addresses, next.NATAddress = r.Addresses, natAddress(r)
+		next.Addresses = r.Addresses
+		next.NATAddress = natAddress(r)
 	}
-	next.Software, next.Components, next.Findings = r.Software, r.Components, r.Findings
+	next.Software = r.Software
+	next.Components = r.Components
+	next.Findings = r.Findings
 	next.Software.Target = h.Software.Remaining(&r.Software) // only the site sets the target
 	updateRestart(&next, r)
 	updateEncryption(&next, r)
@@ -80,7 +86,8 @@ func setStates(h *api.Host, r *api.Report, joins bool) {
 		h.SetReason(r.ReasonCode, r.Reason)
 		return
 	case joins:
-		h.Administrative, h.Lock = api.Unlocked, nil
+		h.Administrative = api.Unlocked
+		h.Lock = nil
 	}
 	if r.Healthy {
 		h.Operational = api.Enabled
@@ -95,7 +102,8 @@ func setStates(h *api.Host, r *api.Report, joins bool) {
 	h.Availability = api.Failed
 	h.SetReason(r.ReasonCode, r.Reason)
 	if r.Serving {
-		h.Operational, h.Availability = api.Enabled, api.Degraded
+		h.Operational = api.Enabled
+		h.Availability = api.Degraded
 	}
 	degraded := r.Serving && (hasFailedComponent(h.Components) || r.ReasonCode == api.CodeAwaitsControlPlanes)
 	if isStarting(h) && !degraded {
@@ -135,7 +143,8 @@ func review(h *api.Host, quiet, limit time.Duration, now time.Time) *api.Host {
 		return nil
 	}
 	next := *h
-	next.Operational, next.Availability = api.Disabled, api.Offline
+	next.Operational = api.Disabled
+	next.Availability = api.Offline
 	switch {
 	case isOff(h):
 		next.SetReason("", "shut down by "+operatorName(h.Restart.By))
@@ -167,7 +176,8 @@ func orders(h *api.Host, config *spec.Config, r *api.Report, interval time.Durat
 	}
 	out.Cleared = slices.Clone(out.Cleared)
 	if isOff(h) {
-		out.Restart, out.Shutdown = nil, h.Restart
+		out.Restart = nil
+		out.Shutdown = h.Restart
 	}
 	if config != nil && (config.Revision != r.Config || r.NoFirewall && config.Firewall != nil ||
 		r.NoAddedSettings && h.Personality.ConfigFor(config).Added() != "") {

@@ -93,7 +93,8 @@ func TestAbsorbWritesOnlyNews(t *testing.T) {
 		next.Reason != r.Reason {
 		t.Errorf("a host that serves with a fault: %+v", next)
 	}
-	r.Reason, r.Software.Progress = "", 40
+	r.Reason = ""
+	r.Software.Progress = 40
 	if applyReport(h, r, noon.Add(5*time.Second)) == nil {
 		t.Error("news are not written")
 	}
@@ -127,8 +128,10 @@ func TestTargetsOutliveReports(t *testing.T) {
 		o.HeartbeatMillis != 5000 {
 		t.Errorf("orders: %+v", o)
 	}
-	r.Software.Rollback, r.Software.Failures = "9", nil
-	if s = applyReport(next, r, noon).Software; s.Rollback != "" || s.Cleared != nil {
+	r.Software.Rollback = "9"
+	r.Software.Failures = nil
+	s = applyReport(next, r, noon).Software
+	if s.Rollback != "" || s.Cleared != nil {
 		t.Errorf("fulfilled orders stand: %+v", s)
 	}
 }
@@ -232,7 +235,8 @@ func TestControllerOnTrialIsStarting(t *testing.T) {
 // TestLocalVolumesOutlastKubernetes keeps the count that prevents a reinstallation, while the release reports none.
 func TestLocalVolumesOutlastKubernetes(t *testing.T) {
 	for component, want := range map[string]int{images.Ceph: 2, images.Kubernetes: 0} {
-		h, r := joined(), &api.Report{}
+		h := joined()
+		r := &api.Report{}
 		h.LocalVolumes = 2
 		series := []images.Series{{Component: component, Name: "1"}}
 		r.Software.Running = &api.Release{Declaration: &images.Declaration{Series: series}}

@@ -7,5 +7,6 @@ func (m *Manager) TakeOver() {
 	defer m.mu.Unlock()
 	clear(m.reports)
 	clear(m.contacts)
-	m.started, m.flushed = m.config.Now(), m.config.Now()
+	m.started = m.config.Now()
+	m.flushed = m.config.Now()
 }

@@ -29,7 +29,8 @@ func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) ed
 	case slices.Equal(have.Users, next.Users) && slices.Equal(have.Kubernetes, next.Kubernetes):
 		return edit{}
 	default:
-		next.Shared, next.Retired = have.Shared, have.Retired
+		next.Shared = have.Shared
+		next.Retired = have.Retired
 	}
 	p.Accounts = next
 	return edit{description: "the operators have changed", routine: true}

@@ -95,7 +95,8 @@ func (a *Agent) Report(_ context.Context, r *api.Report) error {
 func (a *Agent) Apply(_ context.Context, orders *api.Orders) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	last, next := a.current.Load(), &record{orders.Placement, orders.Epoch}
+	last := a.current.Load()
+	next := &record{orders.Placement, orders.Epoch}
 	if next.Placement == nil || next.Epoch < last.Epoch || next.Epoch == last.Epoch && next.Revision <= last.Revision {
 		return nil
 	}

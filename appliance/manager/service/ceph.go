@@ -18,7 +18,8 @@ func (m *Manager) RebuildCeph(ctx context.Context, by store.Actor, request api.R
 	var out *api.Rebuild
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		p := store.Placement(tx).Clone()
-		if out = p.Rebuild; out != nil && (out.Force || !request.Force || out.State != api.Collecting) {
+		out = p.Rebuild
+		if out != nil && (out.Force || !request.Force || out.State != api.Collecting) {
 			return nil
 		}
 		if err := ceph.BeginRebuild(p, m.facts(tx).Facts, request.Force); err != nil {
@@ -48,11 +49,13 @@ func (m *Manager) RepairCeph(
 		if err != nil {
 			return err
 		}
-		p, f := store.Placement(tx).Clone(), m.facts(tx).Facts
+		p := store.Placement(tx).Clone()
+		f := m.facts(tx).Facts
 		if ended := ceph.StepRepair(p, f); ended != "" {
 			tx.Audit(actor(), "change placement", "placement/site", ended)
 		}
-		if out = p.Repair; out != nil && out.Host == h.ID && out.Action == request.Action && out.OSD == request.OSD {
+		out = p.Repair
+		if out != nil && out.Host == h.ID && out.Action == request.Action && out.OSD == request.OSD {
 			return nil
 		}
 		if reason, hint := ceph.RefuseRepair(p, f, h); reason != "" {
@@ -78,21 +81,26 @@ func (m *Manager) UpgradeCeph(
 	}
 	var out api.CephVersion
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		p, f := store.Placement(tx).Clone(), m.facts(tx).Facts
-		if out = p.Ceph; out.Stage != "" {
+		p := store.Placement(tx).Clone()
+		f := m.facts(tx).Facts
+		out = p.Ceph
+		if out.Stage != "" {
 			return nil
 		}
 		series, why := ceph.NextSeries(p, f)
 		if why != nil {
-			why.Kind, why.Detail = api.Conflict, "cannot upgrade Ceph: "+why.Detail
+			why.Kind = api.Conflict
+			why.Detail = "cannot upgrade Ceph: " + why.Detail
 			return why
 		}
-		if out = (api.CephVersion{Series: series}); request.DryRun {
+		out = (api.CephVersion{Series: series})
+		if request.DryRun {
 			return nil
 		}
 		tx.Audit(by, "upgrade Ceph", "component/ceph",
 			fmt.Sprintf("from %s to %s, no way back", p.CephSeries(), series))
-		out.Stage, out.Since = api.CephMonitors, f.Now
+		out.Stage = api.CephMonitors
+		out.Since = f.Now
 		p.Ceph = out
 		store.Placements().Put(tx, p)
 		return nil

@@ -17,7 +17,8 @@ const trialFailureTimeout = time.Minute
 // when an update is undone.
 func stepDatabases(p *api.Placement, f *facts) string {
 	if d := &p.Databases; f.Config.OpenStack == nil && (d.Restore.ID != "" || d.Trial.Host != "") {
-		d.Restore, d.Trial = api.CloudRestore{}, api.CloudTrial{}
+		d.Restore = api.CloudRestore{}
+		d.Trial = api.CloudTrial{}
 		return "the orders for OpenStack's databases end with its removal"
 	}
 	if f.Config.OpenStack == nil || len(p.OpenStack) == 0 {
@@ -29,7 +30,9 @@ func stepDatabases(p *api.Placement, f *facts) string {
 	}
 	switch d := &p.Databases; {
 	case d.Restore.ID != "" && have.Restored == d.Restore.ID:
-		d.Restored, d.Restore, d.Series = d.Restore.ID, api.CloudRestore{}, have.Series
+		d.Restored = d.Restore.ID
+		d.Restore = api.CloudRestore{}
+		d.Series = have.Series
 		return "OpenStack's databases are restored"
 	case d.Restore.Pending() && have.Restore.ID == d.Restore.ID && have.Restore.Error != "":
 		d.Restore.Error = api.Sanitize(have.Restore.Error, 300)
@@ -38,7 +41,8 @@ func stepDatabases(p *api.Placement, f *facts) string {
 		if d.Series != "" && have.Series.Compare(d.Series) < 0 { // the rollback of their host has restored them
 			d.Restored = "rollback-" + strconv.FormatInt(p.Revision, 10)
 		}
-		d.Series, d.Snapshot = have.Series, have.Snapshot
+		d.Series = have.Series
+		d.Snapshot = have.Snapshot
 		return "OpenStack's databases have the series " + string(d.Series)
 	case f.undo != "" && f.undo != d.Restore.ID && f.undo != d.Restored && !d.Restore.Pending() && f.allOlder(p):
 		d.Restore = api.CloudRestore{ID: f.undo, From: api.FromSnapshot}
@@ -56,7 +60,8 @@ func (f *facts) allOlder(p *api.Placement) bool {
 
 // stepTrial has the first controller that installs a release take the control plane during its trial.
 func stepTrial(p *api.Placement, f *facts) string {
-	trial, owner := &p.Databases.Trial, f.Host(p.OpenStack[0].Host)
+	trial := &p.Databases.Trial
+	owner := f.Host(p.OpenStack[0].Host)
 	testable := func(h *api.Host) bool {
 		return h != nil && p.Cloud.FailsOver() && !f.cloudHeld && p.MayRunCloud(h) && h.Lock == nil
 	}

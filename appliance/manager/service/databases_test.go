@@ -23,7 +23,8 @@ func databasesSite(t *testing.T) (*api.Placement, *facts, func(api.CloudDatabase
 	f.Host("a").OpenStack.Databases.Series = "2"
 	return p, f, func(want api.CloudDatabases) {
 		t.Helper()
-		if converge(p, f, stepDatabases); p.Databases != want {
+		converge(p, f, stepDatabases)
+		if p.Databases != want {
 			t.Fatalf("got %+v, want %+v", p.Databases, want)
 		}
 	}
@@ -31,8 +32,11 @@ func databasesSite(t *testing.T) (*api.Placement, *facts, func(api.CloudDatabase
 
 func TestFirstControllerTriesTheControlPlane(t *testing.T) {
 	_, f, expect := databasesSite(t)
-	a, b, c := f.Host("a"), f.Host("b"), f.Host("c")
-	b.Software.Wanted, f.cloudHeld = cloudRelease("3"), true
+	a := f.Host("a")
+	b := f.Host("b")
+	c := f.Host("c")
+	b.Software.Wanted = cloudRelease("3")
+	f.cloudHeld = true
 	expect(api.CloudDatabases{Series: "2"})
 	f.cloudHeld = false
 	expect(api.CloudDatabases{Series: "2", Trial: api.CloudTrial{Host: "b"}})
@@ -41,7 +45,9 @@ func TestFirstControllerTriesTheControlPlane(t *testing.T) {
 	expect(api.CloudDatabases{Series: "2", Trial: api.CloudTrial{Host: "b"}})
 	f.Now = f.Now.Add(2 * time.Minute)
 	expect(api.CloudDatabases{Series: "2", Trial: api.CloudTrial{Host: "b", Failed: true}})
-	b.Software.Trial, b.Software.Wanted, c.Software.Wanted = false, nil, a.Software.Running
+	b.Software.Trial = false
+	b.Software.Wanted = nil
+	c.Software.Wanted = a.Software.Running
 	expect(api.CloudDatabases{Series: "2"})
 }
 
@@ -67,7 +73,8 @@ func TestRollbackOfLocalDatabasesIsARestore(t *testing.T) {
 	p.Cloud = nil
 	expect(api.CloudDatabases{Series: "2"})
 	f.Host("a").OpenStack.Databases.Series = "1"
-	if converge(p, f, stepDatabases); p.Databases.Restored == "" {
+	converge(p, f, stepDatabases)
+	if p.Databases.Restored == "" {
 		t.Errorf("the hypervisors do not learn of it: %+v", p.Databases)
 	}
 }

@@ -59,7 +59,8 @@ func advance(p *api.Placement, f *facts, d *api.Departure) string {
 
 // pending returns the work that remains in a departure's stage, or "", and the reason if it cannot continue.
 func pending(p *api.Placement, f *facts, d *api.Departure) (step, blocker string) {
-	hasCeph, data := f.RunsCeph(p), f.Data(p)
+	hasCeph := f.RunsCeph(p)
+	data := f.Data(p)
 	switch d.State {
 	case api.Draining:
 		return pendingDrain(p, f, f.Host(d.Host))
@@ -95,7 +96,8 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 			blocker = left[0] + "; roost host lock " + h.Name + " --force deletes its pods"
 		}
 	case f.HasDisks(h) && p.Founder == "" && !slices.Contains(f.Data(p).Drained, h.ID):
-		step, blocker = "moving its data to other hosts", ceph.Blocker(p, f.Facts)
+		step = "moving its data to other hosts"
+		blocker = ceph.Blocker(p, f.Facts)
 		if f.Config.Ceph == nil {
 			blocker = "it has OSDs, and Ceph is turned off; enable Ceph with roost site config --edit, " +
 				"or run roost host forget " + h.Name + " --keep-disks"
@@ -105,7 +107,8 @@ func pendingDrain(p *api.Placement, f *facts, h *api.Host) (step, blocker string
 	case len(roles) > 0:
 		step = "moving its " + strings.Join(roles, ", ") + " to other hosts"
 	case f.needed[h.ID] != "":
-		step, blocker = "leaving the site", f.needed[h.ID]
+		step = "leaving the site"
+		blocker = f.needed[h.ID]
 	default:
 		return "", ""
 	}
@@ -175,9 +178,11 @@ func pruneDepartures(p *api.Placement, f *facts) (change string) {
 			continue
 		}
 		if !d.Replaced && f.Named(d.Name) != nil {
-			d.Replaced, change = true, "another host has the name "+d.Name
+			d.Replaced = true
+			change = "another host has the name " + d.Name
 		}
-		if kept++; kept > maxRemoved {
+		kept++
+		if kept > maxRemoved {
 			change = "the removal of the former " + d.Name + " is no longer recorded"
 			p.Departures = slices.Delete(p.Departures, i, i+1)
 		}

@@ -17,7 +17,8 @@ func (m *Manager) Blockers(tx *store.Tx, h *api.Host, want *api.ForgetRequest) [
 
 // Depart records the departure of a host that tx is about to remove.
 func (m *Manager) Depart(tx *store.Tx, h *api.Host, keepDisks bool) {
-	p, f := store.Placement(tx).Clone(), m.facts(tx)
+	p := store.Placement(tx).Clone()
+	f := m.facts(tx)
 	if h.Phase != api.InService || f.Config.Kubernetes == nil && f.Config.Ceph == nil && p.Cloud == nil {
 		return
 	}
@@ -55,8 +56,11 @@ func (m *Manager) Revise(tx *store.Tx, name string, keepDisks bool) (host string
 			keepDisks && d.State == api.Removed {
 			continue
 		}
-		if d.KeepDisks, host = keepDisks, d.Host; d.State == api.Removed {
-			d.State, d.Since = api.Removing, tx.Now()
+		d.KeepDisks = keepDisks
+		host = d.Host
+		if d.State == api.Removed {
+			d.State = api.Removing
+			d.Since = tx.Now()
 		}
 	}
 	if host != "" {

@@ -25,8 +25,12 @@ func storageSite() (*api.Placement, *facts) {
 		f.Hosts = append(f.Hosts, h)
 	}
 	a := f.Hosts[0]
-	a.Personality, a.Monitor = "controller", &api.MonitorStatus{Exists: true, InQuorum: true}
-	a.Data.FailureDomain, a.Data.Replicas, a.Data.ReplicasPerHost, a.Data.Stored = "host", 3, 1, 50e9
+	a.Personality = "controller"
+	a.Monitor = &api.MonitorStatus{Exists: true, InQuorum: true}
+	a.Data.FailureDomain = "host"
+	a.Data.Replicas = 3
+	a.Data.ReplicasPerHost = 1
+	a.Data.Stored = 50e9
 	a.Data.Hosts = []string{"a", "b", "c", "d"}
 	p := api.FirstPlacement("a", "a", []string{f.URL})
 	p.Revision = 1
@@ -40,7 +44,9 @@ func TestBlockers(t *testing.T) {
 		}
 	}
 	byDisk := func(f *facts) { off(f, "d"); f.Hosts[0].Data.ReplicasPerHost = 3 }
-	drain, plain, keep := api.ForgetRequest{Drain: true}, api.ForgetRequest{}, api.ForgetRequest{KeepDisks: true}
+	drain := api.ForgetRequest{Drain: true}
+	plain := api.ForgetRequest{}
+	keep := api.ForgetRequest{KeepDisks: true}
 	for name, test := range map[string]struct {
 		host    string
 		request api.ForgetRequest
@@ -114,7 +120,8 @@ func TestSuccessor(t *testing.T) {
 		t.Fatalf("departures %+v", p.Departures)
 	}
 	f.Hosts[0].Data.Blocklisted = []string{"old"}
-	if converge(p, f, stepDepartures); operations(p, f)[0].Step != "purging its OSDs" {
+	converge(p, f, stepDepartures)
+	if operations(p, f)[0].Step != "purging its OSDs" {
 		t.Fatalf("operations %+v", operations(p, f))
 	}
 	f.Hosts[0].Data.Removed = []string{"old"}
@@ -130,7 +137,8 @@ func TestDeparturesAreBounded(t *testing.T) {
 	for i := range 100 {
 		depart(p, api.Departure{Host: fmt.Sprint(i), Name: fmt.Sprint("w", i)})
 	}
-	if converge(p, f, stepDepartures); len(p.Departures) != maxRemoved || p.Departure("99") == nil {
+	converge(p, f, stepDepartures)
+	if len(p.Departures) != maxRemoved || p.Departure("99") == nil {
 		t.Errorf("departures %+v", p.Departures)
 	}
 }
@@ -141,7 +149,8 @@ func TestDrainOfMissingHost(t *testing.T) {
 	f.Hosts[3].Lock = &api.Lock{Forget: true}
 	converge(p, f, stepDepartures)
 	f.Hosts = f.Hosts[:3]
-	if converge(p, f, stepDepartures); len(p.Departures) > 0 {
+	converge(p, f, stepDepartures)
+	if len(p.Departures) > 0 {
 		t.Errorf("departures %+v", p.Departures)
 	}
 }
@@ -150,7 +159,10 @@ func TestDrainOfMissingHost(t *testing.T) {
 func TestFirstControllerIsReplaced(t *testing.T) {
 	for keys, founder := range map[bool]string{false: "new", true: ""} {
 		p, f := storageSite()
-		p.Founder, f.CephKeys, f.Active, f.URL = "a", keys, "new", "https://10.0.0.9:7443"
+		p.Founder = "a"
+		f.CephKeys = keys
+		f.Active = "new"
+		f.URL = "https://10.0.0.9:7443"
 		f.Hosts = []*api.Host{{ID: "new", Name: "new", Phase: api.InService, Personality: "controller"}}
 		converge(p, f, describeStep)
 		for _, role := range p.Roles() {
@@ -166,15 +178,21 @@ func TestFirstControllerIsReplaced(t *testing.T) {
 
 func TestOpenStackStays(t *testing.T) {
 	p, f := storageSite()
-	p.Clustered, f.Active, f.Config.OpenStack = true, "b", &spec.OpenStack{}
-	f.Hosts[1].Personality, f.Hosts[1].Later, f.Hosts = "all-in-one", true, f.Hosts[1:]
-	if converge(p, f, stepOpenStack); p.OpenStack.Has("b") {
+	p.Clustered = true
+	f.Active = "b"
+	f.Config.OpenStack = &spec.OpenStack{}
+	f.Hosts[1].Personality = "all-in-one"
+	f.Hosts[1].Later = true
+	f.Hosts = f.Hosts[1:]
+	converge(p, f, stepOpenStack)
+	if p.OpenStack.Has("b") {
 		t.Error("another host starts an empty cloud")
 	}
 	f.Config.OpenStack = nil
 	converge(p, f, stepOpenStack)
 	f.Config.OpenStack = &spec.OpenStack{}
-	if converge(p, f, stepOpenStack); !p.OpenStack.Has("b") {
+	converge(p, f, stepOpenStack)
+	if !p.OpenStack.Has("b") {
 		t.Errorf("a new cloud is placed on %+v", p.OpenStack)
 	}
 }
@@ -183,7 +201,9 @@ func BenchmarkStep(b *testing.B) {
 	p, f := storageSite()
 	for i := range 1000 {
 		h := *f.Hosts[1]
-		h.ID, h.Name, h.Addresses = fmt.Sprint(i), fmt.Sprint("w", i), []string{fmt.Sprintf("10.1.%d.%d", i/250, i%250)}
+		h.ID = fmt.Sprint(i)
+		h.Name = fmt.Sprint("w", i)
+		h.Addresses = []string{fmt.Sprintf("10.1.%d.%d", i/250, i%250)}
 		f.Hosts = append(f.Hosts, &h)
 	}
 	for i := range maxRemoved {

@@ -46,7 +46,8 @@ func stepIsolations(p *api.Placement, f *facts) string {
 	}
 	for at, i := range p.Isolations {
 		if next := nextStage(p, f, i); next != i.State {
-			p.Isolations[at].State, p.Isolations[at].Since = next, f.Now
+			p.Isolations[at].State = next
+			p.Isolations[at].Since = f.Now
 			return "the isolation of " + i.Name + " is in the stage " + string(next)
 		}
 		if own := f.unshared(p, i.Host, i.Addresses); i.InForce() && len(own) < len(i.Addresses) {

@@ -19,22 +19,26 @@ func TestIsolationOrder(t *testing.T) {
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		p, f := storageSite()
-		f.Config.Kubernetes, f.completed = &spec.Kubernetes{}, map[string]poll.Received[progress]{}
+		f.Config.Kubernetes = &spec.Kubernetes{}
+		f.completed = map[string]poll.Received[progress]{}
 		fence := &api.Fence{Host: "d", ID: "first", State: api.FenceProven}
 		f.fences = []*api.Fence{fence}
-		blocklisted, tainted := "", false
+		blocklisted := ""
+		tainted := false
 		work := func() {
 			i := p.Isolation("d")
 			if i == nil {
 				return
 			}
-			switch f.completed["a"] = completion(i); i.State {
+			f.completed["a"] = completion(i)
+			switch i.State {
 			case api.Blocklisting:
 				blocklisted = i.Fence
 			case api.Lifting:
 				blocklisted = ""
 			case api.Evicting, api.Untainting:
-				if tainted = i.State == api.Evicting; tainted != (blocklisted == i.Fence) {
+				tainted = i.State == api.Evicting
+				if tainted != (blocklisted == i.Fence) {
 					t.Fatalf("seed %d: %s with the blocklist of %q", seed, i.State, blocklisted)
 				}
 			}
@@ -42,7 +46,8 @@ func TestIsolationOrder(t *testing.T) {
 		for n := range 200 {
 			switch choice := random.IntN(20); {
 			case choice == 0 && fence.State == api.FenceReturning:
-				fence.ID, fence.State = fmt.Sprint(n), api.FenceProven
+				fence.ID = fmt.Sprint(n)
+				fence.State = api.FenceProven
 			case choice == 0:
 				fence.State = api.FenceReturning
 			case choice < 6:
@@ -70,12 +75,14 @@ func TestIsolationOrder(t *testing.T) {
 func TestIsolationWithoutRecord(t *testing.T) {
 	p, f := storageSite()
 	fence := &api.Fence{Host: "d", ID: "f", BootID: "old", State: api.FenceProven}
-	f.Config.Ceph, f.fences = nil, []*api.Fence{fence}
+	f.Config.Ceph = nil
+	f.fences = []*api.Fence{fence}
 	for _, boot := range []string{"old", "old", "new"} {
 		for f.Host("d").BootID, f.Host("d").LastSeen = boot, f.Now; stepIsolations(p, f) != ""; {
 			f.Now = f.Now.Add(2 * keepUndone)
 		}
-		if f.fences = nil; applied(p, fence) != (boot == "old") || (len(p.Isolations) == 0) != (boot == "new") {
+		f.fences = nil
+		if applied(p, fence) != (boot == "old") || (len(p.Isolations) == 0) != (boot == "new") {
 			t.Errorf("with the %s boot: %+v", boot, p.Isolations)
 		}
 	}

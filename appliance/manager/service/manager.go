@@ -90,7 +90,8 @@ func (m *Manager) change(ctx context.Context, write func(*store.Tx) bool) error 
 
 // reconcile makes one change, and reports whether one was due.
 func (m *Manager) reconcile(tx *store.Tx) bool {
-	next, f := store.Placement(tx).Clone(), m.facts(tx)
+	next := store.Placement(tx).Clone()
+	f := m.facts(tx)
 	if h := forgotten(next, f.Facts); h != nil {
 		m.config.Remove(tx, actor(), h)
 		return true
@@ -143,7 +144,8 @@ func (m *Manager) checkQuorum(ctx context.Context) error {
 
 // Operations returns the changes of components that are in progress or pending.
 func (m *Manager) Operations(tx *store.Tx) []api.Operation {
-	p, f := store.Placement(tx), m.facts(tx)
+	p := store.Placement(tx)
+	f := m.facts(tx)
 	return slices.Concat(operations(p, f), pendingRetirement(tx, p), pendingReserves(p, m.memoryFacts(tx, p)))
 }
 
@@ -170,7 +172,8 @@ func (m *Manager) facts(tx *store.Tx) *facts {
 		f.Configs[i.Host] = store.Configs().Peek(tx, i.Host)
 	}
 	if g := store.ServiceGroups().Peek(tx, spec.CloudGroup); g != nil && len(g.Instances) > 0 {
-		f.cloudOwner, f.cloudHeld = g.Instances[0].Host, g.Stopped || g.Paused
+		f.cloudOwner = g.Instances[0].Host
+		f.cloudHeld = g.Stopped || g.Paused
 		f.cloudFailures = g.Failures
 	}
 	if p.Revision == 0 || p.Founder != "" {

@@ -36,7 +36,8 @@ func (s movingSite) setRoles(management, storage int) {
 		h.Addresses = []string{addressIn(0, h.ID), addressIn(1, h.ID)}
 		c.Network = &spec.Network{Subnets: map[string]spec.Subnet{"old": subnets[0], "new": subnets[1]}}
 		c.SubnetAddresses = map[string]string{"old": h.Addresses[0], "new": h.Addresses[1]}
-		s.Facts.Configs[h.ID], s.Facts.Votes[i].Peer = &c, "https://"+h.Addresses[management]+":7444"
+		s.Facts.Configs[h.ID] = &c
+		s.Facts.Votes[i].Peer = "https://" + h.Addresses[management] + ":7444"
 	}
 }
 
@@ -78,11 +79,15 @@ func TestStorageMoves(t *testing.T) {
 	for seed := range 60 {
 		random := rand.New(rand.NewPCG(uint64(seed), 0))
 		hosts := []string{"a", "b", "c", "d"}[:3+seed/2%2]
-		s, management, storage, revert := newMovingSite(t, hosts...), random.IntN(2), 1, random.IntN(400)
+		s := newMovingSite(t, hosts...)
+		management := random.IntN(2)
+		storage := 1
+		revert := random.IntN(400)
 		s.setRoles(management, storage)
 		for n := range 600 {
 			if n == revert && seed%2 == 1 {
-				management, storage = 0, 0
+				management = 0
+				storage = 0
 				s.setRoles(0, 0)
 			}
 			decide := func(string) { s.Decide() }
@@ -93,7 +98,8 @@ func TestStorageMoves(t *testing.T) {
 				t.Fatalf("seed %d: %v restart, quorum %v:\n%s", seed, down, s.Quorum(), strings.Join(s.Log, "\n"))
 			}
 		}
-		if s.wantAt(management, storage, 3); len(moves(s.Placement, &facts{Facts: s.Facts})) > 0 {
+		s.wantAt(management, storage, 3)
+		if len(moves(s.Placement, &facts{Facts: s.Facts})) > 0 {
 			t.Fatalf("seed %d: in progress: %v", seed, moves(s.Placement, &facts{Facts: s.Facts}))
 		}
 	}
@@ -107,7 +113,8 @@ func TestStorageWaits(t *testing.T) {
 		s := newMovingSite(t, "a", "b", "c")
 		fault(s)
 		s.setRoles(1, 1)
-		if s.wantAt(0, 0, len(s.Quorum())); !strings.Contains(fmt.Sprint(moves(s.Placement, &facts{Facts: s.Facts})),
+		s.wantAt(0, 0, len(s.Quorum()))
+		if !strings.Contains(fmt.Sprint(moves(s.Placement, &facts{Facts: s.Facts})),
 			want) {
 			t.Errorf("in progress: %v; want %q", moves(s.Placement, &facts{Facts: s.Facts}), want)
 		}
@@ -119,7 +126,8 @@ func TestOnlyMonitorMoves(t *testing.T) {
 	b := s.Facts.Host("b")
 	b.Components = append(b.Components, api.Component{Name: "kubernetes"})
 	s.setRoles(1, 1)
-	if s.wantAt(0, 0, 1); !strings.Contains(moves(s.Placement, &facts{Facts: s.Facts})[0].Blocker,
+	s.wantAt(0, 0, 1)
+	if !strings.Contains(moves(s.Placement, &facts{Facts: s.Facts})[0].Blocker,
 		"roost host lock b") {
 		t.Errorf("in progress: %v", moves(s.Placement, &facts{Facts: s.Facts}))
 	}
@@ -131,10 +139,13 @@ func TestOnlyMonitorMoves(t *testing.T) {
 func TestMonitorFollowsAfterTrial(t *testing.T) {
 	s := newMovingSite(t, "a", "b", "c")
 	b := s.Facts.Host("b")
-	s.Facts.Configs["b"].SubnetAddresses["old"], b.Addresses, b.NetworkTrial = "10.0.0.5", []string{"10.0.0.5"}, true
+	s.Facts.Configs["b"].SubnetAddresses["old"] = "10.0.0.5"
+	b.Addresses = []string{"10.0.0.5"}
+	b.NetworkTrial = true
 	s.wantAt(0, 0, 3)
 	b.NetworkTrial = false
-	if s.Want("a b c"); s.Placement.Monitors.On("b").Address != "10.0.0.5" ||
+	s.Want("a b c")
+	if s.Placement.Monitors.On("b").Address != "10.0.0.5" ||
 		s.Placement.Managers.On("b").Address != "10.0.0.5" {
 		t.Errorf("the placement is %s", sitetest.Encode(s.Placement))
 	}
@@ -148,7 +159,8 @@ func TestMonitorsJoinInStorageSubnet(t *testing.T) {
 	s.Approve("c", "controller")
 	s.setRoles(0, 1)
 	s.Want("a b c")
-	if s.wantAt(0, 1, 3); strings.Contains(fmt.Sprint(s.Log), "leaves") {
+	s.wantAt(0, 1, 3)
+	if strings.Contains(fmt.Sprint(s.Log), "leaves") {
 		t.Errorf("a monitor had to move: %q", s.Log)
 	}
 }

@@ -71,13 +71,15 @@ func stepCloud(p *api.Placement, f *facts) string {
 		if !f.maySpread(p, inCeph) {
 			return ""
 		}
-		p.Cloud, p.Clustered = &api.Cloud{Ceph: inCeph}, true
+		p.Cloud = &api.Cloud{Ceph: inCeph}
+		p.Clustered = true
 		return "OpenStack runs on several hosts"
 	case !p.Cloud.Ceph && inCeph:
 		p.Cloud.Ceph = true
 		return "the disks of VMs move to Ceph"
 	case p.Cloud.Volume == "" && address != "" && f.mayMoveDatabases(p, owner):
-		p.Cloud.Volume, p.Cloud.Address = api.Moving, address
+		p.Cloud.Volume = api.Moving
+		p.Cloud.Address = address
 		return "OpenStack's databases move to a volume"
 	case p.Cloud.Volume == api.Moving && owner.Cloud().Moved:
 		p.Cloud.Volume = api.Moved
@@ -102,13 +104,15 @@ func stepAbsent(p *api.Placement, f *facts) string {
 			absent = append(absent, h.Name)
 		}
 	}
-	if slices.Sort(absent); present != 1 {
+	slices.Sort(absent)
+	if present != 1 {
 		absent = nil
 	}
 	if p.Cloud == nil || slices.Equal(absent, p.Cloud.Absent) {
 		return ""
 	}
-	if p.Cloud.Absent = absent; absent == nil {
+	p.Cloud.Absent = absent
+	if absent == nil {
 		return "OVN places the gateways of routers"
 	}
 	return "the last hypervisor takes the gateways of routers from " + strings.Join(absent, ", ")
@@ -120,7 +124,8 @@ func stepKVM(p *api.Placement, f *facts) string {
 	if p.Cloud == nil || p.Cloud.KVM == kvm {
 		return ""
 	}
-	if p.Cloud.KVM = kvm; kvm {
+	p.Cloud.KVM = kvm
+	if kvm {
 		return "only hypervisors with KVM get further VMs"
 	}
 	return "no hypervisor has KVM, so VMs are emulated"

@@ -14,11 +14,13 @@ import (
 func cloudSite() (*api.Placement, *facts) {
 	p, f := storageSite()
 	f.Configs = map[string]*spec.Config{}
-	f.Config.OpenStack, p.OpenStack = &spec.OpenStack{}, api.Instances{{Host: "a", Name: "a", State: api.Joined}}
+	f.Config.OpenStack = &spec.OpenStack{}
+	p.OpenStack = api.Instances{{Host: "a", Name: "a", State: api.Joined}}
 	for _, h := range f.Hosts {
 		h.Personality = "all-in-one"
 		h.OpenStack = &api.OpenStackStatus{Hypervisor: true, Ceph: true, Movable: true}
-		f.Configs[h.ID], h.Later = &spec.Config{}, h.ID != "a"
+		f.Configs[h.ID] = &spec.Config{}
+		h.Later = h.ID != "a"
 		f.Votes = append(f.Votes, &api.Member{Host: h.ID, Peer: "https://" + h.Addresses[0], State: api.Voter})
 	}
 	f.Host("a").Components = []api.Component{{Name: "openstack-controller", State: api.Ready}}
@@ -29,14 +31,16 @@ func TestCloudSpreads(t *testing.T) {
 	p, f := cloudSite()
 	expect := func(want *api.Cloud, owner string) {
 		t.Helper()
-		if converge(p, f, stepOpenStack, stepCloud); sitetest.Encode(p.Cloud) != sitetest.Encode(want) ||
+		converge(p, f, stepOpenStack, stepCloud)
+		if sitetest.Encode(p.Cloud) != sitetest.Encode(want) ||
 			!p.OpenStack.Has(owner) {
 			t.Fatalf("%s on %v, want %s on %s", sitetest.Encode(p.Cloud), p.OpenStack, sitetest.Encode(want), owner)
 		}
 	}
 	f.Host("b").Software.Rollback = "requested"
 	expect(nil, "a")
-	f.Host("b").Software.Rollback, f.cloudOwner = "", "b"
+	f.Host("b").Software.Rollback = ""
+	f.cloudOwner = "b"
 	expect(&api.Cloud{Ceph: true}, "a")
 	f.Configs[f.Active].SiteAddresses = []string{"10.0.0.10/24"}
 	expect(&api.Cloud{Ceph: true, Volume: api.Moving, Address: "10.0.0.10"}, "a")
@@ -47,10 +51,12 @@ func TestCloudSpreads(t *testing.T) {
 func TestNewSiteStartsWithMemoryOverhead(t *testing.T) {
 	for _, isNew := range []bool{false, true} {
 		p, f := cloudSite()
-		if p.Revision = 0; isNew {
+		p.Revision = 0
+		if isNew {
 			f.Host("a").Components = nil
 		}
-		if step(p, f); p.AutoMemoryOverhead != isNew {
+		step(p, f)
+		if p.AutoMemoryOverhead != isNew {
 			t.Errorf("a new site: %v, but the overhead is automatic: %v", isNew, p.AutoMemoryOverhead)
 		}
 	}
@@ -61,7 +67,8 @@ func TestKVM(t *testing.T) {
 	p.Cloud = &api.Cloud{}
 	for _, kvm := range []bool{true, false} {
 		f.Host("b").OpenStack.KVM = kvm
-		if converge(p, f, stepKVM); p.Cloud.KVM != kvm {
+		converge(p, f, stepKVM)
+		if p.Cloud.KVM != kvm {
 			t.Errorf("a host has KVM: %v, but the placement has %v", kvm, p.Cloud.KVM)
 		}
 	}
@@ -79,7 +86,8 @@ func TestAbsentHypervisors(t *testing.T) {
 		want []string
 	}{{"c", api.Offline, nil}, {"b", api.Offline, []string{"b", "c"}}, {"c", api.Starting, nil}} {
 		f.Host(c.host).Availability = c.is
-		if converge(p, f, stepAbsent); !slices.Equal(p.Cloud.Absent, c.want) {
+		converge(p, f, stepAbsent)
+		if !slices.Equal(p.Cloud.Absent, c.want) {
 			t.Errorf("%s is %s: got %v, want %v", c.host, c.is, p.Cloud.Absent, c.want)
 		}
 	}
@@ -92,7 +100,8 @@ func TestEvacuationOutlastsTheControlPlanesView(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		p, f := cloudSite()
 		p.Cloud = &api.Cloud{Ceph: true}
-		view, owner := p.Clone(), f.Host("a").OpenStack
+		view := p.Clone()
+		owner := f.Host("a").OpenStack
 		for n := range 200 {
 			switch random.IntN(8) {
 			case 0:
@@ -111,7 +120,8 @@ func TestEvacuationOutlastsTheControlPlanesView(t *testing.T) {
 			}
 		}
 		for p.Isolations = nil; len(p.Cloud.Evacuations) > 0; {
-			if owner.Finished = slices.Clone(p.Cloud.Evacuations); stepEvacuations(p, f, f.Host("a")) == "" {
+			owner.Finished = slices.Clone(p.Cloud.Evacuations)
+			if stepEvacuations(p, f, f.Host("a")) == "" {
 				t.Fatalf("seed %d: %+v remains", seed, p.Cloud.Evacuations)
 			}
 		}

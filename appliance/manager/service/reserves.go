@@ -57,7 +57,8 @@ func (m *Manager) memoryFacts(tx *store.Tx, p *api.Placement) *memoryFacts {
 	if p.AutoOSDMemory && p.AutoMemoryOverhead {
 		return nil
 	}
-	hosts, update := store.Hosts().Scan(tx), store.Updates().Last(tx)
+	hosts := store.Hosts().Scan(tx)
+	update := store.Updates().Last(tx)
 	f := &memoryFacts{offered: m.config.Offered, restoring: store.AwaitsWorkloads(tx)}
 	f.committed = api.AllCommitted(hosts) && (update == nil || update.State == api.Done)
 	for _, h := range hosts {

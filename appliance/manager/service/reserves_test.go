@@ -33,7 +33,8 @@ func olderSite(vms ...[]int) (*api.Placement, *memoryFacts) {
 		h.Components = []api.Component{{Name: "openstack-compute", State: api.Ready}}
 		h.OpenStack = &api.OpenStackStatus{Hypervisor: true, Load: &api.HypervisorLoad{Memory: sizes}}
 		c := &spec.Config{}
-		c.Ceph, c.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
+		c.Ceph = &spec.Ceph{}
+		c.OpenStack = &spec.OpenStack{}
 		f.hosts = append(f.hosts, configuredHost{h, c})
 	}
 	return &api.Placement{Cloud: &api.Cloud{}}, f
@@ -110,7 +111,8 @@ func TestReserves(t *testing.T) {
 func TestReservesLeaveRoom(t *testing.T) {
 	property := func(seed uint64) bool {
 		random := rand.New(rand.NewPCG(seed, 0))
-		vms, total := make([][]int, 2), 0
+		vms := make([][]int, 2)
+		total := 0
 		for i := range vms {
 			for range random.IntN(5) {
 				vms[i] = append(vms[i], 500*(1+random.IntN(5)))

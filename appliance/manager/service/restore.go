@@ -37,10 +37,15 @@ func OrderRestore(tx *store.Tx, r api.CloudRestore) {
 // undone since. Other hosts may have taken the names of departed ones, so only their addresses still count.
 func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	p := api.FirstPlacement(self.ID, self.Name, []string{url})
-	p.Generation, p.Databases.Series, p.Ceph = backup.Generation, backup.Databases.Series, backup.Ceph
-	p.Accounts, p.Secrets = backup.Accounts, backup.Secrets
-	p.AutoOSDMemory, p.AutoMemoryOverhead = backup.AutoOSDMemory, backup.AutoMemoryOverhead
-	if p.Clustered = backup.Clustered || self.Later; backup.Founder != "" || backup.Revision == 0 {
+	p.Generation = backup.Generation
+	p.Databases.Series = backup.Databases.Series
+	p.Ceph = backup.Ceph
+	p.Accounts = backup.Accounts
+	p.Secrets = backup.Secrets
+	p.AutoOSDMemory = backup.AutoOSDMemory
+	p.AutoMemoryOverhead = backup.AutoMemoryOverhead
+	p.Clustered = backup.Clustered || self.Later
+	if backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID
 	}
 	if c := backup.Cloud; c != nil {
@@ -48,7 +53,8 @@ func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	}
 	for _, d := range backup.Departures {
 		if d.State != api.Draining {
-			d.State, d.Replaced = api.Removed, true
+			d.State = api.Removed
+			d.Replaced = true
 			p.Departures = append(p.Departures, d)
 		}
 	}

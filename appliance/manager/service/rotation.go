@@ -30,7 +30,8 @@ type Rotations struct {
 // Status returns the state of the secrets, and the plan for all components unless a rotation is in progress.
 func (r *Rotations) Status(ctx context.Context) (out *api.SecretsStatus, err error) {
 	err = r.Manager.config.Store.View(ctx, func(tx *store.Tx) error {
-		p, f := store.Placement(tx), r.Manager.facts(tx)
+		p := store.Placement(tx)
+		f := r.Manager.facts(tx)
 		components := f.components()
 		if p.Secrets.Rotation.Active() {
 			components = p.Secrets.Rotation.Components
@@ -43,7 +44,8 @@ func (r *Rotations) Status(ctx context.Context) (out *api.SecretsStatus, err err
 
 func (r *Rotations) describe(tx *store.Tx, p *api.Placement, f *facts, components []string) *api.SecretsStatus {
 	out := planRotation(f, components)
-	out.Secrets, out.Remaining = p.Secrets, append(out.Remaining, r.Remaining(tx)...)
+	out.Secrets = p.Secrets
+	out.Remaining = append(out.Remaining, r.Remaining(tx)...)
 	if p.Secrets.Rotation.Active() {
 		out.Waiting = rotationWait(p, f)
 		return out
@@ -69,7 +71,8 @@ func (r *Rotations) Start(
 }
 
 func (r *Rotations) start(tx *store.Tx, by store.Actor, want *api.SecretRotationRequest) (*api.SecretsStatus, error) {
-	p, f := store.Placement(tx).Clone(), r.Manager.facts(tx)
+	p := store.Placement(tx).Clone()
+	f := r.Manager.facts(tx)
 	if p.Secrets.Rotation.Active() {
 		return nil, api.Conflict.Errorf("cannot rotate secrets: a rotation is in progress; see roost site secrets")
 	}
@@ -98,7 +101,8 @@ func (r *Rotations) start(tx *store.Tx, by store.Actor, want *api.SecretRotation
 			return nil, err
 		}
 	}
-	p.Secrets.Generations, p.Secrets.Rotation = generations, api.SecretRotation{
+	p.Secrets.Generations = generations
+	p.Secrets.Rotation = api.SecretRotation{
 		ID: tx.NextID(), Components: components, Stage: api.SecretsDistributing, By: by.Name,
 		Started: f.Now, Since: f.Now,
 	}
@@ -134,10 +138,13 @@ func (r *Rotations) Ensure(ctx context.Context) error {
 	var entered api.State
 	err := r.Manager.change(ctx, func(tx *store.Tx) bool {
 		before := store.Placement(tx)
-		if restart, entered = "", ""; !before.Secrets.Rotation.Active() {
+		restart = ""
+		entered = ""
+		if !before.Secrets.Rotation.Active() {
 			return false
 		}
-		p, f := before.Clone(), r.Manager.facts(tx)
+		p := before.Clone()
+		f := r.Manager.facts(tx)
 		change := stepRotation(p, f)
 		if change == "" {
 			restart = dueRestart(p, f)

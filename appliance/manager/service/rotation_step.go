@@ -58,7 +58,8 @@ func stillExposed(s api.Secrets) (list []api.SecretExposure) {
 		e.Components = slices.DeleteFunc(slices.Clone(e.Components), func(name string) bool {
 			return !e.DuringRotation && slices.Contains(s.Rotation.Components, name)
 		})
-		if e.DuringRotation = false; len(e.Components) > 0 {
+		e.DuringRotation = false
+		if len(e.Components) > 0 {
 			list = append(list, e)
 		}
 	}
@@ -159,19 +160,26 @@ func dueRestart(p *api.Placement, f *facts) string {
 
 // stepRotation advances an active rotation, and describes the change. Any new boot of a host counts as its restart.
 func stepRotation(p *api.Placement, f *facts) (change string) {
-	r, stages := &p.Secrets.Rotation, api.SecretStages()
+	r := &p.Secrets.Rotation
+	stages := api.SecretStages()
 	left := slices.DeleteFunc(f.restartOrder(), func(h *api.Host) bool { return slices.Contains(r.Restarted, h.Name) })
 	switch h := f.Named(r.Restarting); {
 	case r.Restarting != "" && (h == nil || h.BootID != r.BootID):
 		change = r.Restarting + " has restarted or left the site"
-		r.Restarted, r.Restarting, r.BootID = append(slices.Clone(r.Restarted), r.Restarting), "", ""
+		r.Restarted = append(slices.Clone(r.Restarted), r.Restarting)
+		r.Restarting = ""
+		r.BootID = ""
 	case r.Restarting != "" || stepWait(p, f) != "":
 		return ""
 	case r.Stage == api.SecretsRestarting && len(left) > 0:
-		r.Restarting, r.BootID, change = left[0].Name, left[0].BootID, left[0].Name+" restarts next"
+		r.Restarting = left[0].Name
+		r.BootID = left[0].BootID
+		change = left[0].Name + " restarts next"
 	default:
-		if r.Stage = stages[slices.Index(stages, r.Stage)+1]; r.Stage == api.Done {
-			r.Restarted, p.Secrets.Exposures = nil, stillExposed(p.Secrets)
+		r.Stage = stages[slices.Index(stages, r.Stage)+1]
+		if r.Stage == api.Done {
+			r.Restarted = nil
+			p.Secrets.Exposures = stillExposed(p.Secrets)
 		}
 		change = "stage " + string(r.Stage)
 	}

@@ -16,29 +16,40 @@ import (
 // TestRotationOrder lets hosts fail, return and report in random order.
 func TestRotationOrder(t *testing.T) {
 	for seed := range uint64(200) {
-		random, f := rand.New(rand.NewPCG(seed, 0)), &facts{Facts: &site.Facts{Config: &spec.Config{}, Active: "a"}}
+		random := rand.New(rand.NewPCG(seed, 0))
+		f := &facts{Facts: &site.Facts{Config: &spec.Config{}, Active: "a"}}
 		for _, name := range []string{"a", "b", "c"} {
 			f.Hosts = append(f.Hosts, &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "controller"})
 		}
-		p, restarts := &api.Placement{}, ""
+		p := &api.Placement{}
+		restarts := ""
 		r := &p.Secrets.Rotation
 		for r.Stage = api.SecretsDistributing; r.Active(); {
 			switch h := f.Hosts[random.IntN(3)]; {
 			case random.IntN(8) == 0:
 				h.Availability = api.Offline
 			case h.Restart != nil:
-				h.Restart, h.BootID, h.SecretsStep = nil, "next", ""
+				h.Restart = nil
+				h.BootID = "next"
+				h.SecretsStep = ""
 			default:
-				h.Availability, h.SecretsStep, h.Placement = api.Available, r.Step(), p.Revision
+				h.Availability = api.Available
+				h.SecretsStep = r.Step()
+				h.Placement = p.Revision
 			}
-			stage, behind := r.Stage, slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
+			stage := r.Stage
+			behind := slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
 				return !site.Online(h) || h.Restart != nil || h.SecretsStep != r.Step()
 			})
 			restart := ""
 			if stepRotation(p, f) != "" {
 				p.Revision++
-			} else if restart = dueRestart(p, f); restart != "" {
-				f.Host(restart).Restart, restarts = &api.Restart{}, restarts+restart
+			} else {
+				restart = dueRestart(p, f)
+				if restart != "" {
+					f.Host(restart).Restart = &api.Restart{}
+					restarts = restarts + restart
+				}
 			}
 			if behind && (restart != "" || r.Stage != stage) {
 				t.Fatalf("seed %d: %+v continues without a host", seed, r)
@@ -52,8 +63,10 @@ func TestRotationOrder(t *testing.T) {
 
 func TestRotationWaitsForOutdatedHost(t *testing.T) {
 	h := &api.Host{ID: "a", Name: "a", Phase: api.InService, Personality: "controller"}
-	h.Availability, h.Software.Running = api.Available, &api.Release{}
-	p, f := &api.Placement{}, &facts{Facts: &site.Facts{Config: &spec.Config{}, Hosts: []*api.Host{h}}}
+	h.Availability = api.Available
+	h.Software.Running = &api.Release{}
+	p := &api.Placement{}
+	f := &facts{Facts: &site.Facts{Config: &spec.Config{}, Hosts: []*api.Host{h}}}
 	f.Config.Kubernetes = &spec.Kubernetes{}
 	const want = "a runs a release before Roost 0.4"
 	if got := fmt.Sprint(rotationBlockers(p, f)); !strings.Contains(got, want) {
@@ -71,8 +84,10 @@ func TestRotationWaitsForOutdatedHost(t *testing.T) {
 }
 
 func TestExposuresAfterRotation(t *testing.T) {
-	p, f := &api.Placement{}, &facts{Facts: &site.Facts{Config: &spec.Config{}}}
-	f.Config.Ceph, f.Config.OpenStack = &spec.Ceph{}, &spec.OpenStack{}
+	p := &api.Placement{}
+	f := &facts{Facts: &site.Facts{Config: &spec.Config{}}}
+	f.Config.Ceph = &spec.Ceph{}
+	f.Config.OpenStack = &spec.OpenStack{}
 	expose(p, f, &api.Host{Name: "disks", Personality: "storage"})
 	expose(p, f, &api.Host{Name: "vms", Personality: "worker"})
 	p.Secrets.Rotation = api.SecretRotation{Components: []string{"ceph"}, Stage: api.SecretsRevoking}

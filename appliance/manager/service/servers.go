@@ -20,7 +20,8 @@ func stepServers(p *api.Placement, f *facts) string {
 	}
 	for _, c := range f.Candidates(p) {
 		if !p.Servers.Has(c.ID) && c.Kubernetes != nil && unfitServer(p, f, c.Host) == "" {
-			p.Servers, p.Clustered = append(p.Servers, c.Instance), true
+			p.Servers = append(p.Servers, c.Instance)
+			p.Clustered = true
 			return fmt.Sprintf("%s starts a Kubernetes API server", c.Name)
 		}
 	}
@@ -37,10 +38,12 @@ func stepServer(p *api.Placement, f *facts, i int) string {
 	}
 	switch why := unfitServer(p, f, h); {
 	case why != "" && in.State != api.Leaving && mayLeaveServers(p, f, h):
-		p.Servers[i].State, p.Servers[i].Since = api.Leaving, f.Now
+		p.Servers[i].State = api.Leaving
+		p.Servers[i].Since = f.Now
 		return fmt.Sprintf("%s stops its Kubernetes control plane, because it %s", in.Name, why)
 	case why == "" && in.State == api.Joining && servesAPI(h) && allElect(p, f):
-		p.Servers[i].State, p.Servers[i].Since = api.Joined, f.Now
+		p.Servers[i].State = api.Joined
+		p.Servers[i].Since = f.Now
 		return fmt.Sprintf("%s starts the Kubernetes controller manager and scheduler", in.Name)
 	}
 	return ""

@@ -39,7 +39,9 @@ func newServerSite(controllers int) *serverSite {
 
 func (s *serverSite) heartbeat(h *api.Host) {
 	p := s.placement.Clone()
-	s.stored[h.ID], h.Availability, h.Kubernetes = p, api.Available, nil
+	s.stored[h.ID] = p
+	h.Availability = api.Available
+	h.Kubernetes = nil
 	if s.Configs[h.ID].Kubernetes != nil {
 		own := p.Servers.On(h.ID)
 		h.Kubernetes = &api.KubernetesStatus{APIServer: own != nil && own.State != api.Leaving,
@@ -70,7 +72,10 @@ func (s *serverSite) forget(id string) {
 func TestServers(t *testing.T) {
 	const all = "a:member b:member c:member "
 	drain := func(s *serverSite) { s.placement.Departures = []api.Departure{{Host: "a", State: api.Draining}} }
-	learners := func(s *serverSite) { s.Votes[1].State, s.Votes[2].State = api.Learner, api.Learner }
+	learners := func(s *serverSite) {
+		s.Votes[1].State = api.Learner
+		s.Votes[2].State = api.Learner
+	}
 	disable := func(s *serverSite) {
 		for _, c := range s.Configs {
 			c.Kubernetes = nil
@@ -115,7 +120,8 @@ func TestServers(t *testing.T) {
 // TestServersInAnyOrder never runs a scheduler without election beside another, and never loses the last member.
 func TestServersInAnyOrder(t *testing.T) {
 	for seed := range uint64(500) {
-		random, s := rand.New(rand.NewPCG(seed, 0)), newServerSite(3)
+		random := rand.New(rand.NewPCG(seed, 0))
+		s := newServerSite(3)
 		for range 100 {
 			i := random.IntN(len(s.Hosts))
 			switch random.IntN(8) {
@@ -128,10 +134,12 @@ func TestServersInAnyOrder(t *testing.T) {
 			default:
 				stepServers(s.placement, &s.facts)
 			}
-			schedulers, unelected := 0, false
+			schedulers := 0
+			unelected := false
 			for id, p := range s.stored {
 				if p.Servers.Members().Has(id) {
-					schedulers, unelected = schedulers+1, unelected || !p.Clustered
+					schedulers = schedulers + 1
+					unelected = unelected || !p.Clustered
 				}
 			}
 			if schedulers > 1 && unelected || len(s.placement.Servers.Members()) == 0 {

@@ -19,10 +19,13 @@ type edit struct {
 // step makes at most one change to a placement, and returns it.
 func step(p *api.Placement, f *facts) edit {
 	if p.Revision == 0 {
-		if p.Founder = ""; !f.CephKeys && !f.ReportsCeph() {
-			p.Founder, p.AutoOSDMemory = f.Active, true
+		p.Founder = ""
+		if !f.CephKeys && !f.ReportsCeph() {
+			p.Founder = f.Active
+			p.AutoOSDMemory = true
 			if len(p.Monitors) > 0 {
-				p.Founder, p.Monitors[0] = p.Monitors[0].Host, f.Monitor(p, p.Monitors[0])
+				p.Founder = p.Monitors[0].Host
+				p.Monitors[0] = f.Monitor(p, p.Monitors[0])
 			}
 		}
 		p.AutoMemoryOverhead = !slices.ContainsFunc(f.Hosts, func(h *api.Host) bool {
@@ -73,7 +76,8 @@ func stepUnclustered(p *api.Placement, f *facts) (change string) {
 			continue
 		}
 		if !slices.ContainsFunc(*role, func(in api.Instance) bool { return f.Host(in.Host) != nil }) {
-			*role, change = api.Instances{first}, first.Name+" takes the roles of the first controller"
+			*role = api.Instances{first}
+			change = first.Name + " takes the roles of the first controller"
 		}
 	}
 	return change
@@ -96,7 +100,8 @@ func stepAddresses(p *api.Placement, f *facts) (change string) {
 				continue // see stepSubnets
 			}
 			if now, found := f.Instance(h); found && slices.Contains(h.Addresses, now.Address) {
-				(*role)[i].Address, change = now.Address, in.Name+" has the address "+now.Address
+				(*role)[i].Address = now.Address
+				change = in.Name + " has the address " + now.Address
 			}
 		}
 	}

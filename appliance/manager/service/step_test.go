@@ -24,9 +24,12 @@ type fullSite struct {
 
 func newFullSite(t *testing.T, seed uint64) *fullSite {
 	s := &fullSite{Cluster: sitetest.New(t, ceph.Step, "a"), random: rand.New(rand.NewPCG(seed, 0)), approved: 1}
-	s.Facts.Config.Kubernetes, s.MonitorMap, s.Log = &spec.Kubernetes{}, nil, []string{fmt.Sprint("seed ", seed)}
+	s.Facts.Config.Kubernetes = &spec.Kubernetes{}
+	s.MonitorMap = nil
+	s.Log = []string{fmt.Sprint("seed ", seed)}
 	s.Placement = api.FirstPlacement("a", "a", []string{"https://10.0.0.97:7443"})
-	s.Nodes["a"], s.Facts.Hosts[0].Monitor = &sitetest.Node{Up: true, Placement: s.Placement}, nil
+	s.Nodes["a"] = &sitetest.Node{Up: true, Placement: s.Placement}
+	s.Facts.Hosts[0].Monitor = nil
 	s.reconcile(true)
 	return s
 }
@@ -52,7 +55,11 @@ func (s *fullSite) work(id string) {
 		if s.created {
 			s.fail("%s creates a second cluster", id)
 		}
-		s.created, s.Facts.CephKeys, n.Database, n.Joined, s.MonitorMap = true, true, true, true, []string{id}
+		s.created = true
+		s.Facts.CephKeys = true
+		n.Database = true
+		n.Joined = true
+		s.MonitorMap = []string{id}
 		s.Log = append(s.Log, id+" creates the cluster")
 	}
 	s.Act(id)
@@ -60,19 +67,23 @@ func (s *fullSite) work(id string) {
 
 // report sends a heartbeat with the state that follows from the host's placement.
 func (s *fullSite) report(id string) {
-	h, p := s.Facts.Host(id), s.Nodes[id].Placement
-	if s.Heartbeat(id); !site.Online(h) {
+	h := s.Facts.Host(id)
+	p := s.Nodes[id].Placement
+	s.Heartbeat(id)
+	if !site.Online(h) {
 		return
 	}
 	own := p.Servers.On(id)
 	h.Kubernetes = &api.KubernetesStatus{APIServer: own != nil && own.State != api.Leaving, LeaderElection: p.Clustered}
-	h.Data, h.Administrative = &api.DataStatus{}, api.Unlocked
+	h.Data = &api.DataStatus{}
+	h.Administrative = api.Unlocked
 	for _, d := range p.Departures {
 		if d.State != api.Draining {
 			h.Kubernetes.Removed = append(h.Kubernetes.Removed, d.Host)
 		}
 		if d.State != api.Draining && s.Quorum() != nil {
-			h.Data.Blocklisted, h.Data.Removed = append(h.Data.Blocklisted, d.Host), append(h.Data.Removed, d.Host)
+			h.Data.Blocklisted = append(h.Data.Blocklisted, d.Host)
+			h.Data.Removed = append(h.Data.Removed, d.Host)
 		}
 	}
 	if h.Lock != nil {
@@ -86,7 +97,8 @@ func (s *fullSite) reconcile(commit bool) {
 	for _, name := range s.Quorum() {
 		s.Nodes[name].LastQuorum = s.Facts.Now
 	}
-	before, next := sitetest.Encode(s.Placement), s.Placement.Clone()
+	before := sitetest.Encode(s.Placement)
+	next := s.Placement.Clone()
 	change := step(next, &facts{Facts: s.Facts}).description
 	if sitetest.Encode(s.Placement) != before ||
 		(change == "") != (sitetest.Encode(next) == before) && s.Placement.Revision != 0 {
@@ -97,7 +109,8 @@ func (s *fullSite) reconcile(commit bool) {
 	}
 	s.check(next)
 	next.Revision++
-	s.Placement, s.Log = next, append(s.Log, change)
+	s.Placement = next
+	s.Log = append(s.Log, change)
 	if h := forgotten(next, s.Facts); h != nil {
 		if slices.Contains(s.MonitorMap, h.ID) && s.Nodes[h.ID].Database {
 			s.fail("%s is forgotten with its monitor", h.ID)
@@ -128,7 +141,8 @@ func (s *fullSite) check(next *api.Placement) {
 // disturb makes one random change, of those that an operator would make or that a site survives.
 func (s *fullSite) disturb() {
 	h := s.Facts.Hosts[s.random.IntN(len(s.Facts.Hosts))]
-	n, note := s.Nodes[h.ID], func(text string) { s.Log = append(s.Log, text+" "+h.ID) }
+	n := s.Nodes[h.ID]
+	note := func(text string) { s.Log = append(s.Log, text+" "+h.ID) }
 	spare := !n.Database || len(s.MonitorMap) == 3 && len(s.Quorum()) == 3 && len(s.Placement.Monitors.Members()) == 3
 	switch choice := s.random.IntN(6); {
 	case choice == 0 && len(s.Facts.Hosts) < 4 && s.approved < 20:
@@ -173,7 +187,9 @@ func TestStepConverges(t *testing.T) {
 		if seed%4 == 0 { // the founder fails before it starts
 			s.add()
 			s.add()
-			s.Facts.Active, s.Facts.CephKeys, s.Nodes["a"].Up = "b", seed%8 == 0, false
+			s.Facts.Active = "b"
+			s.Facts.CephKeys = seed%8 == 0
+			s.Nodes["a"].Up = false
 		}
 		for range 600 {
 			id := s.Facts.Hosts[s.random.IntN(len(s.Facts.Hosts))].ID

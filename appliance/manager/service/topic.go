@@ -65,7 +65,8 @@ func (m *Manager) RunTopic(ctx context.Context, log *slog.Logger) error {
 
 func (m *Manager) publish(ctx context.Context, epoch int64) error {
 	return m.config.Store.View(ctx, func(tx *store.Tx) (err error) {
-		p, orders := store.Placement(tx), push{}
+		p := store.Placement(tx)
+		orders := push{}
 		if len(p.Isolations) > 0 {
 			orders = push{epoch, p}
 		}
@@ -78,7 +79,10 @@ func (m *Manager) publish(ctx context.Context, epoch int64) error {
 
 // RunTopic polls [Topic] until ctx ends. Only controllers need it.
 func (a *Agent) RunTopic(ctx context.Context, site poll.Site, bootID string) error {
-	a.loop.Site, a.loop.Topic, a.loop.BootID, a.loop.Status = site, Topic, bootID, a.progress
+	a.loop.Status = a.progress
+	a.loop.Site = site
+	a.loop.Topic = Topic
+	a.loop.BootID = bootID
 	a.loop.Apply = func(p push) {
 		_ = a.Apply(ctx, &api.Orders{Epoch: p.Epoch, Placement: p.Placement}) // the next report retries, and logs
 	}
@@ -99,7 +103,8 @@ func (a *Agent) Complete(i api.Isolation) {
 			next[other.Fence] = stage
 		}
 	}
-	next[i.Fence], a.completed = i.State, next
+	a.completed = next
+	next[i.Fence] = i.State
 	a.loop.Wake()
 }
 

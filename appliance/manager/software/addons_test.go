@@ -49,10 +49,13 @@ func TestAddonAgent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	esp, host, vars := &boottest.Partition{}, &bootedHost{}, boot.Variables{Dir: t.TempDir()}
+	esp := &boottest.Partition{}
+	host := &bootedHost{}
+	vars := boot.Variables{Dir: t.TempDir()}
 	_, data := boottest.UKI("edge", "1")
 	esp.Put("edge_1.efi", data)
-	selected, log := []string{"a"}, slog.New(slog.DiscardHandler)
+	selected := []string{"a"}
+	log := slog.New(slog.DiscardHandler)
 	engine := &updater.Updater{
 		Journal: journal, Boot: esp, Host: host, Log: log, Declaration: &images.Declaration{Addons: []string{"a"}},
 		Addons: updater.Addons{
@@ -88,7 +91,8 @@ func TestAddonAgent(t *testing.T) {
 	}
 	expect(restart(t.Context()), "")
 	expect(agent.Before(restart)(t.Context()), "change to [a] at the next restart")
-	if expect(agent.Sync(t.Context()), ""); agent.Decided() {
+	expect(agent.Sync(t.Context()), "")
+	if agent.Decided() {
 		t.Error("the trial ended early")
 	}
 	host.facts.Uptime = time.Hour

@@ -142,7 +142,8 @@ func (a *Agent) Apply(ctx context.Context, orders *api.Orders) error {
 	}
 	a.applyStage(orders)
 	if orders.KeepState != a.journal.KeepState {
-		a.journal.KeepState, a.journal.Released = orders.KeepState, time.Now()
+		a.journal.KeepState = orders.KeepState
+		a.journal.Released = time.Now()
 		if err := a.save(); err != nil {
 			return err
 		}
@@ -215,7 +216,8 @@ func (a *Agent) attempt(ctx context.Context, orders *api.Orders) error {
 		a.Log.Warn("cannot start update yet, retrying", "release", orders.Wanted.Version, "error", err)
 		return nil
 	}
-	a.journal.Attempted, a.journal.Refused = orders.Attempt, ""
+	a.journal.Attempted = orders.Attempt
+	a.journal.Refused = ""
 	if err != nil {
 		a.journal.Refused = err.Error()
 		a.Log.Warn("update refused", "release", orders.Wanted.Version, "error", err)
@@ -269,7 +271,8 @@ func (a *Agent) status() (api.Software, error) {
 		}
 	}
 	if a.journal.Refused != "" && !state.Phase.Busy() {
-		out.Phase, out.Error = api.UpdateRefused, a.journal.Refused
+		out.Phase = api.UpdateRefused
+		out.Error = a.journal.Refused
 	}
 	if a.lastError != "" {
 		out.Error = a.lastError
@@ -351,9 +354,11 @@ func failure(state *updater.State) api.Failure {
 			out.Reason += ": " + left.Gates[0].Output
 		}
 	}
-	out.Log, out.Source = left.Log, "journal"
+	out.Log = left.Log
+	out.Source = "journal"
 	if len(left.Pstore) > 0 {
-		out.Log, out.Source = left.Pstore, "pstore"
+		out.Log = left.Pstore
+		out.Source = "pstore"
 	}
 	if len(out.Log) == 0 {
 		out.Source = ""

@@ -101,7 +101,8 @@ func want(attempt string) *api.Orders {
 }
 
 func TestEachOrderOnce(t *testing.T) {
-	e, files := &engine{}, &memory{files: map[string][]byte{}}
+	e := &engine{}
+	files := &memory{files: map[string][]byte{}}
 	a := newAgent(t, e, files)
 	apply(t, a, want("1"))
 	apply(t, a, want("1"))
@@ -145,7 +146,8 @@ func TestRefusalIsFinal(t *testing.T) {
 	}
 	e.answer = nil
 	apply(t, a, want("2"))
-	if f = facts(t, a); f.Phase == "refused" {
+	f = facts(t, a)
+	if f.Phase == "refused" {
 		t.Errorf("the refusal outlives its order: %+v", f)
 	}
 }
@@ -168,7 +170,8 @@ func TestTroubleIsTriedAgain(t *testing.T) {
 }
 
 func TestRollbackOnce(t *testing.T) {
-	e, files := &engine{}, &memory{files: map[string][]byte{}}
+	e := &engine{}
+	files := &memory{files: map[string][]byte{}}
 	a := newAgent(t, e, files)
 	apply(t, a, &api.Orders{Target: api.Target{Rollback: "7"}})
 	a = newAgent(t, e, files)
@@ -191,9 +194,12 @@ func TestRollbackOnce(t *testing.T) {
 // TestEvidenceIsKept has the engine forget one failure for the next; the agent keeps both until they are cleared.
 func TestEvidenceIsKept(t *testing.T) {
 	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-	e, files := &engine{}, &memory{files: map[string][]byte{}}
+	e := &engine{}
+	files := &memory{files: map[string][]byte{}}
 	fail := func(release images.Digest, at time.Time, left updater.Evidence) {
-		e.state.Phase, e.state.Since, e.state.Left = updater.RolledBack, at, &left
+		e.state.Phase = updater.RolledBack
+		e.state.Since = at
+		e.state.Left = &left
 		e.state.Target = &updater.Target{Installed: slot.Installed{Manifest: release, Version: "9"}}
 		e.state.Refused = append(e.state.Refused,
 			updater.Refusal{Manifest: release, Version: "9", Cause: left.Cause, At: at})
@@ -221,7 +227,8 @@ func TestEvidenceIsKept(t *testing.T) {
 	if got := e.take(); got != "clear sha256:a" {
 		t.Errorf("asked %q", got)
 	}
-	if f = facts(t, a); len(f.Failures) != 1 || f.Failures[0].Release != "sha256:b" {
+	f = facts(t, a)
+	if len(f.Failures) != 1 || f.Failures[0].Release != "sha256:b" {
 		t.Errorf("after clearing one: %+v", f.Failures)
 	}
 }
@@ -263,7 +270,8 @@ func TestWhatRuns(t *testing.T) {
 		a.RootHash = test.root
 		e.state = updater.State{Phase: test.phase}
 		if test.phase != updater.Idle {
-			e.state.Target, e.state.From = &updater.Target{Installed: two}, &one
+			e.state.Target = &updater.Target{Installed: two}
+			e.state.From = &one
 		}
 		f := facts(t, a)
 		fallback := images.Digest("")
@@ -278,11 +286,13 @@ func TestWhatRuns(t *testing.T) {
 
 // TestAbortEndsBlockedRestart checks that a host does not restart for an update that was aborted while Ceph needed it.
 func TestAbortEndsBlockedRestart(t *testing.T) {
-	e, blocked := &engine{}, false
+	e := &engine{}
+	blocked := false
 	a := newAgent(t, e, &memory{files: map[string][]byte{}})
 	a.Blocked = func() bool { return blocked }
 	apply(t, a, want("1"))
-	e.state.Phase, e.asked = updater.Armed, nil
+	e.state.Phase = updater.Armed
+	e.asked = nil
 	apply(t, a, &api.Orders{}) // it is restarting already
 	blocked = true
 	apply(t, a, want("1"))

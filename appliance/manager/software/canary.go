@@ -138,9 +138,12 @@ func restartSoak(u *api.Update, site siteState) {
 		switch h := site.hosts[hu.Host]; {
 		case h == nil || !hu.Canary || hu.State != done:
 		case !runs(h, u):
-			hu.State, hu.Canary, hu.Note = skipped, false, "rolled back on request"
+			hu.State = skipped
+			hu.Canary = false
+			hu.Note = "rolled back on request"
 		default:
-			hu.BootID, hu.WasUnhealthy = h.BootID, isUnhealthy(h)
+			hu.BootID = h.BootID
+			hu.WasUnhealthy = isUnhealthy(h)
 			acceptAlarms(hu, site)
 		}
 	}
@@ -151,7 +154,8 @@ func setCanary(u, want *api.Update, hosts []*api.Host) *api.Problem {
 	if want.Canary == 0 && want.SoakSeconds == 0 {
 		return nil
 	}
-	u.Canary, u.SoakSeconds = max(1, want.Canary), cmp.Or(want.SoakSeconds, int(api.DefaultSoak/time.Second))
+	u.Canary = max(1, want.Canary)
+	u.SoakSeconds = cmp.Or(want.SoakSeconds, int(api.DefaultSoak/time.Second))
 	switch controllers, others := outdated(u, hosts); {
 	case u.Canary >= controllers+others:
 		return conflict(fmt.Sprintf("no host would follow the canaries, because the update has only %d",

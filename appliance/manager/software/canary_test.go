@@ -13,14 +13,19 @@ import (
 // canarySite has one canary, w0, which commits at 12:20 and soaks until 14:20.
 func canarySite(t *testing.T) *timedSite {
 	s := newTimedSite(t, "w0", "w1", "w2")
-	s.u.Canary, s.u.SoakSeconds, s.u.Parallelism = 1, 7200, 2
+	s.u.Canary = 1
+	s.u.SoakSeconds = 7200
+	s.u.Parallelism = 2
 	return s
 }
 
 func (s *timedSite) raise(kind, entity string) *api.Alarm {
 	a := &api.Alarm{State: api.Active, Raised: s.now}
-	a.Kind, a.Entity, a.Text = kind, entity, "text"
-	a.ID, s.alarms = a.AlarmID(), append(s.alarms, a)
+	a.Kind = kind
+	a.Entity = entity
+	a.Text = "text"
+	s.alarms = append(s.alarms, a)
+	a.ID = a.AlarmID()
 	return a
 }
 
@@ -92,7 +97,8 @@ func TestCanaryRequests(t *testing.T) {
 		"want 0 or more":         {Canary: -1},
 		"a soak of at most 168h": {SoakSeconds: 1 << 30},
 	} {
-		u.Release.Version, u.DryRun = "19", true
+		u.Release.Version = "19"
+		u.DryRun = true
 		plan, err := s.Start(t.Context(), store.Actor{}, &u)
 		if err != nil && !strings.Contains(err.Error(), want) ||
 			err == nil && !strings.Contains(strings.Join(plan.Notes, "\n"), want) {
@@ -140,7 +146,8 @@ func TestSoakSurvivesHandover(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.run()
-	if s.wantState(api.Done, ""); keeps() {
+	s.wantState(api.Done, "")
+	if keeps() {
 		t.Error("the canary keeps its state after the update")
 	}
 }
@@ -149,12 +156,14 @@ func TestAgentKeepsState(t *testing.T) {
 	files := &memory{files: map[string][]byte{}}
 	a := newAgent(t, &engine{}, files)
 	kept := func() time.Duration { return max(0, time.Until(a.KeepUntil())).Round(snapshot.Grace) }
-	if apply(t, a, &api.Orders{}); kept() != 0 {
+	apply(t, a, &api.Orders{})
+	if kept() != 0 {
 		t.Errorf("without an order, the state is kept for %s", kept())
 	}
 	for _, keep := range []bool{true, false} {
 		apply(t, a, &api.Orders{Target: api.Target{KeepState: keep}})
-		if a = newAgent(t, &engine{}, files); kept() != snapshot.Grace || a.journal.KeepState != keep {
+		a = newAgent(t, &engine{}, files)
+		if kept() != snapshot.Grace || a.journal.KeepState != keep {
 			t.Errorf("after the order %t and a restart, the state is kept for %s", keep, kept())
 		}
 	}

@@ -15,7 +15,8 @@ import (
 
 // upgradesCeph reports whether a release has a major version of Ceph that the site's data does not have yet.
 func upgradesCeph(tx *store.Tx, release *api.Release) bool {
-	from, to := siteData(tx).Series[images.Ceph], release.SeriesOf(images.Ceph)
+	from := siteData(tx).Series[images.Ceph]
+	to := release.SeriesOf(images.Ceph)
 	return from != "" && to != "" && to.Compare(from) > 0
 }
 
@@ -26,7 +27,8 @@ func precedesConfirmation(p *api.Placement, h *api.Host) bool {
 
 // limitForCeph returns the hosts that an update may take to its version of Ceph now, and sets its fields accordingly.
 func limitForCeph(tx *store.Tx, u, want *api.Update, hosts []*api.Host) ([]*api.Host, *api.Problem) {
-	p, all := store.Placement(tx), store.Hosts().Scan(tx)
+	p := store.Placement(tx)
+	all := store.Hosts().Scan(tx)
 	raises := func(h *api.Host) bool { return direction(h, &u.Release, images.Ceph) > 0 }
 	if !p.Ceph.Reached(api.CephOSDs) && slices.ContainsFunc(hosts, raises) {
 		return nil, conflict("Ceph is still upgrading its "+string(p.Ceph.Stage), "wait for it; see roost site status")
@@ -65,7 +67,8 @@ func limitForCeph(tx *store.Tx, u, want *api.Update, hosts []*api.Host) ([]*api.
 
 // cephNotes returns what an operator must know about an update to another major version of Ceph.
 func cephNotes(tx *store.Tx, u *api.Update, hosts []*api.Host) (list []string) {
-	p, series := store.Placement(tx), u.Release.SeriesOf(images.Ceph)
+	p := store.Placement(tx)
+	series := u.Release.SeriesOf(images.Ceph)
 	if !u.UpgradesCeph {
 		if slices.ContainsFunc(hosts, func(h *api.Host) bool { return direction(h, &u.Release, images.Ceph) > 0 }) {
 			list = append(list, fmt.Sprintf("Ceph %s converts a host's OSDs after its commit, and the host cannot "+

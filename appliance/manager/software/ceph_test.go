@@ -36,26 +36,41 @@ func runUpdate(t *testing.T, m *Manager, s *store.Store) {
 		}
 		write(t, s, func(tx *store.Tx) {
 			u = store.Updates().Last(tx)
-			p, stopped, hosts := store.Placement(tx), false, store.Hosts().List(tx)
+			p := store.Placement(tx)
+			stopped := false
+			hosts := store.Hosts().List(tx)
 			for _, h := range hosts {
 				switch w := &h.Software; {
 				case isBlocked(h) && !w.Disrupt:
 				case w.Wanted != nil && w.Attempted != w.Attempt:
-					w.Attempted, w.Phase, w.Running, w.Fallback = w.Attempt, api.UpdateCommitted, w.Wanted, w.Running
+					w.Attempted = w.Attempt
+					w.Phase = api.UpdateCommitted
+					w.Fallback = w.Running
+					w.Running = w.Wanted
 				case w.Rollback != "":
-					w.Rollback, w.Phase, w.Running, w.Fallback = "", api.UpdateRolledBack, w.Fallback, nil
+					w.Rollback = ""
+					w.Phase = api.UpdateRolledBack
+					w.Running = w.Fallback
+					w.Fallback = nil
 				}
 				stopped = stopped || p.HoldsCeph(h)
 			}
 			for _, h := range hosts {
-				if h.Availability, h.Stop, h.Findings = api.Available, nil, nil; stopped && !p.HoldsCeph(h) {
-					h.Availability, h.Stop = api.Degraded, &api.RestartImpact{Blockers: []string{"no quorum"}}
+				h.Availability = api.Available
+				h.Stop = nil
+				h.Findings = nil
+				if stopped && !p.HoldsCeph(h) {
+					h.Availability = api.Degraded
+					h.Stop = &api.RestartImpact{Blockers: []string{"no quorum"}}
 					h.Findings = []api.Finding{{Kind: api.GateFinding, Name: "ceph"}}
 				}
 				store.Hosts().Put(tx, h)
 			}
 			alarm := &api.Alarm{ID: "1", State: api.Cleared}
-			if alarm.Kind, alarm.Entity, alarm.Severity = "ceph-silent", "ceph", api.Critical; stopped {
+			alarm.Kind = "ceph-silent"
+			alarm.Entity = "ceph"
+			alarm.Severity = api.Critical
+			if stopped {
 				alarm.State = api.Active
 			}
 			store.Alarms().Put(tx, alarm)
@@ -86,7 +101,8 @@ func TestNewMajorOfCephIsAnnounced(t *testing.T) {
 	want := &api.Update{Release: api.Release{Version: "15"}}
 	_, err := m.Start(t.Context(), store.Actor{}, want)
 	wantText(t, err, "--no-way-back")
-	want.NoWayBack, want.Canary = true, 1
+	want.NoWayBack = true
+	want.Canary = 1
 	_, err = m.Start(t.Context(), store.Actor{}, want)
 	wantText(t, err, "a canary cannot test")
 	m.config.Backup = func(context.Context) error { return errors.New("the disk is full") }
@@ -124,7 +140,8 @@ func TestNoRollbackAfterConfirmationOfCeph(t *testing.T) {
 
 // TestHostKeepsFallbackUntilConfirmation checks the rule by which a host also removes its fallback release.
 func TestHostKeepsFallbackUntilConfirmation(t *testing.T) {
-	placement, old := &api.Placement{}, releaseWith("1", "ceph=18.2.7").Declaration
+	placement := &api.Placement{}
+	old := releaseWith("1", "ceph=18.2.7").Declaration
 	accepts := func(own *images.Declaration) error {
 		return Accept(own, func() []api.Component { return []api.Component{{Name: "ceph"}} },
 			func() *api.Placement { return placement })(old, true)

@@ -56,10 +56,12 @@ func siteData(tx *store.Tx) api.SiteData {
 func (m *Manager) recordSeries(ctx context.Context) error {
 	due := false
 	record := func(tx *store.Tx) error {
-		stored, now := seriesRecords().Get(tx, "site"), siteData(tx).Series
+		stored := seriesRecords().Get(tx, "site")
+		now := siteData(tx).Series
 		// A rollback or an undo restores OpenStack's databases, so their series can go back.
 		delete(now, images.OpenStack)
-		if due = len(now) > 0 && (stored == nil || !maps.Equal(stored.Series, now)); due {
+		due = len(now) > 0 && (stored == nil || !maps.Equal(stored.Series, now))
+		if due {
 			seriesRecords().PutAs(tx, "site", &dataSeries{Schema: 1, Series: now})
 		}
 		return nil
@@ -73,7 +75,8 @@ func (m *Manager) recordSeries(ctx context.Context) error {
 
 // direction returns whether a release raises or lowers the series of a component that a host runs.
 func direction(h *api.Host, release *api.Release, component string) int {
-	from, to := h.Series(component), release.Declaration.Of(component)
+	from := h.Series(component)
+	to := release.Declaration.Of(component)
 	if from == "" || to == nil {
 		return 0
 	}
@@ -127,7 +130,8 @@ func checkSeries(tx *store.Tx, release *api.Release, hosts []*api.Host, depot []
 // authenticates reports whether a NIC of a host uses 802.1X. It still does if the host has rolled back the removal of
 // auth, or has not applied it yet.
 func authenticates(tx *store.Tx, h *api.Host) bool {
-	c, machine := store.Configs().Peek(tx, h.ID), store.Inventories().Peek(tx, h.ID)
+	c := store.Configs().Peek(tx, h.ID)
+	machine := store.Inventories().Peek(tx, h.ID)
 	return c != nil && len(c.Network.Auths()) > 0 ||
 		machine != nil && slices.ContainsFunc(machine.Links, func(l api.Link) bool { return l.Auth != "" })
 }
@@ -142,7 +146,8 @@ func without(tx *store.Tx, hosts []*api.Host) []*api.Host {
 // checkDatabases rejects a release whose OpenStack is older than the databases on their volume, which only an undo
 // returns to their snapshot. A worker may go back while another one has that series; otherwise Nova would refuse it.
 func checkDatabases(tx *store.Tx, h *api.Host, release *api.Release) *api.Problem {
-	p, to := store.Placement(tx), release.Declaration.Of(images.OpenStack)
+	p := store.Placement(tx)
+	to := release.Declaration.Of(images.OpenStack)
 	if p.Cloud == nil || to == nil || p.Databases.Series == "" || to.Name.Compare(p.Databases.Series) >= 0 ||
 		!p.Cloud.HasVolume() && p.OpenStack.Has(h.ID) {
 		return nil
@@ -158,7 +163,8 @@ func checkDatabases(tx *store.Tx, h *api.Host, release *api.Release) *api.Proble
 
 // order decides whether the controllers or the other hosts go first, and sorts hosts accordingly.
 func order(u *api.Update, hosts []*api.Host) *api.Problem {
-	up, down := "", ""
+	up := ""
+	down := ""
 	for _, h := range hosts {
 		for component := range h.AllSeries() {
 			switch d := direction(h, &u.Release, component); {
@@ -183,7 +189,8 @@ func order(u *api.Update, hosts []*api.Host) *api.Problem {
 
 // checkRollback returns a problem if the site's data or the other hosts rule out a host's fallback release.
 func checkRollback(tx *store.Tx, h *api.Host, others []*api.Host) *api.Problem {
-	to, data := h.Software.Fallback, siteData(tx)
+	to := h.Software.Fallback
+	data := siteData(tx)
 	data.Auth = authenticates(tx, h)
 	delete(data.Series, images.OpenStack) // the databases return to their snapshot
 	if why := data.Check(to, nil); why != nil {

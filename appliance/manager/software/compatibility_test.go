@@ -28,7 +28,8 @@ func cloudSite(t *testing.T) (*Manager, *store.Store, map[images.Version]*api.Re
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	releases, depot := map[images.Version]*api.Release{}, &memoryDepot{}
+	releases := map[images.Version]*api.Release{}
+	depot := &memoryDepot{}
 	for version, text := range map[images.Version]string{
 		"1": "1.37.1 18.2.7 31", "7": "1.35.0 18.2.7 31", "8": "1.36.0 18.2.7 31", "9": "1.37.1 17.2.9 31",
 		"10": "1.37.1 18.2.7 31", "11": "1.37.2 18.2.8 31", "12": "1.38.0 18.2.7 31", "13": "1.39.0 18.2.7 31",
@@ -43,13 +44,15 @@ func cloudSite(t *testing.T) (*Manager, *store.Store, map[images.Version]*api.Re
 		case "14":
 			r.Declaration.Features = images.Declare(nil).Features
 		}
-		releases[version], depot.releases = r, append(depot.releases, *r)
+		releases[version] = r
+		depot.releases = append(depot.releases, *r)
 	}
 	write(t, s, func(tx *store.Tx) {
 		store.Sites().Put(tx, &api.Site{})
 		for _, name := range []string{"c0", "c1", "w0"} {
 			h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker"}
-			h.Availability, h.Software.Running = api.Available, releases["10"]
+			h.Availability = api.Available
+			h.Software.Running = releases["10"]
 			h.Components = []api.Component{{Name: "kubernetes"}, {Name: "ceph"}}
 			if name[0] == 'c' {
 				h.Personality = "controller"
@@ -69,7 +72,8 @@ func TestKeepsSupplicant(t *testing.T) {
 		network := &spec.Network{Ethernets: map[string]spec.Ethernet{"eno1": {Auth: &spec.Auth{}}}}
 		store.Configs().PutAs(tx, "w0", &spec.Config{Shared: spec.Shared{Network: network}})
 		h := store.Hosts().Get(tx, "w0")
-		if h.Software.Fallback = releases["10"]; checkRollback(tx, h, nil) == nil {
+		h.Software.Fallback = releases["10"]
+		if checkRollback(tx, h, nil) == nil {
 			t.Error("the host may roll back")
 		}
 		store.Configs().PutAs(tx, "w0", &spec.Config{})

@@ -19,7 +19,8 @@ type Controllers struct {
 func (c Controllers) turn(
 	u *api.Update, h *api.Host, hosts map[string]*api.Host,
 ) (now bool, successor, blocked string) {
-	if blocked = c.quorumBlocker(h, hosts); blocked != "" {
+	blocked = c.quorumBlocker(h, hosts)
+	if blocked != "" {
 		return false, "", blocked
 	}
 	if h.ID != c.Active {
@@ -59,7 +60,8 @@ func (c Controllers) quorumBlocker(h *api.Host, hosts map[string]*api.Host) stri
 // restartBlocker returns why h must wait for another controller or voter that may restart at any moment, or "". Such a
 // host may be finishing its trial after an aborted update, or have a pending rollback or restart.
 func (c Controllers) restartBlocker(h *api.Host, hosts map[string]*api.Host) string {
-	blocker, why := "", ""
+	blocker := ""
+	why := ""
 	for _, other := range hosts {
 		role := "controller "
 		if !other.Personality.RunsControlPlane() {
@@ -70,9 +72,11 @@ func (c Controllers) restartBlocker(h *api.Host, hosts map[string]*api.Host) str
 		switch name := role + other.Name; {
 		case !matters || name < blocker:
 		case busy:
-			blocker, why = name, "is still finishing an earlier update or rollback"
+			blocker = name
+			why = "is still finishing an earlier update or rollback"
 		case other.Restart != nil:
-			blocker, why = name, "is about to restart or shut down"
+			blocker = name
+			why = "is about to restart or shut down"
 		}
 	}
 	if blocker == "" {

@@ -89,7 +89,8 @@ func Show(tx *store.Tx, id string) (*api.Update, error) {
 // forecast sets the expected duration and start of the remaining hosts; the result must not be stored. It simulates
 // the rollout, and assumes that no host fails or is blocked. A paused or blocked update has no start times.
 func forecast(u *api.Update, site siteState) {
-	sim, usual := *u, expected(u, &api.HostUpdate{})
+	sim := *u
+	usual := expected(u, &api.HostUpdate{})
 	sim.Hosts = nil
 	byID := map[string]*api.HostUpdate{}
 	for i := range u.Hosts {
@@ -102,7 +103,8 @@ func forecast(u *api.Update, site siteState) {
 		if hu.State == waiting || hu.State == running {
 			hu.ExpectedSeconds = cmp.Or(hu.ExpectedSeconds, int(usual/time.Second))
 		}
-		sim.Hosts, byID[hu.Host] = append(sim.Hosts, *hu), hu
+		sim.Hosts = append(sim.Hosts, *hu)
+		byID[hu.Host] = hu
 	}
 	if u.State != api.Running || u.Reason != "" && u.WaitsFor == "" && count(u, running) == 0 {
 		return
@@ -118,13 +120,15 @@ func forecast(u *api.Update, site siteState) {
 		}
 	}
 	for range 3*len(sim.Hosts) + 3 { // each host waits for a window, starts and ends
-		if site.now = simulate(&sim, site); site.now.IsZero() {
+		site.now = simulate(&sim, site)
+		if site.now.IsZero() {
 			break
 		}
 	}
 	for _, planned := range sim.Hosts {
 		if hu := byID[planned.Host]; hu.State == waiting && planned.State != waiting {
-			hu.ExpectedStart, hu.Canary = planned.Started.UTC().Truncate(time.Second), planned.Canary
+			hu.ExpectedStart = planned.Started.UTC().Truncate(time.Second)
+			hu.Canary = planned.Canary
 		}
 	}
 }
@@ -146,13 +150,15 @@ func simulate(u *api.Update, site siteState) (next time.Time) {
 	for i := range u.Hosts {
 		hu := &u.Hosts[i]
 		if end := hu.Started.Add(hu.Expected()); hu.State == running && !end.After(site.now) {
-			hu.State, hu.Finished = done, site.now
+			hu.State = done
+			hu.Finished = site.now
 		}
 		turn = turn || hu.State == running && site.hosts[hu.Host].TakesTurns()
 	}
 	u.Soaked = u.Soaked || timeSoak(u, site.now)
 	for i := range u.Hosts {
-		hu, h := &u.Hosts[i], site.hosts[u.Hosts[i].Host]
+		hu := &u.Hosts[i]
+		h := site.hosts[u.Hosts[i].Host]
 		if hu.State != waiting || turn && h.TakesTurns() {
 			continue
 		}

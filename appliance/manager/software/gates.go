@@ -108,7 +108,12 @@ func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time)
 	if skipped || frozen() { // it may have begun during the checks
 		return g.passed, g.serves && !g.passed, g.reason
 	}
-	g.names, g.passed, g.serves, g.reason, g.failed, g.at = names, true, true, "", nil, now
+	g.names = names
+	g.passed = true
+	g.serves = true
+	g.reason = ""
+	g.failed = nil
+	g.at = now
 	for i, err := range errs {
 		if err == nil {
 			continue
@@ -120,7 +125,8 @@ func (g *Gates) Healthy(ctx context.Context, gates []images.Gate, now time.Time)
 		if g.passed || g.serves && !serves {
 			g.reason = api.GateFailure(gates[i].Name) + err.Error()
 		}
-		g.passed, g.serves = false, g.serves && serves
+		g.passed = false
+		g.serves = g.serves && serves
 	}
 	return g.passed, g.serves && !g.passed, g.reason
 }

@@ -56,7 +56,9 @@ func TestGates(t *testing.T) {
 	if got, want := outcome(), `web: web.service is activating; site: no answer; later: gate kind "moon" is unknown to this release`; got != want {
 		t.Errorf("got %s", got)
 	}
-	system.failed, system.exit, site = []string{"a.service", "b.mount"}, errors.New("exit 1"), nil
+	system.failed = []string{"a.service", "b.mount"}
+	system.exit = errors.New("exit 1")
+	site = nil
 	if got := outcome(); !strings.Contains(got, "units: failed: a.service, b.mount; check: exit 1") ||
 		strings.Contains(got, "site:") {
 		t.Errorf("got %s", got)
@@ -99,9 +101,11 @@ func TestHealthIsFresh(t *testing.T) {
 }
 
 func TestRestartFailsNoGate(t *testing.T) {
-	system, stopping := &fakeSystem{states: map[string]string{"ssh.service": "active"}}, false
+	system := &fakeSystem{states: map[string]string{"ssh.service": "active"}}
+	stopping := false
 	g := &Gates{System: system, Stopping: func() bool { return stopping }}
-	list, now := []images.Gate{{Name: "ssh", Kind: "unit", Unit: "ssh.service"}}, time.Now()
+	list := []images.Gate{{Name: "ssh", Kind: "unit", Unit: "ssh.service"}}
+	now := time.Now()
 	g.Healthy(t.Context(), list, now)
 	system.states["ssh.service"] = "inactive"
 	for _, stopping = range []bool{true, false} { // the restart fails
@@ -139,7 +143,9 @@ func TestServesThoughNotHealthy(t *testing.T) {
 		{errors.New("a disk is gone"), nil, "failed", false, false, "health gate ssh failed: ssh.service is failed"},
 		{nil, errors.New("no API"), "failed", false, false, "health gate kubernetes failed: no API"},
 	} {
-		trouble["ceph"], trouble["kubernetes"], system.states["ssh.service"] = step.ceph, step.kubernetes, step.ssh
+		trouble["ceph"] = step.ceph
+		trouble["kubernetes"] = step.kubernetes
+		system.states["ssh.service"] = step.ssh
 		g.at = time.Time{} // ask anew
 		if healthy, serves, reason := g.Healthy(t.Context(), list, time.Now()); healthy != step.healthy ||
 			serves != step.serves || reason != step.reason {

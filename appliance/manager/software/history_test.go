@@ -97,17 +97,20 @@ func TestClockJumpsInUpdate(t *testing.T) {
 		"ahead ten years": 10 * 365 * 24 * time.Hour, "back ten years": -10 * 365 * 24 * time.Hour,
 	} {
 		now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-		wall, hu := now, &api.HostUpdate{Host: "a", Started: now}
+		wall := now
+		hu := &api.HostUpdate{Host: "a", Started: now}
 		m := New(Config{Now: func() time.Time { return now }})
 		late := func() bool { l, _ := m.overdue(wall)(hu); return l }
 		if late() {
 			t.Errorf("%s: late when it begins", name)
 		}
-		wall, now = wall.Add(jump), now.Add(30*time.Minute)
+		wall = wall.Add(jump)
+		now = now.Add(30 * time.Minute)
 		if late() {
 			t.Errorf("%s: late after half of its time", name)
 		}
-		if now = now.Add(time.Hour); !late() {
+		now = now.Add(time.Hour)
+		if !late() {
 			t.Errorf("%s: never late", name)
 		}
 	}
@@ -143,7 +146,8 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 	for i := range log {
 		log[i] = fmt.Sprint(i, strings.Repeat("x", 300))
 	}
-	u, hosts := &api.Update{State: api.Running, Release: api.Release{Digest: "new"}}, map[string]*api.Host{}
+	u := &api.Update{State: api.Running, Release: api.Release{Digest: "new"}}
+	hosts := map[string]*api.Host{}
 	for i := range api.MaxParallelism {
 		id := fmt.Sprint(i)
 		u.Hosts = append(u.Hosts, api.HostUpdate{Host: id, State: running})
@@ -173,7 +177,8 @@ func TestEvidenceInUpdateIsShort(t *testing.T) {
 func TestWrongClockAfterFailover(t *testing.T) {
 	for _, years := range []int{-10, 10} {
 		now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
-		m, hu := New(Config{Now: func() time.Time { return now }}), &api.HostUpdate{Started: now.AddDate(years, 0, 0)}
+		m := New(Config{Now: func() time.Time { return now }})
+		hu := &api.HostUpdate{Started: now.AddDate(years, 0, 0)}
 		if late, _ := m.overdue(now)(hu); late {
 			t.Errorf("%d years: overdue at once", years)
 		}

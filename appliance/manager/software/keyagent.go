@@ -103,7 +103,8 @@ func (a *KeyAgent) Run(ctx context.Context) error {
 		case <-a.wake:
 		case <-retry:
 		}
-		if retry = nil; a.read(ctx) != nil {
+		retry = nil
+		if a.read(ctx) != nil {
 			retry = time.After(10 * time.Minute)
 		}
 	}

@@ -13,7 +13,8 @@ const loaderDuration = 5 * time.Minute
 
 // changesLoader reports whether an update may restart a host a second time, for the boot loader of its release.
 func changesLoader(u *api.Update, h *api.Host) bool {
-	want, have := u.Release.Declaration.LoaderDigest(), h.Software.Loader
+	want := u.Release.Declaration.LoaderDigest()
+	have := h.Software.Loader
 	if want == "" || have == nil || runs(h, u) {
 		return false
 	}
@@ -23,7 +24,8 @@ func changesLoader(u *api.Update, h *api.Host) bool {
 // planLoader announces the additional restarts of a new update, and adds them to its estimates. hosts is parallel to
 // u.Hosts.
 func planLoader(u *api.Update, hosts []*api.Host) {
-	usual, n := expected(u, &api.HostUpdate{}), 0
+	usual := expected(u, &api.HostUpdate{})
+	n := 0
 	for i, h := range hosts {
 		if hu := &u.Hosts[i]; changesLoader(u, h) {
 			hu.ExpectedSeconds = int((cmp.Or(hu.Expected(), usual) + loaderDuration) / time.Second)

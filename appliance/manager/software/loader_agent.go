@@ -63,7 +63,8 @@ func (a *LoaderAgent) Report(_ context.Context, r *api.Report) error {
 	defer a.mu.Unlock()
 	status := a.status
 	status.State = cmp.Or(status.State, api.LoaderChecking)
-	if a.reported = a.turn && status.State == api.LoaderPending && r.Software.Phase == api.UpdateCommitted; a.reported {
+	a.reported = a.turn && status.State == api.LoaderPending && r.Software.Phase == api.UpdateCommitted
+	if a.reported {
 		status.State = api.LoaderTrial
 	}
 	r.Software.Loader = &status
@@ -138,8 +139,11 @@ func (a *LoaderAgent) arm(ctx context.Context, afterAddons bool) bool {
 		return false
 	}
 	armed, err := a.Engine.ArmLoader(ctx, afterAddons)
-	if a.due = (time.Time{}); err != nil { // the failure is not recorded, but must end the turn
-		status.State, status.Error, a.due = api.LoaderFailed, err.Error(), time.Now().Add(loaderRetryInterval)
+	a.due = (time.Time{})
+	if err != nil { // the failure is not recorded, but must end the turn
+		status.State = api.LoaderFailed
+		status.Error = err.Error()
+		a.due = time.Now().Add(loaderRetryInterval)
 		a.publish(status)
 	}
 	return armed
@@ -168,7 +172,9 @@ func (a *LoaderAgent) check(ctx context.Context) bool {
 		if errors.Is(err, updater.ErrBusy) || ctx.Err() != nil {
 			return false
 		}
-		if a.checked, a.due = inputs, time.Now().Add(loaderCheckInterval); err != nil {
+		a.checked = inputs
+		a.due = time.Now().Add(loaderCheckInterval)
+		if err != nil {
 			a.due = time.Now().Add(loaderRetryInterval)
 		}
 		status = describeLoader(found, err)
@@ -188,9 +194,11 @@ func describeLoader(s updater.LoaderStatus, err error) api.BootLoader {
 		RescueReady: s.RescueReady, RescueBoot: s.RescueBoot}
 	switch {
 	case err != nil:
-		out.State, out.Error = api.LoaderFailed, err.Error()
+		out.State = api.LoaderFailed
+		out.Error = err.Error()
 	case s.Refused != "":
-		out.State, out.Error = api.LoaderFailed, s.Reason
+		out.State = api.LoaderFailed
+		out.Error = s.Reason
 	case s.Pending:
 		out.State = api.LoaderPending
 	}

@@ -27,7 +27,9 @@ func TestTurnIncludesTheLoader(t *testing.T) {
 	if !strings.HasPrefix(u.Notes[0], "up to 1 of 4") || u.Hosts[0].Expected() != defaultDuration+loaderDuration {
 		t.Errorf("the plan has %q and %s", u.Notes, u.Hosts[0].Expected())
 	}
-	h.Availability, h.Software.Running, h.Software.Phase = api.Available, &release, api.UpdateCommitted
+	h.Availability = api.Available
+	h.Software.Running = &release
+	h.Software.Phase = api.UpdateCommitted
 	h.Software.Target = api.Target{Wanted: &release, Attempt: "1", RestartForLoader: true}
 	for state, want := range map[api.LoaderState]string{
 		api.LoaderChecking: running, api.LoaderPending: running, api.LoaderTrial: running,
@@ -82,7 +84,8 @@ func (r *loaderRig) ClearLoader(images.Digest) error {
 }
 
 func TestLoaderAgent(t *testing.T) {
-	turn, pending := api.Target{RestartForLoader: true}, updater.LoaderStatus{Pending: true}
+	turn := api.Target{RestartForLoader: true}
+	pending := updater.LoaderStatus{Pending: true}
 	failed := updater.LoaderStatus{Refused: "b"}
 	for name, c := range map[string]struct {
 		rig              loaderRig
@@ -105,7 +108,8 @@ func TestLoaderAgent(t *testing.T) {
 			effects: "arm restart ", alarm: "loader-outdated"},
 		"rescue": {rig: loaderRig{found: updater.LoaderStatus{RescueBoot: true}}, alarm: "rescue-partition-booted"},
 	} {
-		r, ctx := &c.rig, t.Context()
+		r := &c.rig
+		ctx := t.Context()
 		note := func(effect string) error { r.effects += effect + " "; return nil }
 		r.phase = cmp.Or(r.phase, updater.Committed)
 		r.LoaderAgent = &LoaderAgent{

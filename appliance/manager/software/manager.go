@@ -166,7 +166,8 @@ func (m *Manager) controllers(ctx context.Context) Controllers {
 
 // readSite reads the state that an update depends on. It ignores the alarms that the update overrides.
 func readSite(tx *store.Tx, u *api.Update) siteState {
-	all, despite := store.Hosts().Scan(tx), u.Despite
+	all := store.Hosts().Scan(tx)
+	despite := u.Despite
 	if u.Undoes != "" { // this alarm keeps a suspect release from spreading, and an undo removes that release
 		despite = append(slices.Clip(despite), "service-group-start-failed")
 	}
@@ -183,7 +184,8 @@ func readSite(tx *store.Tx, u *api.Update) siteState {
 		if h := hosts[hu.Host]; h != nil && (u.Undoes != "" && hu.State == waiting && onlyCloudFails(h) ||
 			stops && onlyFails(h, images.Ceph)) {
 			available := *h
-			available.Availability, hosts[h.ID] = api.Available, &available
+			hosts[h.ID] = &available
+			available.Availability = api.Available
 		}
 	}
 	alarms := store.Alarms().Scan(tx)
@@ -208,10 +210,13 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target, dis
 		t := released(h, update)
 		switch {
 		case next.update && update.Undoes != "":
-			t.Rollback, t.Attempt = cmp.Or(h.Software.Rollback, tx.NextID()), tx.NextID()
+			t.Rollback = cmp.Or(h.Software.Rollback, tx.NextID())
+			t.Attempt = tx.NextID()
 		case next.update:
 			release := update.Release
-			t.Wanted, t.Force, t.Attempt = &release, update.Force, tx.NextID()
+			t.Wanted = &release
+			t.Force = update.Force
+			t.Attempt = tx.NextID()
 			t.ChangeRecipe = update.ChangeRecipe && otherRecipe(h, &release)
 			t.RestartForLoader = changesLoader(update, h)
 			t.KeepState = slices.ContainsFunc(update.Hosts, func(hu api.HostUpdate) bool {
@@ -241,7 +246,11 @@ func (m *Manager) assign(tx *store.Tx, update *api.Update, targets []target, dis
 // withdrawn returns the target of a host that keeps its current release.
 func withdrawn(h *api.Host) api.Target {
 	t := h.Software.Target
-	t.Wanted, t.Force, t.ChangeRecipe, t.Attempt, t.RestartForLoader = nil, false, false, "", false
+	t.Wanted = nil
+	t.Force = false
+	t.ChangeRecipe = false
+	t.Attempt = ""
+	t.RestartForLoader = false
 	return t
 }
 
@@ -264,7 +273,8 @@ func (m *Manager) record(tx *store.Tx, before, after *api.Update) {
 	if after.State != api.Done || len(after.Only) > 0 || !allDone(after) || currentIsLeftOut(tx, after) {
 		return
 	}
-	site, stored := store.Sites().Get(tx, "site"), store.Releases().Get(tx, string(after.Release.Digest)) != nil
+	site := store.Sites().Get(tx, "site")
+	stored := store.Releases().Get(tx, string(after.Release.Digest)) != nil
 	if after.Undoes == "" || stored && site != nil && site.Current == after.Undone.Release {
 		store.SetCurrent(tx, after.Release.Digest)
 	}

@@ -87,7 +87,9 @@ func (m *Mirror) ensure(ctx context.Context) error {
 	var wanted []*store.Release
 	var inUse map[images.Digest]string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		others, wanted, inUse = m.config.Peers.others(tx), store.Releases().Scan(tx), used(tx)
+		others = m.config.Peers.others(tx)
+		wanted = store.Releases().Scan(tx)
+		inUse = used(tx)
 		return nil
 	})
 	if err != nil || len(others) == 0 {
@@ -110,7 +112,8 @@ func (m *Mirror) ensure(ctx context.Context) error {
 func (m *Mirror) drop(
 	ctx context.Context, have []api.Release, wanted []*store.Release, inUse map[images.Digest]string,
 ) error {
-	own, now := m.config.Depot.(Prunable), m.config.Now()
+	own := m.config.Depot.(Prunable)
+	now := m.config.Now()
 	dropped := false
 	for _, h := range have {
 		if inUse[h.Digest] != "" || slices.ContainsFunc(wanted, func(r *store.Release) bool {

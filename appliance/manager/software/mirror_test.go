@@ -101,7 +101,8 @@ func newPair(t *testing.T) *pair {
 	t.Helper()
 	p := &pair{key: releasetest.Key(t)}
 	var err error
-	if p.records, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "controller"}); err != nil {
+	p.records, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "controller"})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(p.records.Close)
@@ -188,7 +189,8 @@ func TestPushReachesTwoControllers(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	shop, site := "oci:"+filepath.Join(t.TempDir(), "shop"), depottest.Open(t,
+	shop := "oci:" + filepath.Join(t.TempDir(), "shop")
+	site := depottest.Open(t,
 		"docker://"+strings.TrimPrefix(p.url, "http://"))
 	var pushed []*depot.Release
 	for _, version := range []images.Version{"1", "2"} {
@@ -302,7 +304,8 @@ func TestMirrorRefuses(t *testing.T) {
 	if err := p.manager.Withdraw(t.Context(), foreign, func() error { return nil }); err != nil {
 		t.Fatal(err)
 	}
-	good, why := p.place(t, "2", p.key), errors.New("the disk is short of room")
+	good := p.place(t, "2", p.key)
+	why := errors.New("the disk is short of room")
 	p.full.Store(&why)
 	if err := p.mirror.Ensure(t.Context()); !errors.Is(err, why) || p.second.has(t, good) {
 		t.Errorf("on a full disk: %v", err)
@@ -348,7 +351,8 @@ func TestRecordWithoutArchitectureIsCompleted(t *testing.T) {
 	p := newPair(t)
 	arm := imagestest.Release("edge-arm64", "1")
 	arm.Architecture = "arm64"
-	current, want := p.place(t, "1", p.key), depottest.Publish(t, "oci:"+p.first.dir, arm, p.key).Manifest.Digest
+	current := p.place(t, "1", p.key)
+	want := depottest.Publish(t, "oci:"+p.first.dir, arm, p.key).Manifest.Digest
 	_, err := p.records.Update(t.Context(), func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
 		site.Current = current

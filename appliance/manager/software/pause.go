@@ -93,7 +93,8 @@ func (m *Manager) Skip(ctx context.Context, by store.Actor, id string, want *api
 			u.WaitsFor = ""
 			u.SetReason("", "")
 		}
-		u.Now, u.Soaked = u.Now || want.Window, u.Soaked || want.Soak
+		u.Now = u.Now || want.Window
+		u.Soaked = u.Soaked || want.Soak
 		return nil
 	})
 }
@@ -119,10 +120,12 @@ func abort(tx *store.Tx, by store.Actor, u *api.Update) {
 			}
 		}
 		if hu.State == waiting || hu.State == running {
-			hu.State, hu.Finished = skipped, tx.Now()
+			hu.State = skipped
+			hu.Finished = tx.Now()
 		}
 	}
-	u.PausedBy, u.WaitsFor = "", ""
+	u.PausedBy = ""
+	u.WaitsFor = ""
 	u.State = api.Done
 	u.Finished = tx.Now()
 	u.SetReason(api.CodeAborted, "aborted by "+by.Name+": "+summary(u)) // frozen: release 0.4 matches the prefix
@@ -132,7 +135,8 @@ func (m *Manager) change(
 	ctx context.Context, by store.Actor, id, action string, f func(*store.Tx, *api.Update) error,
 ) (u *api.Update, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if u, err = Find(tx, id); err != nil {
+		u, err = Find(tx, id)
+		if err != nil {
 			return err
 		}
 		if err := f(tx, u); err != nil {

@@ -49,7 +49,8 @@ func (m *Manager) Prune(ctx context.Context, by store.Actor, want *api.Prune) (*
 		return out, err
 	}
 	var err error
-	if out.Freed, err = depot.Sweep(ctx, pruneAge); err != nil {
+	out.Freed, err = depot.Sweep(ctx, pruneAge)
+	if err != nil {
 		return nil, err
 	}
 	return out, m.recordPrune(ctx, by, out)

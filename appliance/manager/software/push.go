@@ -34,7 +34,8 @@ func (m *Manager) Pushed(ctx context.Context, digest images.Digest) error {
 	var others []string
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		by, _ := ctx.Value(actorKey{}).(store.Actor)
-		recorded, others = m.register(tx, release, by), m.config.Peers.others(tx)
+		recorded = m.register(tx, release, by)
+		others = m.config.Peers.others(tx)
 		return nil
 	})
 	if err != nil || len(others) == 0 {
@@ -144,7 +145,8 @@ func (m *Manager) syncRecords(ctx context.Context) error {
 	var others []string
 	var known []*store.Release
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		others, known = m.config.Peers.others(tx), store.Releases().Scan(tx)
+		others = m.config.Peers.others(tx)
+		known = store.Releases().Scan(tx)
 		return nil
 	})
 	if err != nil || len(others) > 0 {
@@ -209,7 +211,8 @@ func (m *Manager) CountCopies(ctx context.Context) error {
 	var others []string
 	var known []*store.Release
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		others, known = m.config.Peers.others(tx), store.Releases().Scan(tx)
+		others = m.config.Peers.others(tx)
+		known = store.Releases().Scan(tx)
 		return nil
 	})
 	if err != nil {

@@ -28,7 +28,8 @@ func TestRollbackKeepsQuorum(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	m, by := New(Config{Store: s}), store.Actor{Name: "operator/ann"}
+	m := New(Config{Store: s})
+	by := store.Actor{Name: "operator/ann"}
 	if _, err := m.Rollback(t.Context(), by, "a", false); err != nil {
 		t.Fatal(err)
 	}

@@ -120,7 +120,8 @@ func TestUpdateOfOneRecipe(t *testing.T) {
 				t.Fatal(err)
 			}
 			write(t, s, func(tx *store.Tx) {
-				site, u = store.Sites().Get(tx, "site"), store.Updates().Last(tx)
+				site = store.Sites().Get(tx, "site")
+				u = store.Updates().Last(tx)
 				for _, h := range store.Hosts().List(tx) {
 					if h.Software.ChangeRecipe {
 						changed += h.Name

@@ -30,7 +30,8 @@ func keyIDs(keys ...*ecdsa.PublicKey) (ids []images.Digest) {
 func (m *Manager) ReleaseKeys(ctx context.Context) (*api.List[api.ReleaseKey], error) {
 	out := &api.List[api.ReleaseKey]{}
 	return out, m.config.Store.View(ctx, func(tx *store.Tx) error {
-		out.Items, out.Revision = m.releaseKeys(tx), tx.Revision()
+		out.Items = m.releaseKeys(tx)
+		out.Revision = tx.Revision()
 		return nil
 	})
 }
@@ -61,7 +62,10 @@ func (m *Manager) TrustKey(ctx context.Context, by store.Actor, want *api.Releas
 		if err != nil {
 			return api.Invalid.Errorf("cannot trust the release key: %v", err)
 		}
-		k.ID, k.State, k.By, k.Time = keyIDs(key)[0], api.KeyTrusted, by.Name, tx.Now()
+		k.ID = keyIDs(key)[0]
+		k.State = api.KeyTrusted
+		k.By = by.Name
+		k.Time = tx.Now()
 		k.PublicKey = string(release.SplitKeys([]byte(want.PublicKey))[0])
 		others := slices.DeleteFunc(m.releaseKeys(tx), func(have api.ReleaseKey) bool {
 			return have.State != api.KeyTrusted || have.ID == k.ID
@@ -89,7 +93,8 @@ func (m *Manager) RevokeKey(
 	k := &api.ReleaseKey{State: api.KeyRevoked, By: by.Name}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
 		list := m.releaseKeys(tx)
-		if k.ID, err = findKey(list, ref); err != nil {
+		k.ID, err = findKey(list, ref)
+		if err != nil {
 			return err
 		}
 		if !slices.ContainsFunc(list, func(other api.ReleaseKey) bool {

@@ -29,11 +29,14 @@ func TestReleaseKeys(t *testing.T) {
 			t.Fatalf("got %v, want %s", err, want)
 		}
 	}
-	ctx, now, by := t.Context(), time.Now(), store.Actor{Name: "anna"}
+	ctx := t.Context()
+	now := time.Now()
+	by := store.Actor{Name: "anna"}
 	s, err := store.Open(ctx, store.Config{Dir: t.TempDir(), Name: "c"})
 	expect(err, "<nil>")
 	defer s.Close()
-	old, next := &releasetest.Key(t).PublicKey, &releasetest.Key(t).PublicKey
+	old := &releasetest.Key(t).PublicKey
+	next := &releasetest.Key(t).PublicKey
 	root, _ := trust.NewRoot("site", releasetest.Key(t), now)
 	other, _ := trust.NewRoot("site", releasetest.Key(t), now)
 	_, err = s.Update(ctx, func(tx *store.Tx) error {
@@ -50,12 +53,14 @@ func TestReleaseKeys(t *testing.T) {
 		t.Helper()
 		(&KeyAgent{Files: files}).Set(orders)
 		restarted := &KeyAgent{Image: m.config.Keys, Root: root.RootPEM(), Files: files}
-		if restarted.Load(); !slices.Equal(keyIDs(restarted.Trusted()...), keyIDs(want...)) {
+		restarted.Load()
+		if !slices.Equal(keyIDs(restarted.Trusted()...), keyIDs(want...)) {
 			t.Errorf("the host trusts %v, want %v", keyIDs(restarted.Trusted()...), keyIDs(want...))
 		}
 	}
 
-	id, public := keyIDs(old)[0].Hex()[:12], releasetest.PEM(t, next)
+	id := keyIDs(old)[0].Hex()[:12]
+	public := releasetest.PEM(t, next)
 	_, err = m.RevokeKey(ctx, by, id, &api.KeyRevocation{Force: true})
 	expect(err, "only release key")
 	foreign, _ := other.EndorseReleaseKey(public, now.Add(time.Hour))
@@ -98,7 +103,8 @@ func TestSkippedKeyUpdateAlarm(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	firmware, raised := &fixedKeys{secureboot.Keys{KEK: []images.Digest{"k"}}}, make(chan []api.Condition, 1)
+	firmware := &fixedKeys{secureboot.Keys{KEK: []images.Digest{"k"}}}
+	raised := make(chan []api.Condition, 1)
 	a := &KeyAgent{
 		Files: files, Engine: &updater.Updater{Journal: files, SecureBoot: firmware}, Log: slog.Default(),
 		Reconcile: func(_ string, list []api.Condition) { raised <- list },
@@ -112,7 +118,8 @@ func TestSkippedKeyUpdateAlarm(t *testing.T) {
 		t.Fatalf("got %v", list)
 	}
 	scenario.SawAlarm(t, list[0].Kind)
-	firmware.keys.DBX, r.Software.Phase = []images.Digest{"c"}, api.UpdateCommitted
+	firmware.keys.DBX = []images.Digest{"c"}
+	r.Software.Phase = api.UpdateCommitted
 	_ = a.Report(t.Context(), r)
 	if list := <-raised; list != nil || len(r.Software.Keys.KEK) != 1 {
 		t.Errorf("after the write: %v, %+v", list, r.Software.Keys)

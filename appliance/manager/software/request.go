@@ -40,12 +40,15 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 		}
 	}
 	var update *api.Update
-	active, depot := m.controllers(ctx).Active, m.suggestions(ctx)
+	active := m.controllers(ctx).Active
+	depot := m.suggestions(ctx)
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		if update, err = propose(tx, want, release, active, depot); err != nil {
+		update, err = propose(tx, want, release, active, depot)
+		if err != nil {
 			return err
 		}
-		update.ID, update.By = tx.NextID(), by.Name
+		update.ID = tx.NextID()
+		update.By = by.Name
 		store.Updates().Put(tx, update)
 		detail := fmt.Sprintf("release %s %s, %d hosts", release.Name, release.Version, len(update.Hosts))
 		if want.ChangeRecipe {
@@ -81,7 +84,8 @@ func (m *Manager) Start(ctx context.Context, by store.Actor, want *api.Update) (
 func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Update, err error) {
 	release, err := m.find(ctx, want.Release)
 	if api.NotFound.In(err) && want.Release.Architecture != "" {
-		release, err = &want.Release, nil
+		release = &want.Release
+		err = nil
 	}
 	if err == nil {
 		err = validate(want)
@@ -89,9 +93,11 @@ func (m *Manager) plan(ctx context.Context, want *api.Update) (update *api.Updat
 	if err != nil {
 		return nil, err
 	}
-	active, depot := m.controllers(ctx).Active, m.suggestions(ctx)
+	active := m.controllers(ctx).Active
+	depot := m.suggestions(ctx)
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if update, err = propose(tx, want, release, active, depot); err != nil {
+		update, err = propose(tx, want, release, active, depot)
+		if err != nil {
 			return err
 		}
 		annotate(tx, update)
@@ -329,7 +335,8 @@ func checkRelease(tx *store.Tx, hosts []*api.Host, release *api.Release, force b
 	}
 	same := 0
 	for _, h := range hosts {
-		running, hardware := h.Software.Running, store.Inventories().Get(tx, h.ID)
+		running := h.Software.Running
+		hardware := store.Inventories().Get(tx, h.ID)
 		switch {
 		case slices.Contains(refusals(h), release.Digest):
 			return &api.Problem{
@@ -406,7 +413,8 @@ func (m *Manager) SetCurrent(ctx context.Context, by store.Actor, digest images.
 			why.Detail = fmt.Sprintf("cannot use %s %s for new machines: %s", release.Name, release.Version, why.Detail)
 			return why
 		}
-		if site = store.SetCurrent(tx, digest); site == nil {
+		site = store.SetCurrent(tx, digest)
+		if site == nil {
 			return api.NotFound.Errorf("cannot set release for new machines: the site has no record yet")
 		}
 		tx.Audit(by, "choose release", "release/"+string(digest), release.Name+" "+string(release.Version))

@@ -13,7 +13,8 @@ func Restored(ctx context.Context, s *store.Store, by store.Actor) error {
 	var update *api.Update
 	var hosts []string
 	err := s.View(ctx, func(tx *store.Tx) error {
-		update, hosts = current(tx), store.Hosts().IDs(tx)
+		update = current(tx)
+		hosts = store.Hosts().IDs(tx)
 		return nil
 	})
 	if err != nil {
@@ -30,7 +31,8 @@ func Restored(ctx context.Context, s *store.Store, by store.Actor) error {
 			return nil
 		}
 		t := withdrawn(h)
-		t.Rollback, t.Stage = "", nil
+		t.Rollback = ""
+		t.Stage = nil
 		store.SetTarget(tx, id, t)
 		return nil
 	})

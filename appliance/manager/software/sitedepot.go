@@ -70,7 +70,8 @@ func (m *Mirror) Releases(ctx context.Context) ([]api.Release, error) {
 // records returns the URLs of the other controllers and the site's release records.
 func (m *Mirror) records(ctx context.Context) (others []string, recorded []*store.Release, err error) {
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		others, recorded = m.config.Peers.others(tx), store.Releases().Scan(tx)
+		others = m.config.Peers.others(tx)
+		recorded = store.Releases().Scan(tx)
 		return nil
 	})
 	return others, recorded, err

@@ -56,7 +56,8 @@ func TestReleaseThatNobodyHas(t *testing.T) {
 			t.Errorf("got %v, want a refusal with %q", err, want)
 		}
 	}
-	good, foreign := p.place(t, "1", p.key), p.place(t, "2", releasetest.Key(t))
+	good := p.place(t, "1", p.key)
+	foreign := p.place(t, "2", releasetest.Key(t))
 	refused(foreign, "edge 2: no reachable controller has it")
 	refused(images.DigestOf([]byte("never pushed")), "not in the depot")
 	if list, err := p.mirror.Releases(t.Context()); err != nil || len(list) != 1 || list[0].Digest != good {

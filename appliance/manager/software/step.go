@@ -69,7 +69,8 @@ func step(u *api.Update, site siteState, overdue overdueFunc) (_ *api.Update, _ 
 		next.PausedBy = ""
 		next.SetReason("", fault)
 	case requested && finished(&next): // no host is left to hold back
-		next.State, next.PausedBy = api.Running, ""
+		next.State = api.Running
+		next.PausedBy = ""
 	}
 	if next.State != api.Running {
 		return &next, targets, ""
@@ -106,20 +107,24 @@ func observe(
 		return nil, ""
 	}
 	if h == nil {
-		hu.State, hu.Finished = skipped, now
+		hu.State = skipped
+		hu.Finished = now
 		return nil, ""
 	}
 	if u.Undoes != "" {
 		return observeRollback(hu, h, u, now, overdue)
 	}
 	if h.Software.Attempt == "" { // set when the host started; only a rollback removes it
-		hu.State, hu.Finished, hu.Note = skipped, now, "rolled back on request"
+		hu.State = skipped
+		hu.Finished = now
+		hu.Note = "rolled back on request"
 		return nil, ""
 	}
 	attempted := h.Software.Attempted == h.Software.Attempt
 	// A restarted download counts as progress only once it exceeds its previous maximum.
 	if attempted && (h.Software.Written > hu.Written || h.Software.Progress > hu.Progress) {
-		hu.Written, hu.Progressed = max(hu.Written, h.Software.Written), now
+		hu.Written = max(hu.Written, h.Software.Written)
+		hu.Progressed = now
 	}
 	if attempted && (h.Software.Written > 0 || runs(h, u) && h.Software.Saved > 0) { // else it is of an earlier update
 		hu.Saved = h.Software.Saved
@@ -129,8 +134,10 @@ func observe(
 	if restarts && isBlocked(h) && now.Sub(hu.Progressed) > 5*time.Minute {
 		hu.Progressed = now
 	}
-	if hu.Note = ""; attempted || runs(h, u) { // otherwise the host's phase is that of an earlier update
-		hu.Phase, hu.Progress = h.Software.Phase, h.Software.Progress
+	hu.Note = ""
+	if attempted || runs(h, u) { // otherwise the host's phase is that of an earlier update
+		hu.Phase = h.Software.Phase
+		hu.Progress = h.Software.Progress
 	}
 	refused := slices.IndexFunc(h.Software.Failures, func(f api.Failure) bool {
 		return f.Release == u.Release.Digest && !slices.Contains(h.Software.Cleared, f.Release)
@@ -145,7 +152,10 @@ func observe(
 			h.Name, u.Release.Version, failure.Reason, stillRuns(h))
 	case hasCommitted(h, u) && !h.Software.UpdatesLoader() &&
 		(h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h)):
-		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateCommitted, 100
+		hu.State = done
+		hu.Finished = now
+		hu.Phase = api.UpdateCommitted
+		hu.Progress = 100
 		hu.Note = loaderNote(h)
 		return []target{{hu.Host, false}}, ""
 	case attempted && (h.Software.Phase == api.UpdateRefused || h.Software.Phase == api.UpdateFailed):
@@ -175,7 +185,8 @@ func observe(
 		}
 		return nil, ""
 	}
-	hu.State, hu.Finished = failed, now
+	hu.State = failed
+	hu.Finished = now
 	return []target{{hu.Host, false}}, fault
 }
 
@@ -190,7 +201,8 @@ const maxLog = 8 << 10
 // lastLines returns the last lines that fit into limit bytes of JSON.
 func lastLines(lines []string, limit int) []string {
 	for i := len(lines) - 1; i >= 0; i-- {
-		if limit -= len(lines[i]) + 3; limit < 0 { // quotes and comma
+		limit -= len(lines[i]) + 3
+		if limit < 0 { // quotes and comma
 			return lines[i+1:]
 		}
 	}
@@ -217,11 +229,19 @@ func start(u *api.Update, site siteState) (targets []target, successor string, b
 }
 
 func begin(u *api.Update, hu *api.HostUpdate, unhealthy bool, site siteState) target {
-	if hu.Canary = canarySlots(u) > 0; hu.Canary {
+	hu.Canary = canarySlots(u) > 0
+	if hu.Canary {
 		acceptAlarms(hu, site)
 	}
-	hu.State, hu.Started, hu.Finished, hu.Failure = running, site.now, time.Time{}, nil
-	hu.Phase, hu.Progress, hu.Written, hu.Progressed, hu.WasUnhealthy = "", 0, 0, time.Time{}, unhealthy
+	hu.State = running
+	hu.Started = site.now
+	hu.Finished = time.Time{}
+	hu.Failure = nil
+	hu.Phase = ""
+	hu.Progress = 0
+	hu.Written = 0
+	hu.Progressed = time.Time{}
+	hu.WasUnhealthy = unhealthy
 	hu.Saved = 0
 	return target{hu.Host, true}
 }
@@ -241,11 +261,16 @@ func startHealthy(
 		}
 		switch {
 		case h == nil:
-			hu.State, hu.Finished = skipped, site.now
+			hu.State = skipped
+			hu.Finished = site.now
 			continue
 		case hasCommitted(h, u):
-			hu.State, hu.Started, hu.Finished = done, site.now, site.now
-			if hu.Phase, hu.Progress = api.UpdateCommitted, 100; u.Undoes != "" {
+			hu.State = done
+			hu.Started = site.now
+			hu.Finished = site.now
+			hu.Phase = api.UpdateCommitted
+			hu.Progress = 100
+			if u.Undoes != "" {
 				hu.Phase = api.UpdateRolledBack
 			}
 			continue
@@ -258,7 +283,9 @@ func startHealthy(
 			return targets, "", d.blocker, nil
 		}
 		if leavesBehind(u.Despite, h) {
-			hu.State, hu.Finished, hu.Note = skipped, site.now, leftBehind
+			hu.State = skipped
+			hu.Finished = site.now
+			hu.Note = leftBehind
 			continue
 		}
 		held := site.holds.On(h)
@@ -267,7 +294,8 @@ func startHealthy(
 			why = cmp.Or(dataBlocker(u, h, hosts), why)
 		}
 		if why.reason != "" && !held.Stops() {
-			if blocked = cmp.Or(blocked, why); h.Personality.RunsControlPlane() {
+			blocked = cmp.Or(blocked, why)
+			if h.Personality.RunsControlPlane() {
 				return targets, "", blocked, last
 			}
 			continue

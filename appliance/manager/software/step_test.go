@@ -116,7 +116,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 				}
 			}
 		}
-		s.update.State, s.update.PausedBy = api.Running, ""
+		s.update.State = api.Running
+		s.update.PausedBy = ""
 		return s.step()
 	}
 	t.Fatalf("unknown command %q", d.Cmd)
@@ -214,7 +215,8 @@ func (s *script) step() string {
 				h.Software.Target = withdrawn(h)
 				if w.update {
 					s.serial++
-					h.Software.Wanted, h.Software.Attempt = &next.Release, fmt.Sprint(s.serial)
+					h.Software.Wanted = &next.Release
+					h.Software.Attempt = fmt.Sprint(s.serial)
 				}
 			}
 		}
@@ -248,10 +250,14 @@ func (s *script) step() string {
 // TestSavedBytes checks that an update follows a host's fallback to the full image, and keeps the figure after the
 // host's restart.
 func TestSavedBytes(t *testing.T) {
-	u, hu, h := &api.Update{}, &api.HostUpdate{State: running}, &api.Host{}
-	h.Software.Attempt, h.Software.Attempted = "1", "1"
+	u := &api.Update{}
+	hu := &api.HostUpdate{State: running}
+	h := &api.Host{}
+	h.Software.Attempt = "1"
+	h.Software.Attempted = "1"
 	for _, report := range []struct{ written, saved, want int64 }{{1, 90, 90}, {2, 0, 0}, {1, 80, 80}, {0, 0, 80}} {
-		h.Software.Written, h.Software.Saved = report.written, report.saved
+		h.Software.Written = report.written
+		h.Software.Saved = report.saved
 		observe(hu, h, u, time.Time{}, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
 		if hu.Saved != report.want {
 			t.Errorf("after %+v: %d", report, hu.Saved)
@@ -263,24 +269,32 @@ func TestSavedBytes(t *testing.T) {
 // does not show the phase of an earlier update.
 func TestNoteOfUnhealthyHost(t *testing.T) {
 	u := &api.Update{Release: api.Release{Digest: wantedDigest}}
-	hu, h := &api.HostUpdate{State: running}, &api.Host{Name: "w1"}
-	h.Software.Attempt, h.Software.Phase = "2", api.UpdateRolledBack
+	hu := &api.HostUpdate{State: running}
+	h := &api.Host{Name: "w1"}
+	h.Software.Attempt = "2"
+	h.Software.Phase = api.UpdateRolledBack
 	inTime := func(*api.HostUpdate) (bool, time.Duration) { return false, 0 }
-	if observe(hu, h, u, time.Time{}, inTime); hu.Phase != "" {
+	observe(hu, h, u, time.Time{}, inTime)
+	if hu.Phase != "" {
 		t.Errorf("before the host starts, its phase is %s", hu.Phase)
 	}
-	h.Software.Attempted, h.Software.Phase, h.Software.Running = "2", api.UpdateCommitted, &u.Release
-	h.Availability, h.Reason = api.Failed, "health gate till failed"
+	h.Software.Attempted = "2"
+	h.Software.Phase = api.UpdateCommitted
+	h.Software.Running = &u.Release
+	h.Availability = api.Failed
+	h.Reason = "health gate till failed"
 	observe(hu, h, u, time.Time{}, inTime)
 	if hu.State != running || !strings.Contains(hu.Note, h.Reason) || !strings.Contains(hu.Note, "rollback w1") {
 		t.Errorf("the host is %s, with the note %q", hu.State, hu.Note)
 	}
 	h.Software.Phase = api.UpdateRollingBack
-	if observe(hu, h, u, time.Time{}, inTime); hu.Note != "" {
+	observe(hu, h, u, time.Time{}, inTime)
+	if hu.Note != "" {
 		t.Errorf("a host that is rolling back has the note %q", hu.Note)
 	}
 	h.Availability = api.Available // the uplink check is no health gate of the release
-	if observe(hu, h, u, time.Time{}, inTime); hu.State != running {
+	observe(hu, h, u, time.Time{}, inTime)
+	if hu.State != running {
 		t.Errorf("an available host that is rolling back is %s", hu.State)
 	}
 }
@@ -288,8 +302,11 @@ func TestNoteOfUnhealthyHost(t *testing.T) {
 // TestNoteOfEarlierFailure checks that a new update does not quote the error of the previous one, and does quote an
 // error that remains.
 func TestNoteOfEarlierFailure(t *testing.T) {
-	hu, h := &api.HostUpdate{State: running, Started: time.Unix(0, 0)}, &api.Host{}
-	h.Software.Attempt, h.Software.Attempted, h.Software.Phase = "2", "1", api.UpdateRefused
+	hu := &api.HostUpdate{State: running, Started: time.Unix(0, 0)}
+	h := &api.Host{}
+	h.Software.Attempt = "2"
+	h.Software.Attempted = "1"
+	h.Software.Phase = api.UpdateRefused
 	for _, report := range []struct {
 		after       time.Duration
 		error, want string

@@ -31,7 +31,8 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 			return t, api.Conflict.Errorf("cannot roll back host %s: update %s is running; abort it first",
 				h.Name, u.ID)
 		}
-		to, all := h.Software.Fallback, store.Hosts().Scan(tx)
+		to := h.Software.Fallback
+		all := store.Hosts().Scan(tx)
 		if why := cmp.Or(checkDatabases(tx, h, to), checkRollback(tx, h, all)); why != nil {
 			why.Detail = fmt.Sprintf("cannot roll back host %s: %s", h.Name, why.Detail)
 			return t, why
@@ -41,7 +42,8 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 			return t, err
 		}
 		t = withdrawn(h)
-		t.Rollback, t.Disrupt = tx.NextID(), force
+		t.Rollback = tx.NextID()
+		t.Disrupt = force
 		return t, nil
 	})
 }
@@ -49,7 +51,8 @@ func (m *Manager) Rollback(ctx context.Context, by store.Actor, ref string, forc
 // Clear allows a host to retry a failed release, or all of them and a failed boot loader if release is empty.
 func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string, release images.Digest) (*api.Host, error) {
 	return m.retarget(ctx, by, ref, "clear failures of host", func(_ *store.Tx, h *api.Host) (api.Target, error) {
-		t, found := h.Software.Target, false
+		t := h.Software.Target
+		found := false
 		for _, failure := range h.Software.Failures {
 			if release == "" || failure.Release == release {
 				t.Cleared = append(slices.Clip(t.Cleared), failure.Release)
@@ -57,7 +60,8 @@ func (m *Manager) Clear(ctx context.Context, by store.Actor, ref string, release
 			}
 		}
 		if loader := h.Software.RefusedLoader(); loader != "" && release == "" {
-			t.Cleared, found = append(slices.Clip(t.Cleared), loader), true
+			t.Cleared = append(slices.Clip(t.Cleared), loader)
+			found = true
 		}
 		if !found {
 			return t, api.Conflict.Errorf("cannot clear failures of host %s: no such release failed on it", h.Name)
@@ -70,7 +74,8 @@ func (m *Manager) retarget(
 	ctx context.Context, by store.Actor, ref, action string, target func(*store.Tx, *api.Host) (api.Target, error),
 ) (h *api.Host, err error) {
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if h, err = store.FindHost(tx, ref); err != nil {
+		h, err = store.FindHost(tx, ref)
+		if err != nil {
 			return err
 		}
 		t, err := target(tx, h)

@@ -39,20 +39,31 @@ func (h *simulatedHost) advance(random *rand.Rand) {
 	}
 	switch {
 	case h.stage == "" && s.Wanted != nil && s.Attempted != s.Attempt:
-		h.stage, s.Attempted, s.Phase = "accepted", s.Attempt, api.UpdateArmed
+		h.stage = "accepted"
+		s.Attempted = s.Attempt
+		s.Phase = api.UpdateArmed
 	case h.stage == "accepted" || h.stage == "" && h.Restart != nil:
-		if h.stage = "down"; random.IntN(2) == 0 { // a quick restart is never seen as offline
+		h.stage = "down"
+		if random.IntN(2) == 0 { // a quick restart is never seen as offline
 			h.Availability = api.Offline
 		}
 	case h.stage == "down":
-		h.stage, h.Restart, h.Availability = "starting", nil, api.Starting
-		if setCeph(api.Starting); s.Phase == api.UpdateArmed {
-			s.Running, s.Phase, s.Trial = s.Wanted, api.UpdateTrial, true
+		h.stage = "starting"
+		h.Restart = nil
+		h.Availability = api.Starting
+		setCeph(api.Starting)
+		if s.Phase == api.UpdateArmed {
+			s.Running = s.Wanted
+			s.Phase = api.UpdateTrial
+			s.Trial = true
 		}
 	case h.stage == "starting":
-		h.stage, h.Availability = "", api.Available
-		if setCeph(api.Ready); s.Trial {
-			s.Phase, s.Trial = api.UpdateCommitted, false
+		h.stage = ""
+		h.Availability = api.Available
+		setCeph(api.Ready)
+		if s.Trial {
+			s.Phase = api.UpdateCommitted
+			s.Trial = false
 		}
 	}
 }
@@ -71,7 +82,8 @@ func TestTurnAndOrder(t *testing.T) {
 		controllers := 1 + 2*random.IntN(2)
 		for i := range controllers + random.IntN(6) {
 			h := &api.Host{ID: fmt.Sprint(i), Name: fmt.Sprint("h", i), Phase: api.InService, Personality: "worker"}
-			h.Availability, h.Software.Running = api.Available, from
+			h.Availability = api.Available
+			h.Software.Running = from
 			h.Components = []api.Component{{Name: "kubernetes", State: api.Ready}}
 			if i < controllers {
 				h.Personality = "controller"
@@ -79,7 +91,9 @@ func TestTurnAndOrder(t *testing.T) {
 			if i < controllers || random.IntN(2) == 0 {
 				h.Components = append(h.Components, api.Component{Name: "ceph", State: api.Ready})
 			}
-			site.hosts[h.ID], hosts, all = h, append(hosts, &simulatedHost{Host: h}), append(all, h)
+			site.hosts[h.ID] = h
+			hosts = append(hosts, &simulatedHost{Host: h})
+			all = append(all, h)
 		}
 		site.controllers.Active = fmt.Sprint(random.IntN(controllers))
 		ordered := slices.Clone(all)
@@ -116,8 +130,10 @@ func stepSimulation(u *api.Update, site siteState, attempt string) *api.Update {
 	next, targets, _ := step(u, site, func(*api.HostUpdate) (bool, time.Duration) { return false, 0 })
 	for _, t := range targets {
 		h := site.hosts[t.host]
-		if h.Software.Target = withdrawn(h); t.update {
-			h.Software.Wanted, h.Software.Attempt = &next.Release, attempt
+		h.Software.Target = withdrawn(h)
+		if t.update {
+			h.Software.Wanted = &next.Release
+			h.Software.Attempt = attempt
 		}
 	}
 	return next
@@ -146,27 +162,32 @@ func violation(hosts []*simulatedHost) string {
 // TestUpdateWaitsForCeph checks that Ceph's refusal holds a host back without a time limit, until it is overridden.
 func TestUpdateWaitsForCeph(t *testing.T) {
 	h := &api.Host{ID: "s", Name: "s", Phase: api.InService, Components: []api.Component{{Name: "ceph"}}}
-	h.Availability, h.Stop = api.Available, &api.RestartImpact{Blockers: []string{"copies are missing"}}
+	h.Availability = api.Available
+	h.Stop = &api.RestartImpact{Blockers: []string{"copies are missing"}}
 	site := siteState{hosts: map[string]*api.Host{"s": h}, now: time.Now()}
 	u := &api.Update{State: api.Running, Release: *releaseWith("2")}
 	u.Hosts = []api.HostUpdate{{Host: "s", State: waiting}}
-	if u = stepSimulation(u, site, "1"); h.Software.Wanted != nil || !strings.Contains(u.Reason, "copies are missing") {
+	u = stepSimulation(u, site, "1")
+	if h.Software.Wanted != nil || !strings.Contains(u.Reason, "copies are missing") {
 		t.Fatalf("the update has started the host, or has the reason %q", u.Reason)
 	}
 	if u.ReasonCode != api.CodeBlockedByAlarm || u.BlockedBy != copiesKind {
 		t.Errorf("the code is %q, and the alarm %q", u.ReasonCode, u.BlockedBy)
 	}
 	u.Despite = []string{copiesKind}
-	if u = stepSimulation(u, site, "1"); h.Software.Wanted == nil {
+	u = stepSimulation(u, site, "1")
+	if h.Software.Wanted == nil {
 		t.Fatalf("despite the override: %s", u.Reason)
 	}
-	h.Software.Attempted, h.Software.Phase = "1", api.UpdateArmed
+	h.Software.Attempted = "1"
+	h.Software.Phase = api.UpdateArmed
 	overdue := func(hu *api.HostUpdate) (bool, time.Duration) {
 		return site.now.Sub(hu.Progressed) > time.Hour, time.Hour
 	}
 	for range 48 {
 		site.now = site.now.Add(time.Hour)
-		if u, _, _ = step(u, site, overdue); u.State != api.Running {
+		u, _, _ = step(u, site, overdue)
+		if u.State != api.Running {
 			t.Fatalf("the update is %s while its host waits for Ceph: %s", u.State, u.Reason)
 		}
 	}

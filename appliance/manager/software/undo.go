@@ -27,7 +27,8 @@ func (m *Manager) Undo(ctx context.Context, by store.Actor, id string, want *api
 	var plan *api.UndoPlan
 	active := m.controllers(ctx).Active
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) (err error) {
-		if plan, err = proposeUndo(tx, id, want.Despite, active); err != nil {
+		plan, err = proposeUndo(tx, id, want.Despite, active)
+		if err != nil {
 			return err
 		}
 		return startUndo(tx, by, plan, want)
@@ -59,7 +60,8 @@ func startUndo(tx *store.Tx, by store.Actor, plan *api.UndoPlan, want *api.UndoR
 		store.Updates().Put(tx, undone)
 		tx.Audit(by, "abort update", "update/"+undone.ID, undone.Reason)
 	}
-	u.ID, u.By = tx.NextID(), by.Name
+	u.ID = tx.NextID()
+	u.By = by.Name
 	store.Updates().Put(tx, u)
 	tx.Audit(by, "undo update", "update/"+u.ID, detail)
 	return nil
@@ -68,7 +70,8 @@ func startUndo(tx *store.Tx, by store.Actor, plan *api.UndoPlan, want *api.UndoR
 func (m *Manager) planUndo(ctx context.Context, id string, want *api.UndoRequest) (plan *api.UndoPlan, err error) {
 	active := m.controllers(ctx).Active
 	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
-		if plan, err = proposeUndo(tx, id, want.Despite, active); err == nil {
+		plan, err = proposeUndo(tx, id, want.Despite, active)
+		if err == nil {
 			annotate(tx, plan.Update)
 		}
 		return err
@@ -78,8 +81,12 @@ func (m *Manager) planUndo(ctx context.Context, id string, want *api.UndoRequest
 	}
 	if m.config.CloudChanges == nil {
 		plan.Unavailable = "this controller cannot read the databases"
-	} else if plan.Changes, err = m.config.CloudChanges(ctx); err != nil {
-		plan.Changes, plan.Unavailable = nil, err.Error()
+	} else {
+		plan.Changes, err = m.config.CloudChanges(ctx)
+		if err != nil {
+			plan.Changes = nil
+			plan.Unavailable = err.Error()
+		}
 	}
 	return plan, nil
 }
@@ -121,7 +128,8 @@ func proposeUndo(tx *store.Tx, id string, despite []string, active string) (*api
 	plan.Loses = plan.Loses && !slices.ContainsFunc(without(tx, hosts), func(h *api.Host) bool {
 		return keepsDatabases(h, u.Undone.Series)
 	})
-	if u.Undone.Loses = plan.Loses; plan.Loses {
+	u.Undone.Loses = plan.Loses
+	if plan.Loses {
 		if p := store.Placement(tx); p.Cloud.HasVolume() && p.Databases.Series == u.Undone.Series &&
 			p.Databases.Snapshot != previous.SeriesOf(images.OpenStack) {
 			return nil, conflict("cannot undo update "+undone.ID+": the volume of OpenStack's databases has no "+

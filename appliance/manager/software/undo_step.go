@@ -14,18 +14,23 @@ func observeRollback(
 	hu *api.HostUpdate, h *api.Host, u *api.Update, now time.Time, overdue overdueFunc,
 ) (targets []target, fault string) {
 	s := h.Software
-	if hu.Note = ""; s.Rollback == "" { // otherwise the host's phase is that of the undone update
+	hu.Note = ""
+	if s.Rollback == "" { // otherwise the host's phase is that of the undone update
 		if hu.Phase != s.Phase || s.Phase.RollingBack() && isBlocked(h) && now.Sub(hu.Progressed) > 5*time.Minute {
 			hu.Progressed = now
 		}
 		hu.Phase = s.Phase
 	}
-	ended, why := s.Rollback == "" && !s.Updating(), ""
+	ended := s.Rollback == "" && !s.Updating()
+	why := ""
 	healthy := h.Availability == api.Available || hu.WasUnhealthy && isUnhealthy(h) ||
 		onlyCloudFails(h) && now.Sub(hu.Progressed) > cloudGrace
 	switch timedOut, limit := overdue(hu); {
 	case ended && runs(h, u) && healthy:
-		hu.State, hu.Finished, hu.Phase, hu.Progress = done, now, api.UpdateRolledBack, 100
+		hu.State = done
+		hu.Finished = now
+		hu.Phase = api.UpdateRolledBack
+		hu.Progress = 100
 		return []target{{hu.Host, false}}, ""
 	case ended && !runs(h, u):
 		why = cmp.Or(s.Error, "it has not changed its release")
@@ -40,7 +45,8 @@ func observeRollback(
 		}
 		return nil, ""
 	}
-	hu.State, hu.Finished = failed, now
+	hu.State = failed
+	hu.Finished = now
 	hu.Failure = &api.Failure{Release: u.Release.Digest, Version: u.Release.Version, Reason: why, Time: now}
 	return []target{{hu.Host, false}}, fmt.Sprintf("host %s has not rolled back: %s%s", h.Name, why, stillRuns(h))
 }
@@ -48,7 +54,8 @@ func observeRollback(
 // awaitDatabases reports whether an undo whose hosts have finished must wait for the restore of OpenStack's databases,
 // and sets its reason. Each failed restore pauses it once.
 func awaitDatabases(u *api.Update, site siteState) bool {
-	db, waits := site.databases, u.Undone.Loses && site.databases.Series == u.Undone.Series
+	db := site.databases
+	waits := u.Undone.Loses && site.databases.Series == u.Undone.Series
 	for _, h := range site.hosts {
 		waits = waits && !keepsDatabases(h, db.Series)
 	}

@@ -69,9 +69,15 @@ func (s *undoSite) run() (order []string) {
 		changeHosts(s.t, s.store, func(h *api.Host) {
 			switch sw := &h.Software; {
 			case sw.Rollback != "" && sw.Wanted == nil:
-				sw.Running, sw.Fallback, sw.Rollback, sw.Phase = sw.Fallback, nil, "", api.UpdateRolledBack
+				sw.Running = sw.Fallback
+				sw.Fallback = nil
+				sw.Rollback = ""
+				sw.Phase = api.UpdateRolledBack
 			case sw.Wanted != nil && sw.Attempted != sw.Attempt:
-				sw.Running, sw.Fallback, sw.Attempted, sw.Phase = sw.Wanted, sw.Running, sw.Attempt, api.UpdateCommitted
+				sw.Fallback = sw.Running
+				sw.Running = sw.Wanted
+				sw.Attempted = sw.Attempt
+				sw.Phase = api.UpdateCommitted
 			default:
 				return
 			}
@@ -196,7 +202,10 @@ func TestUndoAbortsPausedUpdate(t *testing.T) {
 
 func TestUndoPausesOnRefusedRollback(t *testing.T) {
 	s := updatedSite(t, "11", "w0")
-	changeHosts(t, s.store, func(h *api.Host) { h.Software.Phase, h.Software.Error = api.UpdateRefused, "no" }, "w0")
+	changeHosts(t, s.store, func(h *api.Host) {
+		h.Software.Phase = api.UpdateRefused
+		h.Software.Error = "no"
+	}, "w0")
 	s.undo("latest", api.UndoRequest{})
 	s.step()
 	s.wantState(api.Running, "") // the refusal precedes the request
@@ -215,11 +224,14 @@ func TestUndoPausesOnRefusedRollback(t *testing.T) {
 func TestUndoWhileOpenStackIsDown(t *testing.T) {
 	s := updatedSite(t, "19")
 	changeHosts(t, s.store, func(h *api.Host) {
-		h.Availability, h.Findings = api.Starting, []api.Finding{{Kind: api.GateFinding, Name: "openstack-compute"}}
+		h.Availability = api.Starting
+		h.Findings = []api.Finding{{Kind: api.GateFinding, Name: "openstack-compute"}}
 	}, "c0", "c1", "w0")
 	write(t, s.store, func(tx *store.Tx) {
 		a := &api.Alarm{ID: "a", State: api.Active}
-		a.Kind, a.Entity, a.Severity = "service-group-start-failed", "site/service", api.Minor
+		a.Kind = "service-group-start-failed"
+		a.Entity = "site/service"
+		a.Severity = api.Minor
 		store.Alarms().Put(tx, a)
 	})
 	s.undo("latest", api.UndoRequest{AcceptLoss: true})

@@ -32,9 +32,12 @@ func scheduled(u *api.Update, hu *api.HostUpdate, site siteState) *delay {
 	case site.window == nil:
 		return nil
 	}
-	need, who := expected(u, hu), "host "+hu.Name
+	need := expected(u, hu)
+	who := "host " + hu.Name
 	if site.hosts[hu.Host].Personality.RunsControlPlane() {
-		if need, who = controllersNeed(u, site), "the controllers"; need == 0 {
+		need = controllersNeed(u, site)
+		who = "the controllers"
+		if need == 0 {
 			return nil
 		}
 	}
@@ -70,7 +73,8 @@ func releasedHosts(u api.Update, before siteState, next *spec.SiteConfig) (names
 	removed := before.window != nil && after.window == nil && !ignoresWindow(&u, before)
 	u.Soaked = true
 	for i := range u.Hosts {
-		hu, h := &u.Hosts[i], before.hosts[u.Hosts[i].Host]
+		hu := &u.Hosts[i]
+		h := before.hosts[u.Hosts[i].Host]
 		if hu.State == waiting && h != nil && !runs(h, &u) && (removed || scheduled(&u, hu, before) != nil) &&
 			scheduled(&u, hu, after) == nil {
 			names = append(names, hu.Name)
@@ -88,7 +92,8 @@ func ignoresWindow(u *api.Update, site siteState) bool {
 // cannot fail over to an earlier series at all. So the first needs the time of all, and the others need none. Canaries
 // are a group of their own, because a soak between the groups was requested.
 func controllersNeed(u *api.Update, site siteState) (need time.Duration) {
-	slots, n := canarySlots(u), 0
+	slots := canarySlots(u)
+	n := 0
 	for i := range u.Hosts {
 		hu := &u.Hosts[i]
 		switch h := site.hosts[hu.Host]; {
@@ -97,7 +102,8 @@ func controllersNeed(u *api.Update, site siteState) (need time.Duration) {
 			(hu.Canary == (slots > 0) || u.ControllersFirst):
 			return 0
 		case hu.State == waiting && !runs(h, u) && (slots == 0 || n < slots):
-			need, n = need+expected(u, hu), n+1
+			need = need + expected(u, hu)
+			n = n + 1
 		}
 	}
 	return need

@@ -24,14 +24,19 @@ type timedSite struct {
 // newTimedSite returns a site at noon whose hosts take 20 minutes. Names that begin with c are controllers.
 func newTimedSite(t *testing.T, names ...string) *timedSite {
 	s := &timedSite{t: t, slow: map[string]bool{}}
-	s.now, s.hosts = time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC), map[string]*api.Host{}
+	s.now = time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
+	s.hosts = map[string]*api.Host{}
 	s.controllers.Votes = map[string]bool{}
 	s.u = &api.Update{State: api.Running, Release: *releaseWith("2"), Parallelism: 1}
 	for _, name := range names {
 		h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: "worker"}
-		h.Availability, h.Software.Running, h.BootID = api.Available, releaseWith("1"), "first"
+		h.Availability = api.Available
+		h.Software.Running = releaseWith("1")
+		h.BootID = "first"
 		if name[0] == 'c' {
-			h.Personality, s.controllers.Active, s.controllers.Votes[name] = "controller", name, true
+			h.Personality = "controller"
+			s.controllers.Active = name
+			s.controllers.Votes[name] = true
 		}
 		s.hosts[name] = h
 		s.u.Hosts = append(s.u.Hosts, api.HostUpdate{Host: name, Name: name, State: waiting, ExpectedSeconds: 1200})
@@ -56,7 +61,8 @@ func (s *timedSite) pass(d time.Duration) {
 				takes *= 2
 			}
 			if h := s.hosts[hu.Host]; hu.State == running && s.now.Sub(hu.Started) >= takes {
-				h.Software.Running, h.BootID = &s.u.Release, "second"
+				h.Software.Running = &s.u.Release
+				h.BootID = "second"
 			}
 		}
 		for again := true; again; {
@@ -71,9 +77,11 @@ func (s *timedSite) pass(d time.Duration) {
 				}
 			}
 			if successor != "" {
-				s.controllers.Active, s.handovers = successor, append(s.handovers, s.now)
+				s.controllers.Active = successor
+				s.handovers = append(s.handovers, s.now)
 			}
-			s.u, again = next, len(targets) > 0 || successor != ""
+			s.u = next
+			again = len(targets) > 0 || successor != ""
 		}
 		if !s.now.Before(end) || s.u.State == api.Done {
 			return
@@ -114,7 +122,8 @@ func TestWindowClosesInMidUpdate(t *testing.T) {
 func TestControllersShareOneWindow(t *testing.T) {
 	s := newTimedSite(t, "w0", "c0", "c1", "c2")
 	s.setWindow("22:00", "23:10", "")
-	s.slow["c0"], s.slow["c1"] = true, true
+	s.slow["c0"] = true
+	s.slow["c1"] = true
 	s.pass(48 * time.Hour)
 	s.want("w0 Mon 22:00, c0 Tue 22:00, c1 Tue 22:40, c2 Tue 23:20", "done")
 }
@@ -122,7 +131,8 @@ func TestControllersShareOneWindow(t *testing.T) {
 func TestNothingHappensOutsideWindow(t *testing.T) {
 	s := newTimedSite(t, "w0", "c0", "c1", "c2")
 	s.setWindow("22:00", "23:00", "")
-	s.u.Hosts, s.u.Despite = slices.Delete(s.u.Hosts, 1, 3), []string{offlineKind}
+	s.u.Hosts = slices.Delete(s.u.Hosts, 1, 3)
+	s.u.Despite = []string{offlineKind}
 	s.hosts["w0"].Availability = api.Offline
 	s.pass(time.Hour)
 	s.hosts["w0"].Availability = api.Available
@@ -149,7 +159,8 @@ func TestUnusableWindowBlocks(t *testing.T) {
 func TestUndoIgnoresWindow(t *testing.T) {
 	s := newTimedSite(t, "w0")
 	s.setWindow("22:00", "23:00", "")
-	s.u.Undoes, s.u.Undone.Release = "earlier", s.hosts["w0"].Software.Running.Digest
+	s.u.Undoes = "earlier"
+	s.u.Undone.Release = s.hosts["w0"].Software.Running.Digest
 	if targets, _, blocked := start(s.u, s.siteState); len(targets) != 1 {
 		t.Errorf("the undo waits: %s", blocked.reason)
 	}
@@ -166,14 +177,17 @@ func TestRandomSchedules(t *testing.T) {
 		s.now = change.Add(-time.Duration(random.IntN(600)) * time.Minute)
 		from := 22 + random.IntN(5)
 		s.setWindow(fmt.Sprintf("%d:15", from%24), fmt.Sprintf("%d:45", (from+2)%24), "Europe/Berlin")
-		s.u.Parallelism, s.u.Canary, s.u.SoakSeconds = 1+random.IntN(3), random.IntN(len(names)), 60*(1+random.IntN(90))
+		s.u.Parallelism = 1 + random.IntN(3)
+		s.u.Canary = random.IntN(len(names))
+		s.u.SoakSeconds = 60 * (1 + random.IntN(90))
 		for i := range s.u.Hosts {
 			s.u.Hosts[i].ExpectedSeconds = 60 * (5 + random.IntN(40))
 		}
 		plan := *s.u
 		plan.Hosts = slices.Clone(plan.Hosts)
 		forecast(&plan, s.siteState)
-		if s.pass(10 * 24 * time.Hour); !allDone(s.u) {
+		s.pass(10 * 24 * time.Hour)
+		if !allDone(s.u) {
 			t.Fatalf("seed %d: the update is %s: %s", seed, s.u.State, s.u.Reason)
 		}
 		for i, hu := range s.u.Hosts {
@@ -239,7 +253,8 @@ func TestForecastHasReasonBeforeFirstStep(t *testing.T) {
 		plan := *s.u
 		plan.Hosts = slices.Clone(plan.Hosts)
 		forecast(&plan, s.siteState)
-		if s.pass(0); plan.WaitsFor != waitsFor || plan.Reason != s.u.Reason {
+		s.pass(0)
+		if plan.WaitsFor != waitsFor || plan.Reason != s.u.Reason {
 			t.Errorf("from %s: waits for %q, because %q; want %q", from, plan.WaitsFor, plan.Reason, s.u.Reason)
 		}
 	}

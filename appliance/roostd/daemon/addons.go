@@ -52,7 +52,8 @@ func (d *daemon) addons(a *api.Assignment, p *parts, restarts *host.Restarts) (*
 			return checkReceives(controller)
 		},
 	}
-	restarts.Reboot, restarts.PowerOff = agent.Before(restarts.Reboot), agent.Before(restarts.PowerOff)
+	restarts.Reboot = agent.Before(restarts.Reboot)
+	restarts.PowerOff = agent.Before(restarts.PowerOff)
 	return agent, nil
 }
 

@@ -81,14 +81,17 @@ type daemon struct {
 func openDaemon(root string, log *slog.Logger) (d *daemon, err error) {
 	machine := linux.Machine{Root: root, Bus: &linux.Bus{}}
 	d = &daemon{root: root, machine: machine, log: log, watchdog: linux.NewWatchdog(time.Now, log)}
-	if d.boot, err = d.machine.Boot(); err != nil {
+	d.boot, err = d.machine.Boot()
+	if err != nil {
 		return nil, err
 	}
 	d.vitals = &vitals{machine: d.machine, boot: d.boot}
-	if d.bootID, err = d.machine.BootID(); err != nil {
+	d.bootID, err = d.machine.BootID()
+	if err != nil {
 		return nil, err
 	}
-	if d.state, err = durable.Open(filepath.Join(root, linux.StateDir), 0o600); err != nil {
+	d.state, err = durable.Open(filepath.Join(root, linux.StateDir), 0o600)
+	if err != nil {
 		return nil, err
 	}
 	d.identity, err = durable.Open(filepath.Join(root, linux.IdentityDir), 0o600)
@@ -214,7 +217,9 @@ func (d *daemon) inventory() (*api.Inventory, error) {
 		nics = append(nics, disks...)
 	}
 	if now := time.Now(); d.hardware == nil || now.Sub(d.read) > time.Minute || !slices.Equal(nics, d.nics) {
-		d.hardware, d.read, d.nics = inventory.Read(d.root), now, nics
+		d.hardware = inventory.Read(d.root)
+		d.read = now
+		d.nics = nics
 		d.boot.Describe(d.hardware)
 	}
 	return d.hardware, nil
@@ -276,7 +281,8 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 		d.log.Error("cannot maintain the boot loader", "error", err)
 	}
 	stage.Engine = engine
-	if engine.Signers, err = linux.ImageSigners(d.root); err != nil {
+	engine.Signers, err = linux.ImageSigners(d.root)
+	if err != nil {
 		return err
 	}
 	if err := engine.Start(ctx); err != nil {
@@ -289,7 +295,8 @@ func (d *daemon) serve(ctx context.Context, id *trust.Identity) error {
 	if engine.Snapshots != nil {
 		updates.Kept = engine.Snapshots.Record
 	}
-	fetcher.Rate, updates.Keys = updates.Rate, d.signingKeys(id.Assignment, engine, fetcher)
+	fetcher.Rate = updates.Rate
+	updates.Keys = d.signingKeys(id.Assignment, engine, fetcher)
 	if err := updates.Load(); err != nil {
 		return err
 	}
@@ -324,16 +331,20 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		d.log.Error("components wait for the site to send the placement again", "error", unplaced)
 		components.AwaitPlacement(unplaced)
 	}
-	if d.directories, err = stateDirectories(d.root); err != nil {
+	d.directories, err = stateDirectories(d.root)
+	if err != nil {
 		return err
 	}
-	if d.groups, err = d.serviceGroups(id, p.site, components); err != nil {
+	d.groups, err = d.serviceGroups(id, p.site, components)
+	if err != nil {
 		return err
 	}
 	d.locks.Workloads = hostWorkloads{components, d.groups}
-	d.services.Changed, components.Placement = components.Place, d.services.Placement
+	d.services.Changed = components.Place
+	components.Placement = d.services.Placement
 	p.gates.Component = d.componentGate(components, id.Assignment.Host, p.engine)
-	p.gates.Serves, p.gates.Stopping = components.Serves, p.host.Stopping
+	p.gates.Serves = components.Serves
+	p.gates.Stopping = p.host.Stopping
 	if err := d.restrictReleases(p, components); err != nil {
 		return err
 	}
@@ -362,7 +373,8 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	}
 	defer firewallClient.Site.Close()
 	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
-		c.PingAfter, c.Sibling = journal.IdleTimeout, p.site
+		c.PingAfter = journal.IdleTimeout
+		c.Sibling = p.site
 	})
 	if err != nil {
 		return err
@@ -500,8 +512,11 @@ func (d *daemon) version() string {
 
 // health reports the machine's boot, its addresses, and the results of its health gates.
 func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
-	r.BootID, r.Origin, r.SecureBoot = d.bootID, d.boot.Origin, d.machine.SecureBoot()
-	r.Addresses, r.Vitals = d.machine.Addresses(), d.vitals.read(ctx)
+	r.BootID = d.bootID
+	r.Origin = d.boot.Origin
+	r.SecureBoot = d.machine.SecureBoot()
+	r.Addresses = d.machine.Addresses()
+	r.Vitals = d.vitals.read(ctx)
 	list, err := d.gatesOf(p.engine.Status())
 	if err != nil {
 		r.AddReason(err.Error())
@@ -513,7 +528,8 @@ func (d *daemon) health(ctx context.Context, p *parts, r *api.Report) {
 
 // reportComponents reports the components' states to the site and to local programs.
 func (d *daemon) reportComponents(components *component.Agent, r *api.Report) {
-	r.Components, r.Stop = components.Status(), components.Stop()
+	r.Components = components.Status()
+	r.Stop = components.Stop()
 	components.Report(&r.ServiceStatus)
 	if err := writeStatus(d.root, r.Components); err != nil {
 		d.log.Warn("cannot write the state of components", "error", err)

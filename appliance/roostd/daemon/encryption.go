@@ -47,11 +47,13 @@ func (d *daemon) protectDisks(
 			return recoverySettings(d.root, a, c)
 		},
 	}
-	e.Machine.Boot, e.Machine.Recovered = d.bootID, d.boot.Sealed != ""
+	e.Machine.Boot = d.bootID
+	e.Machine.Recovered = d.boot.Sealed != ""
 	if err := e.Load(); err != nil {
 		return nil, err
 	}
-	p.engine.Encryption, p.engine.BeforeFirmwareChange = e, e.Bridge
+	p.engine.Encryption = e
+	p.engine.BeforeFirmwareChange = e.Bridge
 	resets := &host.Resets{Files: d.state, Log: d.log, Erase: func(ctx context.Context) error {
 		if err := d.requestErasure(); err != nil {
 			return err
@@ -59,7 +61,8 @@ func (d *daemon) protectDisks(
 		return p.host.Restart(ctx)
 	}}
 	resets.Load()
-	agent.Parts, agent.Forgotten = append(agent.Parts, e, resets), resets.Forgotten
+	agent.Parts = append(agent.Parts, e, resets)
+	agent.Forgotten = resets.Forgotten
 	return append(loops, e.Run, resets.Run), nil
 }
 
@@ -67,7 +70,8 @@ func (d *daemon) protectDisks(
 func recoverySettings(root string, a *api.Assignment, c *spec.Config) (encryption.Settings, error) {
 	s := setup.Settings{Schema: 1, Site: a.Site, Root: a.Root, Controllers: a.Controllers, Config: *setup.NetworkOf(c)}
 	var found bool
-	if s.Charter, found = control.Charter(root); !found && a.Fleet != nil {
+	s.Charter, found = control.Charter(root)
+	if !found && a.Fleet != nil {
 		s.Charter = a.Fleet.Documents.Charter
 	}
 	if s.Charter == nil { // only the hub needs it

@@ -82,7 +82,8 @@ func (d *daemon) restrictReleases(p *parts, components *component.Agent) error {
 		return err
 	}
 	own := images.Declare(image)
-	p.engine.Declaration, p.updates.Declaration = own, own
+	p.engine.Declaration = own
+	p.updates.Declaration = own
 	accept := software.Accept(own, components.Status, d.services.Placement)
 	p.engine.Accept = func(release *images.Declaration, rollback bool) error {
 		for _, c := range components.Components {

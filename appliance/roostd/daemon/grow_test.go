@@ -23,7 +23,8 @@ func TestGrow(t *testing.T) {
 	}
 	image := filepath.Join(t.TempDir(), "disk")
 	layout := disk.Layout{ESP: 1 << 20, Slot: 1 << 20, Verity: 1 << 20}
-	before, after := layout.MinSize()+200<<20, layout.MinSize()+600<<20
+	before := layout.MinSize() + 200<<20
+	after := layout.MinSize() + 600<<20
 	f, err := os.Create(image)
 	if err != nil {
 		t.Fatal(err)

@@ -41,7 +41,8 @@ func newKubernetes(env *componentEnv) (component.Component, func(context.Context
 	if !a.Personality.RunsControlPlane() {
 		return host, enforcer.Run, nil
 	}
-	host.Store, host.Metrics = storePort{}, metrics.NewServer(env.log)
+	host.Store = storePort{}
+	host.Metrics = metrics.NewServer(env.log)
 	return host, func(ctx context.Context) error {
 		var group sync.WaitGroup
 		defer group.Wait()

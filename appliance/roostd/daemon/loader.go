@@ -36,7 +36,8 @@ func (d *daemon) openLoaders(engine *updater.Updater) error {
 		return errors.New("the disk does not have two EFI system partitions")
 	}
 	rescue := &boot.Partition{Device: partition(d.boot.Disk, b.Number), Dir: "/run/roost/esp-b", Log: d.log}
-	engine.Rescue, engine.Loaders = rescue, &updater.Loaders{
+	engine.Rescue = rescue
+	engine.Loaders = &updater.Loaders{
 		Primary:  &loader.Device{Partition: primary, Extent: loader.Extent{Partition: a, Sector: table.SectorSize}},
 		Rescue:   &loader.Device{Partition: rescue, Extent: loader.Extent{Partition: b, Sector: table.SectorSize}},
 		Firmware: variables(d.root, d.boot),

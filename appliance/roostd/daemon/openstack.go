@@ -71,9 +71,11 @@ func (d *daemon) componentGate(agent *component.Agent, host string, engine *upda
 	for _, c := range agent.Components {
 		switch c := c.(type) {
 		case *controlplane.Agent:
-			cloud, c.OnTrial = c, onTrial
+			cloud = c
+			c.OnTrial = onTrial
 		case *hypervisor.Agent:
-			c.OnTrial, c.Restart = onTrial, agent.Restart
+			c.OnTrial = onTrial
+			c.Restart = agent.Restart
 		case *ceph.Agent:
 			c.OnTrial = onTrial
 		}
@@ -174,7 +176,8 @@ func openstackPart(env *componentEnv, keys component.Files) deployment.Part {
 		},
 		Node: env.assignment.Name, Controllers: env.assignment.Controllers, Storage: env.storage, Now: time.Now,
 		Placement: env.services.Placement, RunsCeph: func(c *spec.Config) bool {
-			p, a := env.services.Placement(), env.assignment
+			p := env.services.Placement()
+			a := env.assignment
 			return p.Monitors.Has(a.Host) || p.Managers.Has(a.Host) || len(c.Ceph.On(a.Name)) > 0
 		}}
 }

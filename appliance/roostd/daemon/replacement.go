@@ -23,7 +23,8 @@ const (
 func (d *daemon) stopIfReplaced(ctx context.Context, components *component.Agent) error {
 	var delay time.Duration
 	for ; !d.replaced.Load(); d.replaced.Store(control.Replaced(d.root)) {
-		if delay = alarmDelivery; !d.isController || !sleep.Aligned(ctx, replacedInterval) {
+		delay = alarmDelivery
+		if !d.isController || !sleep.Aligned(ctx, replacedInterval) {
 			return nil
 		}
 	}

@@ -29,7 +29,8 @@ type resetRequest struct {
 func (d *daemon) requestErasure() (err error) {
 	var request resetRequest
 	if c, _ := config.Committed(d.state.Read); d.osds != nil {
-		if request.OSDs, err = d.osds(cmp.Or(c, &spec.Config{}).Ceph); err != nil {
+		request.OSDs, err = d.osds(cmp.Or(c, &spec.Config{}).Ceph)
+		if err != nil {
 			return err
 		}
 	}

@@ -103,7 +103,8 @@ func (s *sealedHost) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if s.settings, err = setup.ParseSettings(record.Settings); err != nil { // a later release may have written them
+	s.settings, err = setup.ParseSettings(record.Settings)
+	if err != nil { // a later release may have written them
 		s.log.Error("cannot use the host's network settings; using DHCP", "error", err)
 		s.settings, _ = setup.ParseSettings(nil)
 	}
@@ -117,7 +118,8 @@ func (s *sealedHost) load(ctx context.Context) error {
 	}
 	s.pause, s.restarts = s.attempt.RestartAfter()
 	if i, err := s.inventory(); err == nil {
-		s.about.Model, s.about.Serial = strings.TrimSpace(i.System.Vendor+" "+i.System.Product), i.System.Serial
+		s.about.Model = strings.TrimSpace(i.System.Vendor + " " + i.System.Product)
+		s.about.Serial = i.System.Serial
 	}
 	s.server, err = setup.NewServer(setup.ServerConfig{
 		Settings: s.settings, Key: identity, Sealed: &s.about, Unseal: s.open,
@@ -183,14 +185,18 @@ func (s *sealedHost) keepNetwork(ctx context.Context) {
 		Reconcile:    func(string, []api.Condition) {},
 		Authenticate: supplicant.Supplicants{Root: s.root, Machine: s.machine}.Apply,
 	}
-	own, dynamic := &s.settings.Config, new(s.settings.Config)
-	dynamic.Interfaces, dynamic.Network, dynamic.SubnetAddresses = nil, nil, nil
+	own := &s.settings.Config
+	dynamic := new(s.settings.Config)
+	dynamic.Interfaces = nil
+	dynamic.Network = nil
+	dynamic.SubnetAddresses = nil
 	for c, other := own, dynamic; ctx.Err() == nil; c, other = other, c {
 		if err := agent.Use(ctx, c); err != nil {
 			s.log.Error("cannot apply the network settings", "error", err)
 		}
 		for seen := time.Now(); time.Since(seen) < addressTimeout && sleep.For(ctx, 5*time.Second); {
-			if agent.Review(ctx); len(s.machine.Addresses()) > 0 {
+			agent.Review(ctx)
+			if len(s.machine.Addresses()) > 0 {
 				seen = time.Now()
 			}
 		}

@@ -40,8 +40,10 @@ func (v *vitals) read(ctx context.Context) *api.Vitals {
 
 // phases fills in how long each phase of the boot took.
 func phases(out *api.Vitals, boot *linux.Boot, t linux.BootTimes) {
-	out.Firmware, out.Loader = max(t.Firmware-t.Loader, 0), t.Loader
-	out.Kernel, out.Initrd = boot.Began, max(boot.Ended-boot.Began, 0)
+	out.Firmware = max(t.Firmware-t.Loader, 0)
+	out.Loader = t.Loader
+	out.Kernel = boot.Began
+	out.Initrd = max(boot.Ended-boot.Began, 0)
 	if t.Finish > 0 {
 		out.Userspace = max(t.Finish-t.Userspace, 0)
 	}

@@ -28,7 +28,8 @@ func TestPhases(t *testing.T) {
 		"systemd says nothing": {linux.BootTimes{}, api.Vitals{Kernel: 2300, Initrd: 2800}},
 	} {
 		got := api.Vitals{}
-		if phases(&got, boot, test.times); got != test.want {
+		phases(&got, boot, test.times)
+		if got != test.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, test.want)
 		}
 	}

@@ -61,7 +61,8 @@ func (s *system) progress(step string, done, total int64) {
 
 // install does everything that can fail without the disk first.
 func (s *system) install(ctx context.Context, job *setup.Job) (advice string, err error) {
-	a, installer := job.Assignment, s.Installer
+	a := job.Assignment
+	installer := s.Installer
 	if inventory, err := s.Agent.Inventory(); err != nil {
 		return "", err
 	} else if (&setup.Machine{Enrollment: api.Enrollment{Inventory: *inventory}}).Disk(a.Disk) == nil {
@@ -75,7 +76,8 @@ func (s *system) install(ctx context.Context, job *setup.Job) (advice string, er
 	if err := s.checkNetwork(ctx, a); err != nil {
 		return "", err
 	}
-	if installer.Depot = s.path("depot"); a.Release != s.release.Digest {
+	installer.Depot = s.path("depot")
+	if a.Release != s.release.Digest {
 		installer.Depot = s.path("download")
 		defer os.RemoveAll(installer.Depot)
 		if err := s.download(ctx, job, installer.Depot); err != nil {

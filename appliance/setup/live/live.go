@@ -64,9 +64,11 @@ type system struct {
 func Run(ctx context.Context, config Config) error {
 	s := &system{Config: config, screen: &screen{machine: config.Machine}, redial: make(chan struct{}, 1)}
 	s.Agent.Inventory = withoutMedium(config.Agent.Inventory, s.Agent.Boot.Disk)
-	s.Agent.Install, s.Agent.Reboot = s.Installer.Install, s.bootDisk
+	s.Agent.Reboot = s.bootDisk
+	s.Agent.Install = s.Installer.Install
 	err := s.open(ctx)
-	if s.findInstallation(); err != nil {
+	s.findInstallation()
+	if err != nil {
 		s.screen.show("Roost cannot use this medium.", err.Error(), "Write it again, and restart the machine.")
 		for s.Agent.Expect(time.Hour); sleep.For(ctx, time.Minute); s.Agent.Expect(time.Hour) {
 			if s.occupied.Load() != nil {
@@ -89,7 +91,8 @@ func (s *system) open(ctx context.Context) error {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if s.settings, err = setup.ParseSettings(text); err != nil {
+	s.settings, err = setup.ParseSettings(text)
+	if err != nil {
 		return err
 	}
 	release, closer, err := s.openRelease(ctx, "oci:"+s.path("depot"), "", nil)
@@ -97,7 +100,8 @@ func (s *system) open(ctx context.Context) error {
 		return err
 	}
 	defer closer.Close()
-	s.release, s.needs = software.Describe(release), release.Document.Needs
+	s.release = software.Describe(release)
+	s.needs = release.Document.Needs
 	key, err := s.machineKey()
 	if err != nil {
 		return err
@@ -220,7 +224,8 @@ func (s *system) findController(ctx context.Context) *locate.Found {
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		_, err = site.Site(attempt)
 		cancel()
-		if site.Close(); err == nil {
+		site.Close()
+		if err == nil {
 			return &locate.Found{Name: s.settings.Site, Controller: address, CAFingerprint: string(s.settings.Pin())}
 		}
 	}
@@ -232,7 +237,8 @@ func (s *system) enroll(ctx context.Context, site *locate.Found) error {
 	s.network.reset(ctx)
 	s.findInstallation()
 	boot := *s.Agent.Boot
-	boot.MAC, boot.Site = site.MAC, &linux.BootSite{
+	boot.MAC = site.MAC
+	boot.Site = &linux.BootSite{
 		Name: site.Name, Controller: site.Controller, CAFingerprint: images.Digest(site.CAFingerprint),
 	}
 	if u, err := url.Parse(site.Controller); err == nil && boot.MAC == "" {
@@ -243,7 +249,8 @@ func (s *system) enroll(ctx context.Context, site *locate.Found) error {
 	}
 	s.screen.show(append([]string{"Roost " + s.release.Ref().String() + " has found site " + site.Name + ".", ""},
 		describeUplinks(s.network.uplinks())...)...)
-	s.Agent.Boot, s.Agent.Installed = &boot, s.occupied.Load() != nil
+	s.Agent.Boot = &boot
+	s.Agent.Installed = s.occupied.Load() != nil
 	err := s.Agent.Run(ctx)
 	if errors.Is(err, enroll.ErrInstalled) {
 		s.Machine.Console("roost: " + err.Error())

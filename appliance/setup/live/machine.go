@@ -121,7 +121,8 @@ func (s *system) describe(ctx context.Context) (*setup.Machine, error) {
 		if interrupted || d.Path == linux.ContainerState {
 			continue
 		}
-		if m.Contents[d.Path], err = install.Inspect(ctx, d.Path); err != nil {
+		m.Contents[d.Path], err = install.Inspect(ctx, d.Path)
+		if err != nil {
 			m.Contents[d.Path] = []string{"unknown content (" + err.Error() + ")"}
 		}
 	}
@@ -160,7 +161,8 @@ func (s *system) firmware() boot.Variables {
 
 // bootDisk reboots into the installation on the disk, even if the firmware prefers the medium.
 func (s *system) bootDisk(ctx context.Context) error {
-	if s.findInstallation(); s.occupied.Load() != nil {
+	s.findInstallation()
+	if s.occupied.Load() != nil {
 		found := s.occupied.Load()
 		s.Machine.Console("roost: booting the installation on " + found.disk + "; remove the medium")
 		if err := errors.Join(s.firmware().SetFirst(found.options), s.firmware().BootDiskNext()); err != nil {

@@ -46,7 +46,9 @@ type network struct {
 // dynamic returns the configuration with DHCP on all NICs.
 func (n *network) dynamic() *spec.Config {
 	c := n.settings.Config
-	c.Interfaces, c.Network, c.SubnetAddresses = nil, nil, nil
+	c.Interfaces = nil
+	c.Network = nil
+	c.SubnetAddresses = nil
 	return &c
 }
 
@@ -70,7 +72,8 @@ func (n *network) route() link.Route {
 // run holds the static address until ctx ends or another machine has it. It does not take it again after that, because
 // that machine may be a controller that restarts.
 func (n *network) run(ctx context.Context, needed func() bool) {
-	address, certain := n.settings.Address, false
+	address := n.settings.Address
+	certain := false
 	for wait := dhcpWait; address.IsValid() && sleep.For(ctx, wait); wait = time.Second {
 		var next *spec.Config
 		if uplinks := n.uplinks(); !certain && needed() && len(uplinks) > 0 {
@@ -81,10 +84,12 @@ func (n *network) run(ctx context.Context, needed func() bool) {
 			next = n.dynamic()
 			n.problem.Store(&err)
 		}
-		if n.mu.Lock(); next != nil && ctx.Err() == nil {
+		n.mu.Lock()
+		if next != nil && ctx.Err() == nil {
 			n.apply(ctx, next)
 		}
-		if n.mu.Unlock(); err != nil {
+		n.mu.Unlock()
+		if err != nil {
 			return
 		}
 	}
@@ -93,7 +98,8 @@ func (n *network) run(ctx context.Context, needed func() bool) {
 // withAddress returns a configuration with the static address. Its NIC is certain if that has a lease in the subnet, or
 // reaches the gateway. The medium's bonds and VLANs replace DHCP, so they are used only without such a lease.
 func (n *network) withAddress(ctx context.Context, uplinks []setup.Uplink) (_ *spec.Config, certain bool) {
-	s, c := n.settings, n.dynamic()
+	s := n.settings
+	c := n.dynamic()
 	leased := false
 	for i, u := range uplinks { // ignore the previous choice
 		uplinks[i].Addresses = slices.DeleteFunc(u.Addresses, func(a string) bool { return a == s.Address.String() })
@@ -101,13 +107,15 @@ func (n *network) withAddress(ctx context.Context, uplinks []setup.Uplink) (_ *s
 	}
 	main := setup.UplinkFor(uplinks, s.Address.Addr())
 	static := spec.Interface{MAC: main.MAC, DHCP: true, Addresses: []string{s.Address.String()}}
-	switch certain = main.Reaches(s.Address.Addr()); {
+	certain = main.Reaches(s.Address.Addr())
+	switch {
 	case !certain && s.Config.Network != nil:
 		return &s.Config, true
 	case !certain && s.Gateway.IsValid():
 		name, _ := owner(ctx, netip.PrefixFrom(s.Gateway, s.Address.Bits()))
 		if i := slices.IndexFunc(uplinks, func(u setup.Uplink) bool { return u.Name == name }); i >= 0 {
-			static.MAC, certain = uplinks[i].MAC, true
+			static.MAC = uplinks[i].MAC
+			certain = true
 		}
 		if certain || !leased { // a wrong gateway must not hide that of a lease
 			static.Gateway = s.Gateway.String()
@@ -160,11 +168,13 @@ func (n *network) nics() []api.NIC {
 // uplinks returns the NICs with a link, and the bonds, VLANs and bridges with an address.
 func (n *network) uplinks() (out []setup.Uplink) {
 	links, _ := netlink.LinkList() // callers poll
-	nics, usb := n.nics(), map[string]bool{}
+	nics := n.nics()
+	usb := map[string]bool{}
 	for _, l := range links {
 		u := setup.Uplink{Name: l.Attrs().Name}
 		if i := slices.IndexFunc(nics, func(nic api.NIC) bool { return nic.Name == u.Name }); i >= 0 {
-			u.MAC, usb[u.Name] = nics[i].MAC, enroll.OnUSB(nics[i])
+			u.MAC = nics[i].MAC
+			usb[u.Name] = enroll.OnUSB(nics[i])
 		}
 		for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
 			if len(u.Addresses) == 0 {

@@ -35,7 +35,8 @@ func (s *screen) show(lines ...string) {
 		lines[i] = api.Sanitize(lines[i], 600)
 	}
 	if time.Since(s.printed) > 30*time.Second {
-		s.shown, s.printed = nil, time.Now()
+		s.shown = nil
+		s.printed = time.Now()
 	}
 	if slices.Equal(lines, s.shown) {
 		return

@@ -17,15 +17,19 @@ func Locate(text []byte, err error) error {
 	if err == nil || yaml.Unmarshal(text, &root) != nil || len(root.Content) == 0 {
 		return err
 	}
-	message, scope, line := err.Error(), root.Content[0], 0
+	message := err.Error()
+	scope := root.Content[0]
+	line := 0
 	if m := fieldPath.FindStringSubmatch(message); m != nil {
 		for _, prefix := range []string{"config.", ""} { // the former is in a site file
 			if key, value := findField(root.Content[0], prefix+m[1]); key != nil {
-				scope, line = value, key.Line
+				scope = value
+				line = key.Line
 			}
 		}
 	}
-	if line = cmp.Or(findDevice(scope, message), findQuoted(scope, message), line); line == 0 {
+	line = cmp.Or(findDevice(scope, message), findQuoted(scope, message), line)
+	if line == 0 {
 		return err
 	}
 	return fmt.Errorf("line %d: %w", line, err)
@@ -38,7 +42,8 @@ func findField(n *yaml.Node, path string) (key, value *yaml.Node) {
 	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
 		k := n.Content[i]
 		if strings.HasPrefix(path+".", k.Value+".") && (key == nil || len(k.Value) > len(key.Value)) {
-			key, value = k, n.Content[i+1]
+			key = k
+			value = n.Content[i+1]
 		}
 	}
 	if key != nil && path != key.Value {

@@ -29,7 +29,9 @@ func convertDuration(n *yaml.Node, name string) error {
 	case d%unit != 0:
 		return fmt.Errorf("line %d: %s is %s; want a multiple of %s", n.Line, name, n.Value, unit)
 	default:
-		n.Tag, n.Style, n.Value = "!!int", 0, strconv.FormatInt(int64(d/unit), 10)
+		n.Tag = "!!int"
+		n.Style = 0
+		n.Value = strconv.FormatInt(int64(d/unit), 10)
 	}
 	return nil
 }
@@ -41,7 +43,8 @@ func (c *checker) dropAddressOptions(n *yaml.Node) error {
 		n.Content[1].Kind != yaml.MappingNode {
 		return nil
 	}
-	address, options := n.Content[0], n.Content[1].Content
+	address := n.Content[0]
+	options := n.Content[1].Content
 	for i := 0; i+1 < len(options); i += 2 {
 		switch key, value := options[i], options[i+1]; {
 		case key.Value == "label":

@@ -37,7 +37,8 @@ func withExactNames(value any, t reflect.Type) any {
 	if !isObject {
 		return value
 	}
-	out, known := patch.Object{}, fieldsOf(t)
+	out := patch.Object{}
+	known := fieldsOf(t)
 	for _, name := range slices.Sorted(maps.Keys(object)) {
 		f, isField := known[strings.ToLower(name)]
 		switch {

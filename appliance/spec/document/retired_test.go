@@ -11,7 +11,8 @@ import (
 
 func TestRetiredSettingIsDropped(t *testing.T) {
 	const file = `{"kubernetes": {"podMTU": 1400, "encryptForWitness": true}}`
-	stored, read := &spec.SiteConfig{}, &spec.SiteConfig{}
+	stored := &spec.SiteConfig{}
+	read := &spec.SiteConfig{}
 	if err := json.Unmarshal([]byte(file), stored); err != nil {
 		t.Fatal(err)
 	}

@@ -71,7 +71,8 @@ func assign(v reflect.Value, name, text, separator string) error {
 	case v.Type() == reflect.TypeFor[[]string]() && trimmed[0] != '[' && !strings.HasPrefix(trimmed, "- "):
 		var items []string
 		for item := range strings.SplitSeq(text, separator) {
-			if item = strings.TrimSpace(item); item != "" && item[0] != '#' {
+			item = strings.TrimSpace(item)
+			if item != "" && item[0] != '#' {
 				items = append(items, item)
 			}
 		}
@@ -110,7 +111,8 @@ func (set setter) descend(v reflect.Value, name string, steps []string) error {
 	case reflect.Pointer:
 		target := v
 		if v.IsNil() {
-			if target = reflect.New(v.Type().Elem()); set != nil {
+			target = reflect.New(v.Type().Elem())
+			if set != nil {
 				v.Set(target)
 			}
 		}
@@ -133,7 +135,8 @@ func (set setter) descend(v reflect.Value, name string, steps []string) error {
 func (set setter) entry(v reflect.Value, steps []string) error {
 	n := keyLength(v, steps)
 	name := strings.Join(steps[:n], ".")
-	key, entry := reflect.ValueOf(name).Convert(v.Type().Key()), reflect.New(v.Type().Elem()).Elem()
+	key := reflect.ValueOf(name).Convert(v.Type().Key())
+	entry := reflect.New(v.Type().Elem()).Elem()
 	have := v.MapIndex(key)
 	if have.IsValid() {
 		entry.Set(have)
@@ -166,7 +169,8 @@ func keyLength(v reflect.Value, steps []string) int {
 	}
 	if known := fieldsOf(v.Type().Elem()); len(known) > 0 && n+1 < len(steps) { // a new key, as in m1.small.cpus
 		if _, isField := known[strings.ToLower(steps[n])]; !isField {
-			if _, isField = known[strings.ToLower(steps[n+1])]; isField {
+			_, isField = known[strings.ToLower(steps[n+1])]
+			if isField {
 				return n + 1
 			}
 		}
@@ -204,7 +208,8 @@ func (set setter) keyedItem(v reflect.Value, name string, key field, steps []str
 	for n < len(steps) && known[strings.ToLower(steps[n])].Type == nil {
 		n++
 	}
-	value, i := strings.Join(steps[:n], "."), 0
+	value := strings.Join(steps[:n], ".")
+	i := 0
 	for i < v.Len() && !strings.EqualFold(v.Index(i).FieldByIndex(key.Index).String(), value) {
 		i++
 	}

@@ -61,10 +61,13 @@ func TestSetAndUnset(t *testing.T) {
 		}
 		if path, text, found := strings.Cut(test.change, "="); found {
 			err = Set(&s, path, text)
-		} else if path, text, found = strings.Cut(test.change, "<"); found {
-			err = SetFromFile(&s, path, []byte(text))
 		} else {
-			err = Unset(&s, path)
+			path, text, found = strings.Cut(test.change, "<")
+			if found {
+				err = SetFromFile(&s, path, []byte(text))
+			} else {
+				err = Unset(&s, path)
+			}
 		}
 		got, _ := json.Marshal(s)
 		if err != nil {

@@ -72,9 +72,11 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 	if t.Kind() != reflect.Struct && t.Kind() != reflect.Map {
 		return typeError(n, name, "a mapping", t)
 	}
-	known, lines := fieldsOf(t), map[string]int{}
+	known := fieldsOf(t)
+	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		key, valueType := n.Content[i], t
+		key := n.Content[i]
+		valueType := t
 		switch {
 		case key.Value == "<<":
 			if err := c.checkMerged(n.Content[i+1], name, t); err != nil {
@@ -89,7 +91,8 @@ func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {
 			continue
 		default:
 			f := known[strings.ToLower(key.Value)]
-			if valueType = f.Type; valueType == nil {
+			valueType = f.Type
+			if valueType == nil {
 				err := cmp.Or(unsupported(key.Value, t), unknownField(key.Value, known))
 				return fmt.Errorf("line %d: %w", key.Line, err)
 			}
@@ -139,7 +142,8 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 	case reflect.Bool:
 		words := []string{"no", "yes", "off", "on", "n", "y"} // of YAML 1.1, which netplan reads
 		if i := slices.Index(words, strings.ToLower(n.Value)); i >= 0 && n.Style == 0 {
-			n.Tag, n.Value = "!!bool", strconv.FormatBool(i%2 == 1)
+			n.Tag = "!!bool"
+			n.Value = strconv.FormatBool(i%2 == 1)
 		}
 		if n.Tag == "!!bool" {
 			return nil
@@ -173,7 +177,8 @@ func typeError(n *yaml.Node, name, got string, t reflect.Type) error {
 	case reflect.String:
 		want = "a string"
 	case reflect.Bool:
-		if want = "true or false"; n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
+		want = "true or false"
+		if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0 {
 			want += ", without quotes"
 		}
 	case reflect.Slice:

@@ -21,7 +21,8 @@ func checkUnquoted(root *yaml.Node) error {
 	walk(root, &yaml.Node{}, func(n, _ *yaml.Node) { aliased[n.Alias] = true })
 	var err error
 	walk(root, &yaml.Node{}, func(n, key *yaml.Node) {
-		secret, empty := isSecret(key.Value), n.Kind == yaml.ScalarNode && n.Value == "" && n.Style == 0
+		secret := isSecret(key.Value)
+		empty := n.Kind == yaml.ScalarNode && n.Value == "" && n.Style == 0
 		var problem string
 		switch {
 		case n.Style&yaml.TaggedStyle != 0 && !standardTag.MatchString(n.Tag):
@@ -42,7 +43,8 @@ func checkUnquoted(root *yaml.Node) error {
 func walk(n, key *yaml.Node, visit func(n, key *yaml.Node)) {
 	visit(n, key)
 	for i, child := range n.Content {
-		if key = (&yaml.Node{}); n.Kind == yaml.MappingNode && i%2 == 1 {
+		key = (&yaml.Node{})
+		if n.Kind == yaml.MappingNode && i%2 == 1 {
 			key = n.Content[i-1]
 		}
 		walk(child, key, visit)

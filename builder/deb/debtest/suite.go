@@ -29,7 +29,8 @@ type Suite struct {
 // Files returns the suite as a mirror serves it, by path below its base.
 func (s Suite) Files(t testing.TB) map[string][]byte {
 	t.Helper()
-	files, indexes := map[string][]byte{}, map[string][]byte{}
+	files := map[string][]byte{}
+	indexes := map[string][]byte{}
 	s.component(t, "main", s.Packages, files, indexes)
 	if len(s.Contrib) > 0 {
 		s.component(t, "contrib", s.Contrib, files, indexes)
@@ -62,8 +63,9 @@ func (s Suite) component(t testing.TB, component string, packages []Package, fil
 		fmt.Fprintf(&index, "%sFilename: %s\nSize: %d\nSHA256: %x\n\n", p.control(), name, len(deb), sha256.Sum256(deb))
 	}
 	dir := component + "/binary-amd64/Packages"
-	indexes[dir], indexes[dir+".xz"], indexes[dir+".gz"] = index.Bytes(), Compress(t, "xz", index.Bytes()),
-		Compress(t, "gz", index.Bytes())
+	indexes[dir] = index.Bytes()
+	indexes[dir+".xz"] = Compress(t, "xz", index.Bytes())
+	indexes[dir+".gz"] = Compress(t, "gz", index.Bytes())
 }
 
 // Release returns the text of the release file that lists the given indexes.

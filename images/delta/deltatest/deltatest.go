@@ -36,7 +36,8 @@ func New(t testing.TB, version images.Version, seed byte) *Release {
 	for kind, size := range map[images.Kind]int{
 		images.KindRoot: 1 << 20, images.KindUKI: 64 << 10, images.KindLoader: 4 << 10, delta.KindSBOM: 32 << 10,
 	} {
-		shared, added := make([]byte, size-size/16), make([]byte, size/16)
+		shared := make([]byte, size-size/16)
+		added := make([]byte, size/16)
 		rand.NewChaCha8([32]byte{seed, kind[0]}).Read(shared)
 		own := rand.NewChaCha8([32]byte([]byte(images.DigestOf([]byte(string(kind) + string(version))).Hex())))
 		own.Read(added)
@@ -55,9 +56,12 @@ func New(t testing.TB, version images.Version, seed byte) *Release {
 		return images.Part{Digest: images.DigestOf(r.Parts[kind]), Size: int64(len(r.Parts[kind]))}
 	}
 	d := r.Document
-	d.RootHash, d.CommandLine = tree.RootHash(), "roothash="+tree.RootHash()
-	d.Root, d.Verity, d.UKI, d.Loader = part(images.KindRoot), part(images.KindVerity), part(images.KindUKI),
-		part(images.KindLoader)
+	d.RootHash = tree.RootHash()
+	d.CommandLine = "roothash=" + tree.RootHash()
+	d.Root = part(images.KindRoot)
+	d.Verity = part(images.KindVerity)
+	d.UKI = part(images.KindUKI)
+	d.Loader = part(images.KindLoader)
 	return r
 }
 

@@ -99,7 +99,8 @@ func check(ctx context.Context, r depot.Reference, dir string, keys []byte, name
 
 // systemContext points the library at configuration files in dir instead of those of the system.
 func systemContext(r depot.Reference, dir string, o Options) (*types.SystemContext, error) {
-	registries, attachments := filepath.Join(dir, "registries.conf"), filepath.Join(dir, "registries.d")
+	registries := filepath.Join(dir, "registries.conf")
+	attachments := filepath.Join(dir, "registries.d")
 	none := filepath.Join(dir, "none")
 	configuration, err := json.Marshal(map[string]any{ // JSON is YAML
 		"docker": map[string]any{r.Host + "/" + r.Repository: map[string]any{"use-sigstore-attachments": true}},
@@ -123,7 +124,8 @@ func systemContext(r depot.Reference, dir string, o Options) (*types.SystemConte
 		AuthFilePath: filepath.Join(dir, "auth.json"), DockerCertPath: certificates,
 		UserShortNameAliasConfPath: filepath.Join(dir, "aliases"),
 	}
-	if system.DockerAuthConfig, err = credentials(r, o.Keychain); err != nil {
+	system.DockerAuthConfig, err = credentials(r, o.Keychain)
+	if err != nil {
 		return nil, err
 	}
 	if o.PlainHTTP || r.Loopback() {

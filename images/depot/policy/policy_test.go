@@ -27,12 +27,14 @@ func TestCheck(t *testing.T) {
 	server := httptest.NewServer(g)
 	defer server.Close()
 	ref := "docker://" + strings.TrimPrefix(server.URL, "http://")
-	key, other := releasetest.Key(t), releasetest.Key(t)
+	key := releasetest.Key(t)
+	other := releasetest.Key(t)
 	signed := depottest.Publish(t, ref, imagestest.Release("edge", "1"), key)
 	depottest.Publish(t, ref, imagestest.Release("edge", "2~rc1"), other)
 	depottest.Publish(t, ref, imagestest.Release("edge", "3"), nil)
 	depottest.Publish(t, ref+"/site/roost", imagestest.Release("edge", "1"), key)
-	trusted, foreign := releasetest.PEM(t, &key.PublicKey), releasetest.PEM(t, &other.PublicKey)
+	trusted := releasetest.PEM(t, &key.PublicKey)
+	foreign := releasetest.PEM(t, &other.PublicKey)
 	for _, c := range []struct {
 		what, ref string
 		keys      []byte

@@ -93,7 +93,8 @@ func format(d Device, offset, size int64, spec Volume, files []File) error {
 	}
 	v := &volume{geometry: g, d: d, offset: offset, stamp: stampOf(spec.Time), fat: make([]uint32, g.clusters+2),
 		next: rootCluster}
-	v.fat[0], v.fat[1] = 0x0fffff00|mediaFixed, endOfChain
+	v.fat[0] = 0x0fffff00 | mediaFixed
+	v.fat[1] = endOfChain
 	if err := v.allocateDirs(root); err != nil {
 		return err
 	}
@@ -118,7 +119,8 @@ func (v *volume) allocateDirs(n *node) (err error) {
 	for _, c := range n.children {
 		entries += c.slots()
 	}
-	if n.cluster, err = v.allocate(max(int64(entries)*direntSize, 1)); err != nil {
+	n.cluster, err = v.allocate(max(int64(entries)*direntSize, 1))
+	if err != nil {
 		return err
 	}
 	for _, c := range n.children {
@@ -173,7 +175,8 @@ func (v *volume) fill(n *node) error {
 
 // allocate takes enough clusters for n bytes and chains them.
 func (v *volume) allocate(n int64) (int64, error) {
-	first, count := v.next, v.roundUp(n)/v.cluster
+	first := v.next
+	count := v.roundUp(n) / v.cluster
 	if first+count > v.clusters+2 {
 		return 0, errors.New("no space left on the volume")
 	}
@@ -272,7 +275,8 @@ func (v *volume) bootSector(serial uint32, label [11]byte) []byte {
 	le.PutUint32(b[67:], serial)
 	copy(b[71:], label[:])
 	copy(b[82:], "FAT32   ")
-	b[510], b[511] = 0x55, 0xaa
+	b[510] = 0x55
+	b[511] = 0xaa
 	return b
 }
 
@@ -283,7 +287,8 @@ func (v *volume) fsInfo() []byte {
 	copy(b[484:], "rrAa")
 	le.PutUint32(b[488:], uint32(v.clusters+2-v.next))
 	le.PutUint32(b[492:], uint32(v.next))
-	b[510], b[511] = 0x55, 0xaa
+	b[510] = 0x55
+	b[511] = 0xaa
 	return b
 }
 

@@ -51,7 +51,8 @@ func treeOf(files []File) (*node, error) {
 			if next.content != nil {
 				return nil, fmt.Errorf("cannot add %s: %s is a file", f.Path, name)
 			}
-			next.directory, at = true, next
+			at = next
+			next.directory = true
 		}
 		n, err := at.child(base)
 		if err != nil {
@@ -88,11 +89,14 @@ func (n *node) child(name string) (*node, error) {
 // shortName returns an 8.3 name that no sibling has. An upper-case 8.3 name is used as is. Generated names contain
 // '~', which such a name cannot, so the two kinds never collide.
 func (n *node) shortName(name string) [11]byte {
-	stem, ext := name, ""
+	stem := name
+	ext := ""
 	if dot := strings.LastIndexByte(name, '.'); dot > 0 {
-		stem, ext = name[:dot], name[dot+1:]
+		stem = name[:dot]
+		ext = name[dot+1:]
 	}
-	head, tail := clean83(stem), clean83(ext)
+	head := clean83(stem)
+	tail := clean83(ext)
 	if head == stem && tail == ext && len(stem) <= 8 && len(ext) <= 3 {
 		return pack83(stem, ext)
 	}
@@ -127,7 +131,8 @@ func pack83(stem, ext string) (short [11]byte) {
 
 // isShort reports whether the name needs no long-name entries.
 func (n *node) isShort() bool {
-	stem, ext := strings.TrimRight(string(n.short[:8]), " "), strings.TrimRight(string(n.short[8:]), " ")
+	stem := strings.TrimRight(string(n.short[:8]), " ")
+	ext := strings.TrimRight(string(n.short[8:]), " ")
 	if ext != "" {
 		stem += "." + ext
 	}
@@ -167,7 +172,8 @@ func (n *node) longName(b []byte) []byte {
 		if i == slots {
 			e[0] |= 0x40
 		}
-		e[11], e[13] = attrLongName, sum
+		e[11] = attrLongName
+		e[13] = sum
 		for j, u := range part {
 			at := 1 + 2*j
 			if j >= 5 {

@@ -34,7 +34,8 @@ func writeInstaller(f *os.File, p Parts, archive Part, h medium.Header) error {
 			"install a smaller recipe, or boot from the network", archive.Size>>20)
 	}
 	i := newISO(p.Name+"_"+string(p.Version), p.RootHash, p.Created, p.mediumSize())
-	i.architecture, i.bios = p.Architecture, p.Architecture != "arm64"
+	i.architecture = p.Architecture
+	i.bios = p.Architecture != "arm64"
 	// Rufus would unpack a file EFI*.IMG, and offer its ISO mode. Without one, it writes the image verbatim.
 	i.files[0].name = isoBoot
 	i.files = append(i.files,
@@ -52,10 +53,14 @@ func writeInstaller(f *os.File, p Parts, archive Part, h medium.Header) error {
 			return err
 		}
 	}
-	h.Release, h.RootHash, h.Expanded = p.Name+" "+string(p.Version), p.RootHash, p.Root.Size+p.Verity.Size
+	h.Release = p.Name + " " + string(p.Version)
+	h.RootHash = p.RootHash
+	h.Expanded = p.Root.Size + p.Verity.Size
 	h.ESP = medium.Extent{Offset: at[isoBoot], Size: i.files[0].size}
-	h.Archive, h.SettingsOffset = medium.Extent{Offset: at[isoArchive], Size: archive.Size}, at[isoSettings]
-	if h.Size, err = f.Seek(0, io.SeekEnd); err != nil {
+	h.Archive = medium.Extent{Offset: at[isoArchive], Size: archive.Size}
+	h.SettingsOffset = at[isoSettings]
+	h.Size, err = f.Seek(0, io.SeekEnd)
+	if err != nil {
 		return err
 	}
 	if err := medium.Finish(f, h); err != nil {

@@ -97,7 +97,8 @@ func newISO(name, seed string, created time.Time, size int64) *iso {
 func guidOf(seed string) disk.GUID {
 	sum := sha256.Sum256([]byte(seed))
 	g := disk.GUID(sum[:16])
-	g[7], g[8] = g[7]&0x0f|0x80, g[8]&0x3f|0x80
+	g[7] = g[7]&0x0f | 0x80
+	g[8] = g[8]&0x3f | 0x80
 	return g
 }
 
@@ -114,7 +115,8 @@ func (i *iso) write(f *os.File, programs []esp.File) (at map[string]int64, err e
 		return nil, err
 	}
 	table := disk.Table{Disk: guidOf("iso disk " + i.seed), SectorSize: 512}
-	if at, err = i.find(f); err != nil {
+	at, err = i.find(f)
+	if err != nil {
 		return nil, err
 	}
 	end := int64(0)
@@ -221,7 +223,8 @@ func stamp(f *os.File, t time.Time) error {
 	t = t.UTC()
 	short := []byte{byte(t.Year() - 1900), byte(t.Month()), byte(t.Day()), byte(t.Hour()), byte(t.Minute()),
 		byte(t.Second()), 0}
-	volume, directory := make([]byte, isoSector), make([]byte, isoSector)
+	volume := make([]byte, isoSector)
+	directory := make([]byte, isoSector)
 	if _, err := f.ReadAt(volume, isoPrimary); err != nil {
 		return err
 	}
@@ -234,7 +237,8 @@ func stamp(f *os.File, t time.Time) error {
 	for rest := directory; len(rest) > 33 && rest[0] > 33 && int(rest[0]) <= len(rest); rest = rest[rest[0]:] {
 		copy(rest[18:], short)
 	}
-	date, none := t.Format("20060102150405")+"00\x00", strings.Repeat("0", 16)+"\x00"
+	date := t.Format("20060102150405") + "00\x00"
+	none := strings.Repeat("0", 16) + "\x00"
 	copy(volume[813:], date+date+none+none) // creation, modification, expiration, effective
 	_, err := f.WriteAt(volume, isoPrimary)
 	if err != nil {

@@ -145,7 +145,8 @@ func fill(f *os.File, to disk.Partition, p Part) error {
 
 // copySparse copies a part into a sparse file, skipping chunks that are all zeros.
 func copySparse(f io.WriterAt, offset int64, p Part) error {
-	buffer, zero := make([]byte, 1<<20), make([]byte, 1<<20)
+	buffer := make([]byte, 1<<20)
+	zero := make([]byte, 1<<20)
 	copied := int64(0)
 	for {
 		n, err := io.ReadFull(p.Content, buffer)

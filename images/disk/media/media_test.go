@@ -60,7 +60,9 @@ func newContent(t *testing.T) content {
 	if _, err := tree.WriteTo(&verity); err != nil {
 		t.Fatal(err)
 	}
-	c.root, c.verity, c.hash = root.Bytes(), verity.Bytes(), tree.RootHash()
+	c.root = root.Bytes()
+	c.verity = verity.Bytes()
+	c.hash = tree.RootHash()
 	return c
 }
 
@@ -157,7 +159,8 @@ func TestSameInputSameBytes(t *testing.T) {
 		"disk": func(f *os.File) error { return media.WriteDisk(f, layout.MinSize(), layout, c.parts()) },
 		"iso":  c.writeInstaller,
 	} {
-		a, b := create(t, "a"), create(t, "b")
+		a := create(t, "a")
+		b := create(t, "b")
 		if _, err := b.Write(bytes.Repeat([]byte{0xa5}, 30<<20)); err != nil { // what was there before must not matter
 			t.Fatal(err)
 		}

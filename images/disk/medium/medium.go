@@ -113,10 +113,12 @@ func Finish(f interface {
 	io.WriterAt
 }, h Header) (err error) {
 	m := &Medium{h, f}
-	if h.ESP.Digest, err = copyDigest(io.Discard, m.read(h.ESP)); err != nil {
+	h.ESP.Digest, err = copyDigest(io.Discard, m.read(h.ESP))
+	if err != nil {
 		return err
 	}
-	if h.Archive.Digest, err = m.walk(discard); err != nil {
+	h.Archive.Digest, err = m.walk(discard)
+	if err != nil {
 		return err
 	}
 	data, err := json.Marshal(h)

@@ -39,7 +39,8 @@ func TestCopyAndUnpack(t *testing.T) {
 		if err != nil || bytes.Equal(copied.Bytes(), image) != (settings == "") {
 			t.Fatalf("copy with %q: %v", settings, err)
 		}
-		if m, err = open(append(copied.Bytes(), "rest of the stick"...)); err != nil {
+		m, err = open(append(copied.Bytes(), "rest of the stick"...))
+		if err != nil {
 			t.Fatal(err)
 		}
 		dir := t.TempDir()

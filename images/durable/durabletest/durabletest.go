@@ -62,7 +62,8 @@ func (d *Disk) Operations() int {
 func (d *Disk) CutAt(n int, torn bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.cut, d.torn = d.operations+n, torn
+	d.cut = d.operations + n
+	d.torn = torn
 }
 
 // Tick counts an operation outside a durable.Dir (on a partition or a firmware variable) in the same sequence. It
@@ -251,7 +252,8 @@ func (d *directory) Sync() error {
 	if err := d.disk.tick(); err != nil {
 		return err
 	}
-	d.synced, d.pending = maps.Clone(d.names), nil
+	d.synced = maps.Clone(d.names)
+	d.pending = nil
 	return nil
 }
 

@@ -105,7 +105,8 @@ func Verify(pe []byte, cert *x509.Certificate) error {
 				ErrSignature, n, len(rest))
 		}
 		if binary.LittleEndian.Uint16(rest[6:]) == certPKCS7 {
-			if reason = verifySignedData(rest[certHeader:n], want, cert); reason == nil {
+			reason = verifySignedData(rest[certHeader:n], want, cert)
+			if reason == nil {
 				return nil
 			}
 		}

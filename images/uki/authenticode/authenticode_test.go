@@ -109,7 +109,8 @@ func TestSbsign(t *testing.T) {
 			t.Fatalf("%s: %v\n%s", name, err, out)
 		}
 	}
-	key, crt := filepath.Join(dir, "key"), filepath.Join(dir, "crt")
+	key := filepath.Join(dir, "key")
+	crt := filepath.Join(dir, "crt")
 	run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=test", "-keyout", key, "-out", crt)
 	text, err := os.ReadFile(crt)
 	if err != nil {
@@ -121,7 +122,8 @@ func TestSbsign(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, program := range programs(t) {
-		in, out := filepath.Join(dir, name), filepath.Join(dir, name+".signed")
+		in := filepath.Join(dir, name)
+		out := filepath.Join(dir, name+".signed")
 		if err := os.WriteFile(in, program, 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -195,8 +197,9 @@ func FuzzVerify(f *testing.F) {
 		table = append(table[:len(table):len(table)], make([]byte, 8-len(table)%8)...)
 		image := append(bytes.Clone(signed[:places.End-1]), signed[places.End-1]^1) // another program
 		image = append(image, table...)
-		image[places.Directory+4], image[places.Directory+5], image[places.Directory+6] = byte(len(table)),
-			byte(len(table)>>8), byte(len(table)>>16)
+		image[places.Directory+4] = byte(len(table))
+		image[places.Directory+5] = byte(len(table) >> 8)
+		image[places.Directory+6] = byte(len(table) >> 16)
 		if authenticode.Verify(image, cert) == nil {
 			t.Errorf("a changed program verifies with signatures %x (the original is %x)", table, original)
 		}
@@ -206,7 +209,8 @@ func FuzzVerify(f *testing.F) {
 func sbverify(t *testing.T, program []byte, cert *x509.Certificate, want bool) {
 	t.Helper()
 	dir := t.TempDir()
-	file, crt := filepath.Join(dir, "program.efi"), filepath.Join(dir, "cert.pem")
+	file := filepath.Join(dir, "program.efi")
+	crt := filepath.Join(dir, "cert.pem")
 	if err := errors.Join(os.WriteFile(file, program, 0o600),
 		os.WriteFile(crt, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}), 0o600)); err != nil {
 		t.Fatal(err)

@@ -70,7 +70,10 @@ func (c *Client) Fetch() ([]byte, error) {
 	}
 	var file bytes.Buffer
 	buffer := make([]byte, 65536)
-	block, size, window, inWindow := uint16(0), 512, 1, 0
+	block := uint16(0)
+	size := 512
+	window := 1
+	inWindow := 0
 	repeats := 0
 	for {
 		if err := c.Conn.SetReadDeadline(time.Now().Add(c.Timeout)); err != nil {
@@ -78,7 +81,8 @@ func (c *Client) Fetch() ([]byte, error) {
 		}
 		n, from, err := c.Conn.ReadFrom(buffer)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
-			if repeats++; repeats > 5 {
+			repeats++
+			if repeats > 5 {
 				return nil, ErrGone
 			}
 			if c.Peer == nil {

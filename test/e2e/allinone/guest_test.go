@@ -37,7 +37,8 @@ func (s site) openstack(ctx context.Context, command string) (string, error) {
 		return "", err
 	}
 	var stdout, stderr bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
+	cmd.Stdout = &stdout
+	cmd.Stderr = &stderr
 	if err := s.Run(cmd); err != nil {
 		return "", fmt.Errorf("openstack %s: %w: %s%s", command, err, &stdout, &stderr)
 	}
@@ -112,7 +113,8 @@ func (s site) reachGuest(boots int) func(context.Context) error {
 			body, err = io.ReadAll(response.Body)
 			return err
 		})
-		got, start := string(body), fmt.Sprintln(", start", boots)
+		got := string(body)
+		start := fmt.Sprintln(", start", boots)
 		if err == nil && (!strings.HasPrefix(got, "guest at 192.168.7.") || !strings.HasSuffix(got, start)) {
 			err = fmt.Errorf("the guest responds %q, want its name and start %d", got, boots)
 		}

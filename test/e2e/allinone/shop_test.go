@@ -45,7 +45,8 @@ func openShop(t *testing.T, scenario string, withCeph bool) *shop {
 	flags := []string{"--personality", "all-in-one", "--kubernetes", "--openstack", "--ssh-key", s.AuthorizedKey()}
 	components := []string{"kubernetes", "openstack-controller", "openstack-compute"}
 	if withCeph {
-		machine.Disks, s.disks = []int64{20 << 30}, []int64{24 << 30}
+		machine.Disks = []int64{20 << 30}
+		s.disks = []int64{24 << 30}
 		flags = append(flags, "--ceph", s.Disk(1), "--ceph-copies", "1")
 		components = append(components, "ceph")
 	}
@@ -151,8 +152,10 @@ func (s *shop) restoreByNetwork() {
 			return err
 		}
 		m := e2e.Container("third", "1")
-		m.Disks, m.Memory = s.disks, 8<<30
-		if s.Controller, err = s.Add(ctx, m); err != nil {
+		m.Disks = s.disks
+		m.Memory = 8 << 30
+		s.Controller, err = s.Add(ctx, m)
+		if err != nil {
 			return err
 		}
 		return s.Controller.PowerOn(ctx)

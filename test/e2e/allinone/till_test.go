@@ -32,8 +32,10 @@ func (t *till) writeDisk(ctx context.Context) error {
 	entry[4] = 0xef
 	binary.LittleEndian.PutUint32(entry[8:], start/sector)
 	binary.LittleEndian.PutUint32(entry[12:], (size-start)/sector)
-	mbr[510], mbr[511] = 0x55, 0xaa
-	disk, loader := t.Path("till.raw"), t.Path("till.efi")
+	mbr[510] = 0x55
+	mbr[511] = 0xaa
+	disk := t.Path("till.raw")
+	loader := t.Path("till.efi")
 	if err := os.WriteFile(disk, mbr, 0o644); err != nil {
 		return err
 	}
@@ -64,7 +66,8 @@ func (t *till) send(ctx context.Context, line string) (record string, err error)
 	err = t.Poll(ctx, 5*time.Second, func() error {
 		var log strings.Builder
 		cmd := t.Command(ctx, "vm", "console", "till", "--log")
-		cmd.Stdout, cmd.Stderr = &log, &log
+		cmd.Stdout = &log
+		cmd.Stderr = &log
 		err := t.Run(cmd)
 		found := tillAddress.FindStringSubmatch(log.String())
 		if found == nil {

@@ -15,7 +15,8 @@ import (
 // inPod runs a script in a pod, and compares its output.
 func (s site) inPod(ctx context.Context, pod, script, want string) error {
 	got, err := s.Kubectl(ctx, "", "exec", pod, "--", "/usr/bin/bash", "-ec", script)
-	if got = strings.Join(strings.Fields(got), " "); err == nil && got != want {
+	got = strings.Join(strings.Fields(got), " ")
+	if err == nil && got != want {
 		err = fmt.Errorf("in %s, %q prints %q, want %q", pod, script, got, want)
 	}
 	return err

@@ -107,7 +107,8 @@ func (v *addonVM) boot(ctx context.Context, change func(boot.ESP) error) error {
 
 // edit copies EFI/Linux from the VM's disk, calls change, and copies it back.
 func (v *addonVM) edit(ctx context.Context, change func(boot.ESP) error) error {
-	dir, partition := v.T.TempDir(), v.machine.DiskPath()+"@@1M"
+	dir := v.T.TempDir()
+	partition := v.machine.DiskPath() + "@@1M"
 	if err := e2e.Tool(ctx, "mcopy", "-s", "-i", partition, "::/EFI", dir); err != nil {
 		return err
 	}

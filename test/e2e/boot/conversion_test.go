@@ -25,7 +25,8 @@ func TestConversion(t *testing.T) {
 	s := start(t, "firmware/conversion")
 	s.Virtual = true
 	s.Build("1", "edge-login")
-	size, recording := s.leastDisk(), lab.Recording{Dir: s.Path("recording")}
+	size := s.leastDisk()
+	recording := lab.Recording{Dir: s.Path("recording")}
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"),
 		e2e.VM(lab.Spec{Name: "m2", TPM: true, WriteLog: true, Disk: size})})
 	s.Step("install the first controller, a container", s.InstallController)
@@ -102,7 +103,8 @@ func (s *site) timeBoots(ctx context.Context, plain string) error {
 			return err
 		}
 		log, _ := os.ReadFile(s.Worker.ConsoleLog())
-		start, console := time.Now(), &screen{Machine: s.Worker, site: s, seen: len(log)}
+		start := time.Now()
+		console := &screen{Machine: s.Worker, site: s, seen: len(log)}
 		err = console.shows(ctx, runsLine.String())
 		used, failed := s.Worker.CPUTime()
 		s.Figure(fmt.Sprint("boot ", i+1, ", ", name),

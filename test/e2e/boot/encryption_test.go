@@ -182,7 +182,8 @@ func contains(path, text string) (bool, error) {
 	const step = 4 << 20
 	buffer := make([]byte, step+len(text))
 	for at := int64(0); ; at += step {
-		if at, err = f.Seek(at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) {
+		at, err = f.Seek(at, unix.SEEK_DATA)
+		if errors.Is(err, unix.ENXIO) {
 			return false, nil
 		}
 		n, err := f.ReadAt(buffer, at)
@@ -292,7 +293,8 @@ func statePartition(path string) (disk.Partition, error) {
 // substituteState boots a plain copy of the state. That gives root, with the same values in PCR 7, 12 and 14.
 func (s *site) substituteState(ctx context.Context) error {
 	const readPCRs = "cd /sys/class/tpm/tpm0/pcr-sha256; cat 7 12 14"
-	path, saved := s.Worker.DiskPath(), s.Path("saved.raw")
+	path := s.Worker.DiskPath()
+	saved := s.Path("saved.raw")
 	pcrs, err := s.Exec(ctx, s.Worker, readPCRs)
 	encoded, failed := s.Exec(ctx, s.Worker, "sync; tar -C /var -cz --exclude=encryption.json lib/roost | base64")
 	files, _ := base64.StdEncoding.DecodeString(encoded)

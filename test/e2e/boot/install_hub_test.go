@@ -88,7 +88,8 @@ func (s *shops) installFirst() {
 	})
 	s.Step("boot the medium", func(ctx context.Context) (err error) {
 		spec := lab.Spec{Name: "shop", Medium: "berlin-1.iso", MediumKind: lab.SATACD, DiskKind: "nvme", TPM: true}
-		if s.first, err = s.boot(ctx, s.labs[0], spec, nil); err != nil {
+		s.first, err = s.boot(ctx, s.labs[0], spec, nil)
+		if err != nil {
 			return err
 		}
 		if err := s.first.shows(ctx, "the hub has this machine"); err != nil {
@@ -118,7 +119,8 @@ func (s *shops) startHub(ctx context.Context) error {
 	}
 	for n := range 2 {
 		l, err := s.Lab.AddSite(ctx, n+1, lab.Uplink{})
-		if s.labs = append(s.labs, l); err != nil {
+		s.labs = append(s.labs, l)
+		if err != nil {
 			return err
 		}
 	}
@@ -213,7 +215,8 @@ func (s *shops) giveAddressAway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	router, address := s.labs[0], regexp.MustCompile(`10\.77\.0\.1\d\d`).FindString(config)
+	router := s.labs[0]
+	address := regexp.MustCompile(`10\.77\.0\.1\d\d`).FindString(config)
 	if err := router.StopDHCP(); err != nil {
 		return err
 	}

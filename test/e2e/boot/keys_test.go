@@ -43,7 +43,8 @@ func TestFirmwareKeyRotation(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		add, revoke := set.Rotation().Updates[0], set.Rotation().Updates[1]
+		add := set.Rotation().Updates[0]
+		revoke := set.Rotation().Updates[1]
 		misdirected := add
 		misdirected.Variable = "dbx"
 		if err := s.keyMedium(ctx, "old.iso", s.Fixture.Keys, misdirected, add, revoke); err != nil {
@@ -97,7 +98,8 @@ func (s *site) keyMedium(ctx context.Context, name, dir string, updates ...image
 		return err
 	}
 	signer, cert := set.SecureBootDB()
-	if image, err = authenticode.Sign(image, signer, cert); err != nil {
+	image, err = authenticode.Sign(image, signer, cert)
+	if err != nil {
 		return err
 	}
 	f, err := os.Create(s.Path(name))

@@ -36,7 +36,8 @@ func (s *site) typeIn(ctx context.Context, answers string, lines ...string) (str
 		out.Reset()
 		cmd := exec.CommandContext(ctx, "script", "--quiet", "--return", "--command", line, "/dev/null")
 		cmd.Env = append(s.Command(ctx).Env, "PATH="+s.Fixture.Dir+":"+os.Getenv("PATH"))
-		cmd.Stdin, cmd.Stdout = strings.NewReader(answers), io.MultiWriter(&out, s.Output())
+		cmd.Stdin = strings.NewReader(answers)
+		cmd.Stdout = io.MultiWriter(&out, s.Output())
 		if err := s.Run(cmd); err != nil {
 			return out.String(), fmt.Errorf("%s: %w: %s", line, err, &out)
 		}
@@ -53,7 +54,8 @@ type screen struct {
 
 // boot adds a machine of the scenario's kind, and powers it on. before may be nil.
 func (s *site) boot(ctx context.Context, l *lab.Lab, spec lab.Spec, before func(*lab.Machine) error) (*screen, error) {
-	if spec.Medium = s.Path(spec.Medium); !s.Virtual {
+	spec.Medium = s.Path(spec.Medium)
+	if !s.Virtual {
 		spec = lab.Spec{Name: spec.Name, Kind: lab.Container, Medium: spec.Medium}
 	}
 	m, err := l.Add(spec)
@@ -76,7 +78,8 @@ func (m *screen) await(ctx context.Context, pattern string) (found string, err e
 			return fmt.Errorf("%s has not printed %q; its console ends with\n%s", m.Name, pattern,
 				log[max(0, len(log)-1500):])
 		}
-		found, m.seen = string(log[at[len(at)-2]:at[len(at)-1]]), m.seen+at[1]
+		found = string(log[at[len(at)-2]:at[len(at)-1]])
+		m.seen = m.seen + at[1]
 		fmt.Fprintf(m.site.Out, "      %s: %s\n", m.Name, bytes.TrimSpace(log[at[0]:at[1]]))
 		return nil
 	})

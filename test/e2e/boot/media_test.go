@@ -50,7 +50,8 @@ func (s *site) writeBadMedia(context.Context) error {
 	if err != nil {
 		return err
 	}
-	m.Release, m.RootHash = "other 1", "0"
+	m.Release = "other 1"
+	m.RootHash = "0"
 	err = errors.Join(m.Verify(), m.Copy(other, nil), medium.Finish(other, m.Header), other.Close())
 	middle := m.Archive.Offset + m.Archive.Size/2
 	image[middle] ^= 1
@@ -75,7 +76,8 @@ func (s *site) bootISO(ctx context.Context) error {
 	if err := s.Lab.StartDHCP(); err != nil {
 		return err
 	}
-	iso, started := s.Path("edge.iso"), prints("roost: starting the system")
+	iso := s.Path("edge.iso")
+	started := prints("roost: starting the system")
 	leased := func(ctx context.Context, m *lab.Machine) error {
 		return awaitText(ctx, s.Lab.Path("dhcp.leases"), m.MAC())
 	}
@@ -94,7 +96,8 @@ func (s *site) bootISO(ctx context.Context) error {
 }
 
 func (s *site) failISO(ctx context.Context) error {
-	iso, damaged := s.Path("edge.iso"), s.Path("damaged.iso")
+	iso := s.Path("edge.iso")
+	damaged := s.Path("damaged.iso")
 	return s.bootAll(ctx, map[*lab.Spec][]action{
 		{Name: "pulled", Medium: iso}: {
 			prints("into memory"), insert(""), prints("if it was removed"),
@@ -107,7 +110,8 @@ func (s *site) failISO(ctx context.Context) error {
 // bootDisks boots machines that must print why they cannot join a site. The SD card represents eMMC, which QEMU does
 // not emulate. The firmware cannot read it, so that machine loads its UKI from a CD that the kernel does not see.
 func (s *site) bootDisks(ctx context.Context) error {
-	image, unknown := s.Path("edge.disk"), []action{prints("roost: this disk holds no identity")}
+	image := s.Path("edge.disk")
+	unknown := []action{prints("roost: this disk holds no identity")}
 	partition, err := systemPartition(image)
 	if err != nil {
 		return err

@@ -159,7 +159,8 @@ func (s *site) prove(ctx context.Context, record powercut.Record) ([]powercut.Sa
 
 // checkStates checks the state partition of each sample, and counts the phases in their update journals.
 func (s *site) checkStates(ctx context.Context, record powercut.Record, samples []powercut.Sample) error {
-	start, phases := time.Now(), map[updater.Phase]int{}
+	start := time.Now()
+	phases := map[updater.Phase]int{}
 	for _, sample := range samples {
 		phase, err := record.CheckState(ctx, sample.State, s.Path("state.raw"))
 		if err != nil {

@@ -136,7 +136,8 @@ func (s *site) forgeAll(ctx context.Context) (map[string]string, error) {
 		change func(*depot.Publication) error
 	}{
 		{"for arm64", set.Release(), func(p *depot.Publication) error {
-			p.Document.Version, p.Document.Architecture = "2.0.1", "arm64"
+			p.Document.Version = "2.0.1"
+			p.Document.Architecture = "arm64"
 			return nil
 		}},
 		{"flipped", set.Release(), func(p *depot.Publication) error {

@@ -147,7 +147,8 @@ func (s *site) bootShimNetwork(ctx context.Context) error {
 	defer log.Close()
 	server := s.Command(serving, "pxe", "serve", "--depot", s.Depot("1"), "--state", s.Path("pxe"),
 		"-i", lab.Bridge+"=dhcp:10.77.0.100-10.77.0.199")
-	server.Stdout, server.Stderr = log, log
+	server.Stdout = log
+	server.Stderr = log
 	if err := s.Lab.Start(server); err != nil {
 		return err
 	}

@@ -14,7 +14,8 @@ import (
 // backupSteps back up the file system and the buckets, and restore them.
 func (s *site) backupSteps() {
 	s.T.Helper()
-	b, users := &buckets{site: s}, &cephUsers{site: s}
+	b := &buckets{site: s}
+	users := &cephUsers{site: s}
 	s.Step("applications get users of Ceph", users.create)
 	s.Step("write files of every kind", s.writeOddFiles)
 	s.Step("a second user of S3 fills a bucket", b.fill)

@@ -52,12 +52,13 @@ func (b *buckets) fill(ctx context.Context) error {
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(root)
-	if b.s3, err = minio.New(lab.Controller+":7480", &minio.Options{
+	b.s3, err = minio.New(lab.Controller+":7480", &minio.Options{
 		Creds: credentials.NewStaticV4("alice", "lab-only", ""), Region: "default", Secure: true, MaxRetries: 1,
 		Transport: &http.Transport{
 			DialContext: b.Dial, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableCompression: true,
 		},
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
 	labels, _ := tags.NewTags(map[string]string{"team": "sales"}, false)

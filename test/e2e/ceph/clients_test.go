@@ -14,7 +14,10 @@ import (
 // addCephServices asks for a file system and a gateway as an operator does, of a cluster that has neither.
 func (s *site) addCephServices(ctx context.Context) error {
 	start := time.Now()
-	if err := s.changeCeph(ctx, func(c *spec.Ceph) { c.Files, c.Objects = true, true }); err != nil {
+	if err := s.changeCeph(ctx, func(c *spec.Ceph) {
+		c.Files = true
+		c.Objects = true
+	}); err != nil {
 		return err
 	}
 	if _, err := s.AwaitHost(ctx, "controller-0", e2e.Ready(start, "ceph")); err != nil {

@@ -47,7 +47,8 @@ func (s *site) fetchAccess(ctx context.Context) error {
 	}
 	a.s3.client = s.httpClient([]byte(authority))
 	if s.kubernetes {
-		if a.kubernetes, err = s.fetchKubeconfig(ctx); err != nil {
+		a.kubernetes, err = s.fetchKubeconfig(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -84,7 +85,8 @@ func (s *site) fetchKubeconfig(ctx context.Context) (endpoint, error) {
 	if err := json.Unmarshal([]byte(out), &config); err != nil {
 		return endpoint{}, err
 	}
-	cluster, user := config.Clusters[0].Cluster, config.Users[0].User
+	cluster := config.Clusters[0].Cluster
+	user := config.Users[0].User
 	certificate, err := tls.X509KeyPair(user.Certificate, user.Key)
 	return endpoint{cluster.Server, s.httpClient(cluster.Authority, certificate)}, err
 }

@@ -67,7 +67,10 @@ func (s *site) startSlowBackup(ctx context.Context) error {
 	if err := s.Lab.Start(run); err != nil {
 		return err
 	}
-	defer func() { _, _ = run.Process.Kill(), run.Wait() }() // the job continues
+	defer func() {
+		_ = run.Process.Kill()
+		_ = run.Wait()
+	}() // the job continues
 	return s.awaitJob(ctx, func(job *api.BackupJob) bool { return job.Step == "saving "+writersClaim })
 }
 

@@ -210,7 +210,8 @@ func (s *site) awaitCloud(ctx context.Context) error {
 }
 
 func (s *site) addHypervisor(ctx context.Context) error {
-	s.machines[worker], s.workers = s.machines[fourth], []string{worker}
+	s.machines[worker] = s.machines[fourth]
+	s.workers = []string{worker}
 	delete(s.machines, fourth)
 	mac := s.machines[worker].MAC()
 	if err := s.powerOn(ctx, worker); err != nil {

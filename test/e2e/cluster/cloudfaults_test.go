@@ -74,7 +74,8 @@ const failEvacuation = `mariadb --delimiter=// nova -e "CREATE TRIGGER fail_evac
 func (g *guest) awaitSecondEvacuation(ctx context.Context) error {
 	var host string
 	if err := g.await(ctx, func() (err error) {
-		if host, err = g.host(ctx); err == nil && host == first {
+		host, err = g.host(ctx)
+		if err == nil && host == first {
 			err = fmt.Errorf("VM %s is still on %s", g.name, first)
 		}
 		return err

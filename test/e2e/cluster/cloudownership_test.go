@@ -12,7 +12,8 @@ import (
 
 // migrateSlowly returns while the VM is migrating to the nth other host.
 func (g *guest) migrateSlowly(ctx context.Context, n int) (from, to string, err error) {
-	if from, err = g.host(ctx); err != nil {
+	from, err = g.host(ctx)
+	if err != nil {
 		return "", "", err
 	}
 	to = g.except(from)[n]

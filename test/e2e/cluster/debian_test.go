@@ -68,7 +68,9 @@ func (g *debianGuest) createResources(ctx context.Context) error {
 	if err == nil {
 		err = g.openstack(ctx, &volume, "volume create data --size 1")
 	}
-	if g.address, g.volume = floating.Address, volume.ID; err != nil {
+	g.address = floating.Address
+	g.volume = volume.ID
+	if err != nil {
 		return err
 	}
 	return g.awaitStatus(ctx, "volume show data", "available", "creating")
@@ -121,10 +123,12 @@ var consoleControl = regexp.MustCompile(`\x1b(\[[0-9;?=!]*)?[A-Za-z]`)
 
 // awaitBoot shows the guest's console until it has a login prompt. The log is from an earlier boot until QEMU starts.
 func (g *debianGuest) awaitBoot(ctx context.Context) error {
-	shown, crashed := "", false
+	shown := ""
+	crashed := false
 	err := g.Poll(ctx, clientInterval, func() error {
 		console, err := os.ReadFile(g.Worker.ConsoleLog())
-		if crashed = strings.Contains(string(console), "Kernel panic"); crashed || err != nil {
+		crashed = strings.Contains(string(console), "Kernel panic")
+		if crashed || err != nil {
 			return err // each restart would count as progress
 		}
 		log, err := g.Exec(ctx, g.Worker,
@@ -133,13 +137,15 @@ func (g *debianGuest) awaitBoot(ctx context.Context) error {
 			return err
 		}
 		for line := range strings.Lines(consoleControl.ReplaceAllString(strings.TrimPrefix(log, shown), "")) {
-			if line = strings.TrimSpace(line); line != "" {
+			line = strings.TrimSpace(line)
+			if line != "" {
 				line = line[strings.LastIndexByte(line, '\r')+1:] // as a terminal shows it
 				g.Progress(digits.ReplaceAllString(line, "#"))
 				fmt.Fprintf(g.Out, "      | %.200s\n", line)
 			}
 		}
-		if shown = log; !strings.Contains(log, "login:") {
+		shown = log
+		if !strings.Contains(log, "login:") {
 			return errors.New("the guest's console has no login prompt")
 		}
 		return nil
@@ -163,9 +169,11 @@ func (g *debianGuest) run(ctx context.Context, input []byte, script string) (str
 		return "", err
 	}
 	var stderr bytes.Buffer
-	session.Stdin, session.Stderr = bytes.NewReader(input), &stderr
+	session.Stdin = bytes.NewReader(input)
+	session.Stderr = &stderr
 	out, err := session.Output("set -e\n" + script)
-	if g.Progress(script); err != nil {
+	g.Progress(script)
+	if err != nil {
 		return "", fmt.Errorf("in the guest: %s: %w: %.1000q %s", script, err, out, &stderr)
 	}
 	return string(out), nil

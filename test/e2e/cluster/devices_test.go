@@ -43,7 +43,8 @@ func TestCloudDevices(t *testing.T) {
 		"fast": {"cpus": 1, "memory": 320, "disk": 1, "hugePages": "2Mi"}}`) // DPDK needs such a flavor
 	s.Step("it gives edu, two virtual functions and a CPU to VMs", func(ctx context.Context) error {
 		return s.configureVirtual(ctx, func(c *spec.Config, cards map[string]string) {
-			c.CPU, c.OpenStack.DedicatedCPUs = spec.CPUAllocation{Platform: "0-1", Machines: "2-3"}, "3"
+			c.CPU = spec.CPUAllocation{Platform: "0-1", Machines: "2-3"}
+			c.OpenStack.DedicatedCPUs = "3"
 			c.Devices = spec.Devices{
 				{Name: "edu", PCI: cards[eduID], For: spec.ForVMs},
 				{Name: "ports", PCI: cards[igbID], Functions: 2, For: spec.ForVMs, Physical: "plant"},
@@ -69,7 +70,8 @@ func (s *site) releaseNIC(ctx context.Context) error {
 		return err
 	}
 	if err := s.ChangeHost(ctx, worker, func(c *spec.Config) {
-		c.CPU, c.OpenStack.DedicatedCPUs = spec.CPUAllocation{}, ""
+		c.CPU = spec.CPUAllocation{}
+		c.OpenStack.DedicatedCPUs = ""
 		c.Devices = slices.DeleteFunc(c.Devices, func(d spec.Device) bool { return d.Name == "ports" })
 	}); err != nil {
 		return err
@@ -154,7 +156,8 @@ func (s *site) installLocalCloud(settings string, more ...e2e.Machine) {
 	controller := e2e.Container("c1", "1")
 	controller.ExtraNICs = 1
 	s.MakeSite(append([]e2e.Machine{controller}, more...), "--openstack", "--personality", "all-in-one")
-	s.machines[first], s.hosts = s.Controller, []string{first}
+	s.machines[first] = s.Controller
+	s.hosts = []string{first}
 	s.Step("install the first controller", s.InstallController)
 	s.Step("declare a flavor and networks, and upload an image", func(ctx context.Context) error {
 		var declared spec.OpenStack
@@ -171,7 +174,8 @@ func (s *site) installLocalCloud(settings string, more ...e2e.Machine) {
 		}
 		began := time.Now() // the services restart
 		if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-			c.OpenStack, c.Sysctl = &declared, map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
+			c.OpenStack = &declared
+			c.Sysctl = map[string]string{"net.ipv4.conf.all.arp_ignore": "1"}
 		}); err != nil {
 			return err
 		}
@@ -190,7 +194,8 @@ func (s *site) installVirtualHypervisor(settings string) {
 	s.Build("compute", "compute-dpdk")
 	s.installLocalCloud(settings,
 		e2e.VM(lab.Spec{Name: "m2", CPUs: 4, Memory: 6 << 30, Slots: []string{"edu", "igb"}, IOMMU: true}))
-	s.machines[worker], s.workers = s.Worker, []string{worker}
+	s.machines[worker] = s.Worker
+	s.workers = []string{worker}
 	s.Step("a VM boots from the network, and becomes a hypervisor", func(ctx context.Context) error {
 		mac := s.Worker.MAC()
 		if err := s.powerOn(ctx, worker); err != nil {
@@ -212,7 +217,8 @@ func (s *site) installVirtualHypervisor(settings string) {
 
 // configureVirtual changes the worker's configuration, given the PCI addresses of its cards by ID.
 func (s *site) configureVirtual(ctx context.Context, change func(*spec.Config, map[string]string)) error {
-	details, cards := struct{ Inventory api.Inventory }{}, map[string]string{}
+	details := struct{ Inventory api.Inventory }{}
+	cards := map[string]string{}
 	if err := s.Query(ctx, &details, "host", "show", worker); err != nil {
 		return err
 	}
@@ -255,7 +261,8 @@ func (s *site) startWithDevices(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(fmt.Errorf("the VM is %+v", server),
-		s.Roost(ctx, "host", "logs", worker, "--component", "openstack", "--priority", "warning"))
+		s.Roost(context.WithoutCancel(ctx), "host", "logs", worker, "--component", "openstack", "--priority",
+			"warning"))
 }
 
 // checkHeartbeats checks that the worker's SR-IOV agent and nova-compute count as alive.
@@ -329,7 +336,8 @@ func (s *site) reservePages(context.Context) error {
 // enableDPDK makes the settings for a switch that shares the platform's CPUs. eth1 is its uplink, unless a device is.
 func enableDPDK(c *spec.Config) {
 	c.HugePages = []spec.HugePages{{Size: "2Mi", Count: pageCount}}
-	c.OpenStack.DPDK, c.OpenStack.Physical["plant"] = &spec.DPDK{}, "eth1"
+	c.OpenStack.DPDK = &spec.DPDK{}
+	c.OpenStack.Physical["plant"] = "eth1"
 	c.OpenStack.Tunnel = &spec.Tunnel{Physical: "plant", Address: "10.99.0.1/24"}
 }
 

@@ -92,7 +92,8 @@ func (s *site) tooFewHosts(ctx context.Context) error {
 
 // foreignDisk makes an OSD of another cluster with ceph-osd, and lists its disk.
 func (s *site) foreignDisk(ctx context.Context) error {
-	m, foreign := s.machines[second], s.disk(second, 1)
+	m := s.machines[second]
+	foreign := s.disk(second, 1)
 	const create = `mkdir /run/foreign; ln -s %s /run/foreign/block
 		ceph-osd --conf /dev/null --no-mon-config --log-file= --admin-socket= --mkfs --id 0 --osd-data /run/foreign \
 			--fsid 11111111-2222-3333-4444-555555555555 --osd-uuid 66666666-7777-8888-9999-000000000000 2>&1`

@@ -17,7 +17,8 @@ import (
 // displaceGateway moves the control plane to the host of the gateway, unless that is the worker, and returns its new
 // host. The gateway must then be on another one.
 func (s *site) displaceGateway(ctx context.Context) (owner string, err error) {
-	if owner, err = s.gateway(ctx); owner == worker {
+	owner, err = s.gateway(ctx)
+	if owner == worker {
 		owner = second
 	}
 	if err != nil {

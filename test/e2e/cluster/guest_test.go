@@ -170,9 +170,11 @@ func (g *guest) openStream(ctx context.Context, writes bool) (*stream, error) {
 	if err != nil {
 		return nil, err
 	}
-	reader, done := bufio.NewReader(conn), make(chan struct{})
+	reader := bufio.NewReader(conn)
+	done := make(chan struct{})
 	st := &stream{stop: func() { conn.Close(); <-done }}
-	if st.last, err = exchange(conn, reader, "read", time.Minute); err != nil {
+	st.last, err = exchange(conn, reader, "read", time.Minute)
+	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
 	context.AfterFunc(ctx, func() { conn.Close() })
@@ -185,14 +187,19 @@ func (g *guest) openStream(ctx context.Context, writes bool) (*stream, error) {
 			began := time.Now()
 			next, err := exchange(conn, reader, line, 3*time.Minute)
 			st.mu.Lock()
-			if st.err = err; err == nil {
-				last, st.last, st.sent, st.longest = next, next, began, max(st.longest, time.Since(began))
+			st.err = err
+			if err == nil {
+				last = next
+				st.last = next
+				st.sent = began
+				st.longest = max(st.longest, time.Since(began))
 			}
 			if time.Since(began) > time.Second {
 				fmt.Fprintf(g.Out, "      VM %s paused for %s at %s\n", g.name, e2e.Since(began),
 					began.Format(time.TimeOnly))
 			}
-			if st.mu.Unlock(); err != nil {
+			st.mu.Unlock()
+			if err != nil {
 				return
 			}
 		}

@@ -42,7 +42,8 @@ func (s *site) installFirst(machines []e2e.Machine) {
 	for i, m := range append([]*lab.Machine{s.Controller, s.Worker}, s.Fleet...) {
 		s.machines[fmt.Sprint("controller-", i)] = m
 	}
-	s.hosts, s.osds = []string{first}, 1
+	s.hosts = []string{first}
+	s.osds = 1
 	s.Step("install the first controller", s.InstallController)
 }
 
@@ -98,7 +99,8 @@ func (s *site) disk(host string, n int) spec.CephDisk {
 func (s *site) declareRedundancy(ctx context.Context) error {
 	s.osds = 3
 	return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Addresses, c.Ceph.Copies = []string{siteAddress + "/24"}, 3
+		c.Addresses = []string{siteAddress + "/24"}
+		c.Ceph.Copies = 3
 		c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0), s.disk(third, 0)}
 	})
 }
@@ -242,7 +244,8 @@ func (s *site) awaitAlarm(ctx context.Context, kind, repair string) error {
 		}
 		var present []string
 		for _, a := range slices.DeleteFunc(alarms, func(a api.Alarm) bool { return !e2e.IsPresent(a) }) {
-			if present = append(present, a.Kind); a.Kind != kind {
+			present = append(present, a.Kind)
+			if a.Kind != kind {
 				continue
 			}
 			text := fmt.Sprintf("%s. %s Next: %s", a.Text, a.Remedy, a.Next)

@@ -137,13 +137,17 @@ func (s *site) makeHypervisorSite() {
 	machines := []e2e.Machine{e2e.Container("c1", "1"),
 		e2e.VM(lab.Spec{Name: "m2", CPUs: 2, Memory: 6 << 30, TPM: true})}
 	for i := range machines {
-		machines[i].Disks, machines[i].ExtraNICs, machines[i].ExtraBridge = []int64{diskSize}, 1, lab.SecondBridge
+		machines[i].Disks = []int64{diskSize}
+		machines[i].ExtraNICs = 1
+		machines[i].ExtraBridge = lab.SecondBridge
 	}
 	s.MakeSite(machines, "--openstack", "--personality", "all-in-one",
 		"--ceph", "/dev/disk/by-id/roost-"+s.Name+"-c1-disk1", "--ceph-copies", "1",
 		"--dns", lab.Gateway, "--ssh-key", s.AuthorizedKey())
-	s.machines[first], s.hosts = s.Controller, []string{first}
-	s.machines[worker], s.workers = s.Worker, []string{worker}
+	s.machines[first] = s.Controller
+	s.hosts = []string{first}
+	s.machines[worker] = s.Worker
+	s.workers = []string{worker}
 }
 
 // serveDNS runs a name server in the lab until the scenario ends. It forwards no queries.

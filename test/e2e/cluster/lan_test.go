@@ -21,7 +21,8 @@ func (g *debianGuest) joinLAN(ctx context.Context) error {
 	}
 	if err := g.Poll(ctx, clientInterval, func() error {
 		out, err := g.virsh(ctx, "domifaddr --source agent")
-		if g.address = leaseInLAN.FindString(out); err == nil && g.address == "" {
+		g.address = leaseInLAN.FindString(out)
+		if err == nil && g.address == "" {
 			err = fmt.Errorf("the guest has no lease in %s:\n%s", lab.Subnet, out)
 		}
 		return err

@@ -137,7 +137,8 @@ func (h history) pause(from, to time.Time) (longest time.Duration) {
 		if r.at.After(to) {
 			break
 		}
-		longest, from = max(longest, r.at.Sub(from)), r.at
+		longest = max(longest, r.at.Sub(from))
+		from = r.at
 	}
 	return max(longest, to.Sub(from))
 }

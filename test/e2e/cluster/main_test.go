@@ -103,7 +103,9 @@ func (s *site) stock(ctx context.Context, input string, args ...string) (string,
 		return "", err
 	}
 	var out, errs bytes.Buffer
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &out, &errs
+	cmd.Stdin = strings.NewReader(input)
+	cmd.Stdout = &out
+	cmd.Stderr = &errs
 	if err := s.Run(cmd); err != nil {
 		return out.String(), fmt.Errorf("%.200s: %w: %s", strings.Join(args, " "), err, bytes.TrimSpace(errs.Bytes()))
 	}

@@ -16,9 +16,11 @@ import (
 
 // TestMove moves Kubernetes and Ceph on three hosts to two other subnets while clients write.
 func TestMove(t *testing.T) {
-	s, subnet := start(t, "addresses/cluster"), e2e.Subnet
+	s := start(t, "addresses/cluster")
+	subnet := e2e.Subnet
 	staging := subnet(77, spec.RoleManagement, spec.RoleProvisioning)
-	management, storage := subnet(78, staging.Roles...), subnet(79, spec.RoleStorage)
+	management := subnet(78, staging.Roles...)
+	storage := subnet(79, spec.RoleStorage)
 	s.kubernetes = true
 	s.Build("1", "kubernetes-ceph")
 	s.installFirst(containers("1"))
@@ -54,8 +56,10 @@ func TestMove(t *testing.T) {
 
 // TestMoveAlone moves a site of one host, whose monitor cannot leave and join again.
 func TestMoveAlone(t *testing.T) {
-	s, subnet := start(t, "addresses/ceph"), e2e.Subnet
-	management, storage := subnet(78, spec.RoleManagement), subnet(79, spec.RoleStorage)
+	s := start(t, "addresses/ceph")
+	subnet := e2e.Subnet
+	management := subnet(78, spec.RoleManagement)
+	storage := subnet(79, spec.RoleStorage)
 	s.Build("1", "ceph")
 	s.installFirst(containers("1"))
 	s.Step("the site adopts its subnet, and gets two more",
@@ -108,7 +112,8 @@ func (s *site) followMove(ctx context.Context) error {
 func (s *site) checkSubnets(ctx context.Context) error {
 	commands := map[string]string{"ceph mon dump": "10.79.", "ceph osd info": "10.79.", "ceph fs dump": "10.79."}
 	if s.kubernetes {
-		commands["kubectl get nodes -o wide"], commands["kubectl get endpointslice kubernetes"] = "10.78.", "10.78."
+		commands["kubectl get nodes -o wide"] = "10.78."
+		commands["kubectl get endpointslice kubernetes"] = "10.78."
 	}
 	for command, want := range commands {
 		out, err := s.stock(ctx, "", strings.Fields(command)...)

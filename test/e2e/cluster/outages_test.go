@@ -131,7 +131,8 @@ func (s *site) sparing(hosts []string, event string, run func(context.Context) e
 		if err != nil {
 			return err
 		}
-		stop, start := s.watchAvailability(ctx, hosts), time.Now()
+		stop := s.watchAvailability(ctx, hosts)
+		start := time.Now()
 		err = run(ctx)
 		stop()
 		s.measure(event, start, hosts, s.kinds...)
@@ -234,7 +235,8 @@ func (s *site) loseAll(f fault, length time.Duration, back ...string) {
 		for _, k := range []kind{kubernetesAPI, rbdImage, cephFS, bucket} {
 			if h := s.ledger.of(client{k, outside}).since(start).acknowledged(); len(h) > 0 {
 				took := h[0].at.Sub(start).Round(100 * time.Millisecond)
-				last, values = max(last, took), append(values, fmt.Sprint(k, " ", took))
+				last = max(last, took)
+				values = append(values, fmt.Sprint(k, " ", took))
 			}
 		}
 		s.Figure(fmt.Sprintf("from the %s of %d hosts until all APIs accept writes", f.name, len(back)),

@@ -37,7 +37,9 @@ func TestPostgres(t *testing.T) {
 	s.Build("1", "postgres")
 	machines := containers("1")
 	for i := range machines {
-		machines[i].ExtraNICs, machines[i].ExtraBridge, machines[i].DiskFaults = 1, lab.SecondBridge, true
+		machines[i].ExtraNICs = 1
+		machines[i].ExtraBridge = lab.SecondBridge
+		machines[i].DiskFaults = true
 	}
 	s.installThree(machines)
 	s.Step("PostgreSQL starts on a new volume", d.create)
@@ -80,7 +82,8 @@ func TestPostgres(t *testing.T) {
 // active controller. A container boots with its cables in.
 func (d *database) storageLinkSteps() {
 	d.T.Helper()
-	management, storage := e2e.Subnet(77, spec.RoleManagement, spec.RoleProvisioning), e2e.Subnet(78)
+	management := e2e.Subnet(77, spec.RoleManagement, spec.RoleProvisioning)
+	storage := e2e.Subnet(78)
 	management.Pool = "10.77.0.20-10.77.0.49" // without the database's address
 	storage.Link = "eth1"
 	d.Step("the site adopts its subnet", d.ApplySubnets("", management))
@@ -191,7 +194,8 @@ func (d *database) insertDuring(ctx context.Context, action func() error) (pause
 	insert := func() error {
 		err := d.insert(ctx)
 		if err == nil {
-			pause, last = max(pause, time.Since(last)), time.Now()
+			pause = max(pause, time.Since(last))
+			last = time.Now()
 		}
 		return err
 	}

@@ -97,7 +97,9 @@ func (s *site) typeSection(title string) (out string) {
 func (s *site) typeIn(ctx context.Context, args ...string) (string, error) {
 	var out strings.Builder
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = s.Path(), io.MultiWriter(&out, s.Output()), s.Output()
+	cmd.Dir = s.Path()
+	cmd.Stdout = io.MultiWriter(&out, s.Output())
+	cmd.Stderr = s.Output()
 	cmd.Env = append(os.Environ(), "PATH="+s.Path("bin")+":"+os.Getenv("PATH"), "XDG_CONFIG_HOME="+s.Path("config"),
 		"XDG_STATE_HOME="+s.Path("state"), "KUBECACHEDIR="+s.Path("kube"))
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}

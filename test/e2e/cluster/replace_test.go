@@ -193,7 +193,8 @@ func (s *site) reinstall(ctx context.Context) error {
 	if err := s.awaitFailover(ctx, fourth); err != nil {
 		return err
 	}
-	m, kept := s.machines[fourth], s.Path("kept.raw")
+	m := s.machines[fourth]
+	kept := s.Path("kept.raw")
 	if err := os.Rename(m.DataPath(0), kept); err != nil {
 		return err
 	}

@@ -103,7 +103,8 @@ func (s *recovery) startDrill(ctx context.Context) error {
 
 func (s *recovery) shrink(ctx context.Context) error {
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Ceph.Copies, c.Ceph.Disks = 1, []spec.CephDisk{{Host: first, Path: s.Controller.DataID(0)}}
+		c.Ceph.Copies = 1
+		c.Ceph.Disks = []spec.CephDisk{{Host: first, Path: s.Controller.DataID(0)}}
 	}); err != nil {
 		return err
 	}
@@ -177,7 +178,8 @@ func (s *recovery) regrow(ctx context.Context) error {
 func (s *recovery) installOther(ctx context.Context) (err error) {
 	m := e2e.Container("c8", "1")
 	m.Disks = []int64{5 << 30}
-	if s.Controller, err = s.Add(ctx, m); err != nil {
+	s.Controller, err = s.Add(ctx, m)
+	if err != nil {
 		return err
 	}
 	if err := s.turnOff(ctx); err != nil {
@@ -230,7 +232,8 @@ func (s *recovery) restoreFrom(ctx context.Context) error {
 func (s *recovery) setTarget(ctx context.Context, prefix string) error {
 	return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Backup = e2e.BackupTarget()
-		c.Backup.S3.Prefix, c.Backup.Data.S3.Prefix = "other-site/", prefix
+		c.Backup.S3.Prefix = "other-site/"
+		c.Backup.Data.S3.Prefix = prefix
 	})
 }
 

@@ -60,7 +60,8 @@ func TestCloudSecrets(t *testing.T) { start(t, "cloud/secrets").rotateAll(first,
 func TestSecretsAlone(t *testing.T) { start(t, "cloud/secrets-alone").rotateAll(first) }
 
 func (s *site) rotateAll(hosts ...string) {
-	s.kubernetes, s.writerPods = true, len(hosts)
+	s.kubernetes = true
+	s.writerPods = len(hosts)
 	s.Build("1", "all-in-one")
 	s.Build("compute", "all-in-one")
 	s.installCloud()
@@ -232,8 +233,10 @@ func (s *site) trySecrets(ctx context.Context, verb, outcome string) error {
 		return err
 	}
 	fmt.Fprintln(s.Out, "     ", strings.ReplaceAll(out, "\n", ", "))
-	n, all := strings.Count(out, " "+outcome), strings.Count(out, "\n")+1
-	if s.Figure("credentials "+outcome, fmt.Sprintf("%d of %d", n, all)); n != all {
+	n := strings.Count(out, " "+outcome)
+	all := strings.Count(out, "\n") + 1
+	s.Figure("credentials "+outcome, fmt.Sprintf("%d of %d", n, all))
+	if n != all {
 		return fmt.Errorf("only %d of %d credentials are %s", n, all, outcome)
 	}
 	return nil

@@ -74,7 +74,8 @@ func TestTwoServersCloud(t *testing.T) {
 	s.Step("pods write to volumes, and call a service", s.startPods)
 	var lost, kept *guest
 	s.Step("a VM starts on each server", func(ctx context.Context) (err error) {
-		if lost, err = s.startGuest(ctx, "lost", "--host "+first); err == nil {
+		lost, err = s.startGuest(ctx, "lost", "--host "+first)
+		if err == nil {
 			kept, err = s.startGuest(ctx, "kept", "--boot-from-volume 1 --host "+second)
 		}
 		return err
@@ -165,7 +166,8 @@ func (s *site) joinWitness(ctx context.Context) error {
 	if err := s.awaitHost(ctx, m.MAC(), e2e.Discovered); err != nil {
 		return err
 	}
-	s.hosts, s.witnesses = append(s.hosts, witness), 1
+	s.hosts = append(s.hosts, witness)
+	s.witnesses = 1
 	if err := s.Roost(ctx, "host", "approve", m.MAC(), "--personality", "witness", "--as", witness); err != nil {
 		return err
 	}
@@ -176,7 +178,9 @@ func (s *site) mirror(ctx context.Context) error {
 	s.osds = 2
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Addresses = []string{siteAddress + "/24"}
-		c.Ceph.Copies, c.Ceph.SingleCopyWrites, c.Ceph.Monitor = 2, true, true
+		c.Ceph.Copies = 2
+		c.Ceph.SingleCopyWrites = true
+		c.Ceph.Monitor = true
 		c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0)}
 	}); err != nil {
 		return err

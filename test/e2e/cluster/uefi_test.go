@@ -40,7 +40,8 @@ func (s *site) uefiSteps() {
 		if err := s.openstack(ctx, nil, "image create blank --disk-format raw --file raw --property os_shutdown_timeout=1"); err != nil {
 			return err
 		}
-		if before, err = s.vmResources(ctx); err == nil {
+		before, err = s.vmResources(ctx)
+		if err == nil {
 			active, err = s.Active(ctx)
 		}
 		if err != nil {
@@ -183,7 +184,8 @@ func (g *uefiGuest) markVariables(ctx context.Context) error {
 func (g *uefiGuest) awaitVariables(ctx context.Context, left string) error {
 	var host string
 	if err := g.await(ctx, func() (err error) {
-		if host, err = g.host(ctx); err == nil && host == left {
+		host, err = g.host(ctx)
+		if err == nil && host == left {
 			err = fmt.Errorf("the VM is still on %s", left)
 		}
 		return err

@@ -167,12 +167,14 @@ func (g *guest) forget(ctx context.Context, late *guest, command []string, flags
 	var server struct{ ID string }
 	var plan strings.Builder
 	dry := g.Command(ctx, append(command, "--dry-run")...)
-	dry.Stdout, dry.Stderr = &plan, &plan
+	dry.Stdout = &plan
+	dry.Stderr = &plan
 	err := g.openstack(ctx, &server, "server show "+late.name)
 	if err == nil {
 		err = g.Run(dry)
 	}
-	if fmt.Fprint(g.Out, &plan); err != nil || !strings.Contains(plan.String(), server.ID) {
+	fmt.Fprint(g.Out, &plan)
+	if err != nil || !strings.Contains(plan.String(), server.ID) {
 		return errors.Join(err, fmt.Errorf("the plan does not name VM %s", late.name))
 	}
 	if err := g.Refused(ctx, []string{"--yes"}, command...); err != nil {
@@ -239,7 +241,8 @@ func (s *site) restoreSteps() *guest {
 	}
 	s.Step("one host: a restore forgets a later VM, and an earlier one keeps running", func(ctx context.Context) error {
 		var err error
-		if g, err = s.startGuest(ctx, "stored", "--boot-from-volume 1"); err != nil {
+		g, err = s.startGuest(ctx, "stored", "--boot-from-volume 1")
+		if err != nil {
 			return err
 		}
 		return g.unbroken(ctx, "restore: longest pause of a guest", false, func() error {

@@ -35,7 +35,8 @@ func (s *site) update(ctx context.Context) error {
 	if err := s.awaitHealed(ctx); err != nil {
 		return err
 	}
-	if s.measure("rolling update", start, nil, rbdImage, cephFS, bucket); !s.kubernetes {
+	s.measure("rolling update", start, nil, rbdImage, cephFS, bucket)
+	if !s.kubernetes {
 		return nil
 	}
 	s.measure("rolling update", start, nil, kubernetesAPI)

@@ -23,7 +23,8 @@ const virtual = "worker-0"
 // clients, a clock of its own, and a power cut that loses unflushed writes.
 func TestVirtualHost(t *testing.T) {
 	s := start(t, "cluster-vm")
-	s.kubernetes, s.Virtual = true, true
+	s.kubernetes = true
+	s.Virtual = true
 	s.Build("1", "kubernetes-ceph")
 	// With one emulated CPU, the mounts exceed the kubelet's timeout.
 	s.installFirst(append(containers("1")[:3], e2e.VM(lab.Spec{Name: "m4", CPUs: 2, Memory: 4 << 30})))
@@ -194,7 +195,8 @@ func (s *site) powerOffBlocked(ctx context.Context) error {
 			"/usr/bin/dd", "if=/dev/zero", "of=/volume/dirty", "bs=1M", "count=16")
 		return err
 	})
-	vm, start := s.machines[virtual], time.Now()
+	vm := s.machines[virtual]
+	start := time.Now()
 	if err != nil {
 		return err
 	}

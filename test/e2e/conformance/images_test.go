@@ -132,7 +132,8 @@ func (s *site) pushImages(ctx context.Context) error {
 	}
 	layers := map[string]gcr.Layer{}
 	for _, file := range files {
-		if layers[strings.TrimSuffix(filepath.Base(file), ".tar.gz")], err = tarball.LayerFromFile(file); err != nil {
+		layers[strings.TrimSuffix(filepath.Base(file), ".tar.gz")], err = tarball.LayerFromFile(file)
+		if err != nil {
 			return err
 		}
 	}

@@ -76,8 +76,11 @@ func TestCephFiles(t *testing.T) {
 // TestLocalVolumes checks the class roost-local.
 func TestLocalVolumes(t *testing.T) {
 	s := start(t, "conformance/local")
-	first, second := controller(), worker()
-	first.DiskFaults, second.DiskFaults = true, true // the volumes need room on a file system of their own
+	first := controller()
+	second := worker()
+	// The volumes need room on a file system of their own.
+	first.DiskFaults = true
+	second.DiskFaults = true
 	s.install("kubernetes", first, second)
 	s.runStorage("roost-local", selection{externalStorage, []string{growsFileSystem}}, 4)
 }

@@ -147,7 +147,8 @@ func (l *progressLog) Write(b []byte) (int, error) {
 // judge records the counts. It fails unless each test has passed or has skipped itself for a listed reason.
 func (s *site) judge(run suite, tests []test) error {
 	var errs []error
-	passed, skipped := 0, 0
+	passed := 0
+	skipped := 0
 	for _, t := range tests {
 		allows := func(reason string) bool { return regexp.MustCompile(reason).MatchString(t.Failure.Message) }
 		switch {

@@ -37,7 +37,8 @@ type databases struct {
 func TestBackups(t *testing.T) {
 	const size = 5 << 30 // sparse
 	s := start(t, "kubernetes/backups")
-	d, objects := &databases{s, map[string]int{}}, &savedObjects{site: s}
+	d := &databases{s, map[string]int{}}
+	objects := &savedObjects{site: s}
 	s.Build("1", "kubernetes-postgres")
 	s.MakeSingle(lab.Spec{Disks: []int64{size}, Memory: 6 << 30}, "--ceph", s.Disk(1), "--ceph-copies", "1",
 		"--kubernetes")
@@ -141,7 +142,8 @@ func (d *databases) load(ctx context.Context) (stop func() error, err error) {
 func (d *databases) count(ctx context.Context, item string, least int) (rows int, err error) {
 	err = d.Eventually(ctx, func() error {
 		out, err := d.query(ctx, item, "select count(*) from ledger")
-		if rows, _ = strconv.Atoi(strings.TrimSpace(out)); err == nil && rows < least {
+		rows, _ = strconv.Atoi(strings.TrimSpace(out))
+		if err == nil && rows < least {
 			err = fmt.Errorf("%s has %d rows, want %d", item, rows, least)
 		}
 		return err
@@ -200,7 +202,8 @@ func (d *databases) abandonFreeze(ctx context.Context) error {
 			"touch /var/lib/postgresql/thawed"); err != nil {
 			return err
 		}
-		if d.Figure("a write waits after SIG"+signal+" (target 10 s)", e2e.Since(start)); thaw() == nil {
+		d.Figure("a write waits after SIG"+signal+" (target 10 s)", e2e.Since(start))
+		if thaw() == nil {
 			return errors.New("the early end of the freeze is not reported")
 		}
 	}

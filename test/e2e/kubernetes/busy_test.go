@@ -62,7 +62,8 @@ func (s *site) keepBusy(ctx context.Context, length time.Duration, controllers [
 	if err != nil {
 		return err
 	}
-	start, rounds := time.Now(), 0
+	start := time.Now()
+	rounds := 0
 	for ; time.Since(start) < length; rounds++ {
 		began := time.Now()
 		s.Progress(fmt.Sprint("round ", rounds))

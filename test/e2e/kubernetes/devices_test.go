@@ -127,7 +127,8 @@ func (s *devices) refuse(ctx context.Context) error {
 	entry := func(name, address string, functions int) spec.Device {
 		return spec.Device{Name: name, PCI: address, Functions: functions, For: spec.ForPods}
 	}
-	s.edu, s.fast = entry("edu", cards[0].Address, 0), entry("fast", cards[1].Address, 2)
+	s.edu = entry("edu", cards[0].Address, 0)
+	s.fast = entry("fast", cards[1].Address, 2)
 	s.spare = entry("spare", cards[2].Address, 0)
 	another := s.fast
 	another.ID = "8086:1521"

@@ -87,7 +87,9 @@ func (u *user) begin(ctx context.Context, script string) (*job, error) {
 	}
 	defer log.Close()
 	cmd := exec.CommandContext(ctx, "sh", "-ec", script)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = u.Path("access"), log, log
+	cmd.Dir = u.Path("access")
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.Env = []string{"PATH=" + u.path, "HOME=" + cmd.Dir, "XDG_CONFIG_HOME=" + u.Path("config")}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -155,7 +157,8 @@ func (u *user) forward(ctx context.Context) error {
 		return err
 	}
 	for target, port := range map[string]string{"kubernetes": "6443", "ssh": "2222"} {
-		if u.forwards[target], err = u.background(ctx, "roost site forward "+target+viaHub, port); err != nil {
+		u.forwards[target], err = u.background(ctx, "roost site forward "+target+viaHub, port)
+		if err != nil {
 			return err
 		}
 	}

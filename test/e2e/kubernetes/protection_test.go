@@ -58,7 +58,8 @@ func (s *site) replaceMetrics(ctx context.Context) error {
 	}
 	switchTo := func(disable []string, listeners int) error {
 		if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-			c.Kubernetes.Disable, c.Kubernetes.ExposeMetrics = disable, listeners > 0
+			c.Kubernetes.Disable = disable
+			c.Kubernetes.ExposeMetrics = listeners > 0
 		}); err != nil {
 			return err
 		}

@@ -27,7 +27,8 @@ func (s *site) repairSteps() {
 	var pv string
 	var repair []string
 	s.Step("a directory of the volume is damaged", func(ctx context.Context) (err error) {
-		if pv, err = s.Kubectl(ctx, "", "get", "pvc", "keeper", "-o", "jsonpath={.spec.volumeName}"); err != nil {
+		pv, err = s.Kubectl(ctx, "", "get", "pvc", "keeper", "-o", "jsonpath={.spec.volumeName}")
+		if err != nil {
 			return err
 		}
 		repair = []string{"volume", "repair", "kubernetes/" + pv, "--yes", "--wait"}

@@ -64,8 +64,11 @@ func (s *shop) makeLabs(ctx context.Context) (err error) {
 		return err
 	}
 	host := e2e.Container("c1", "1")
-	s.Lab, host.Disks, host.Memory = inside, []int64{5 << 30}, 6<<30
-	if s.old, err = s.Add(ctx, host); err != nil {
+	s.Lab = inside
+	host.Disks = []int64{5 << 30}
+	host.Memory = 6 << 30
+	s.old, err = s.Add(ctx, host)
+	if err != nil {
 		return err
 	}
 	s.Controller = s.old
@@ -73,7 +76,10 @@ func (s *shop) makeLabs(ctx context.Context) (err error) {
 }
 
 func (s *shop) join(ctx context.Context) error {
-	if err := s.ChangeHost(ctx, "controller-0", func(c *spec.Config) { c.PXE, c.Range = "off", "" }); err != nil {
+	if err := s.ChangeHost(ctx, "controller-0", func(c *spec.Config) {
+		c.PXE = "off"
+		c.Range = ""
+	}); err != nil {
 		return err
 	}
 	if err := s.Roost(ctx, "hub", "charter", "--fleet-key", s.Path("fleet.key"), "--yes",
@@ -134,7 +140,8 @@ func (s *shop) save(ctx context.Context) error {
 }
 
 func (s *shop) bootSpare(ctx context.Context) (err error) {
-	iso, medium := s.Path("release.iso"), s.Path("spare.iso")
+	iso := s.Path("release.iso")
+	medium := s.Path("spare.iso")
 	if err := s.Roost(ctx, "image", "iso", s.Depot("1"), iso, "--release", s.Digest("1")); err != nil {
 		return err
 	}

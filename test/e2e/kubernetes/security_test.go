@@ -19,7 +19,8 @@ type kubectlFunc func(ctx context.Context, args ...string) (string, error)
 // addOperator adds an operator with a new key, and returns kubectl with a new kubeconfig.
 func (s *site) addOperator(ctx context.Context, name, role string) (kubectlFunc, error) {
 	dir := s.T.TempDir()
-	file, config := filepath.Join(dir, "context.json"), filepath.Join(dir, "kubeconfig")
+	file := filepath.Join(dir, "context.json")
+	config := filepath.Join(dir, "kubeconfig")
 	if err := s.Roost(ctx, "operator", "add", name, "--role", role, "--file", file); err != nil {
 		return nil, err
 	}
@@ -141,7 +142,8 @@ func (s *site) reconfigure(ctx context.Context) error {
 	const address = "10.77.0.100"
 	start := time.Now()
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Addresses, c.Kubernetes.Kubelet = []string{address + "/24"}, &spec.Kubelet{MaxPods: 60}
+		c.Addresses = []string{address + "/24"}
+		c.Kubernetes.Kubelet = &spec.Kubelet{MaxPods: 60}
 	}); err != nil {
 		return err
 	}

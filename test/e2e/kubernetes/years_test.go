@@ -92,7 +92,8 @@ func (s *agingSite) sample(ctx context.Context) error {
 	}
 	for i, r := range resources() {
 		n, unread := s.Number(ctx, r.script)
-		s.samples[i], err = append(s.samples[i], n), errors.Join(err, unread)
+		s.samples[i] = append(s.samples[i], n)
+		err = errors.Join(err, unread)
 		fmt.Fprintln(s.Out, "     ", n, r.name)
 	}
 	return errors.Join(err, failed)

@@ -8,7 +8,8 @@ import (
 // removeOperator lets a second operator use Ceph and OpenStack with the rights of the role, and then removes them.
 func (s *site) removeOperator(ctx context.Context) error {
 	const source = ". carol/ceph.env; . carol/openrc; "
-	file, dir := s.Path("carol.json"), s.Path("access", "carol")
+	file := s.Path("carol.json")
+	dir := s.Path("access", "carol")
 	if err := s.Roost(ctx, "operator", "add", "carol", "--role", "operator", "--file", file); err != nil {
 		return err
 	}

@@ -160,7 +160,8 @@ func (s *site) awaitMigration(ctx context.Context) error {
 		if err := s.Query(ctx, &c, "site", "config"); err != nil {
 			return err
 		}
-		k, p := c.Kubernetes, status.Placement
+		k := c.Kubernetes
+		p := status.Placement
 		switch {
 		case c.DiskEncryption != spec.EncryptionAuto || k.NodePortAddresses != spec.PrimaryAddress:
 			return fmt.Errorf("diskEncryption is %q, and nodePortAddresses %q", c.DiskEncryption, k.NodePortAddresses)

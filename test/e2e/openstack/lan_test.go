@@ -21,7 +21,8 @@ func (s *site) useLAN(ctx context.Context) error {
 	if err := s.Eventually(ctx, func() error {
 		log, err := s.openstackText(ctx, "console", "log", "show", "plain")
 		_, rest, _ := strings.Cut(log, "guest: I am unnamed at ")
-		if address, _, _ = strings.Cut(rest, ","); err == nil && !strings.HasPrefix(address, "10.77.0.") {
+		address, _, _ = strings.Cut(rest, ",")
+		if err == nil && !strings.HasPrefix(address, "10.77.0.") {
 			err = fmt.Errorf("it has no lease; its console ends with %q", log[max(0, len(log)-2000):])
 		}
 		return err

@@ -68,6 +68,8 @@ func (s *site) restoreFromDirectory(ctx context.Context, item, name string) erro
 	const script = `mount -t tmpfs tmpfs /var/lib; mkdir -p ` + dir + `; mount --bind "$0" ` + dir + `; exec "$@"`
 	cmd := exec.CommandContext(ctx, "unshare", append([]string{"--mount", "sh", "-ec", script, s.Path("data")},
 		restore.Args...)...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = restore.Env, s.Output(), s.Output()
+	cmd.Env = restore.Env
+	cmd.Stdout = s.Output()
+	cmd.Stderr = s.Output()
 	return s.Run(cmd)
 }

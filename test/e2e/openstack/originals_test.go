@@ -136,7 +136,8 @@ const movedOVF = `<Envelope><References><File id="f" href="root.vmdk"/></Referen
 const diskOnSATA = `<Item><ResourceType>17</ResourceType><HostResource>ovf:/disk/data</HostResource></Item>`
 
 func (o *originals) importMoved(ctx context.Context) error {
-	dir, further := o.Path("import"), ""
+	dir := o.Path("import")
+	further := ""
 	if o.ceph {
 		further = diskOnSATA
 	}
@@ -160,9 +161,11 @@ func (o *originals) createStock(ctx context.Context) error {
 		}
 		return id
 	}
-	ephemeral, root := 1, fmt.Sprintf(`"imageRef": %q`, image)
+	ephemeral := 1
+	root := fmt.Sprintf(`"imageRef": %q`, image)
 	if o.ceph {
-		ephemeral, root = 0, fmt.Sprintf(`"block_device_mapping_v2": [{"uuid": %q, "source_type": "image",
+		ephemeral = 0
+		root = fmt.Sprintf(`"block_device_mapping_v2": [{"uuid": %q, "source_type": "image",
 			"destination_type": "volume", "volume_size": 1, "boot_index": 0, "tag": "system"}]`, image)
 	}
 	flavor := create(nova+"flavors", `{"flavor": {"name": "shop", "vcpus": 1, "ram": 64, "disk": 1, "swap": 8,
@@ -232,9 +235,11 @@ var lastBoot = regexp.MustCompile(`boot (\d)\n$`)
 
 // record records the definitions and the boots. All VMs must run.
 func (o *originals) record(ctx context.Context) (err error) {
-	o.definitions, o.counted = map[string]definition.Fields{}, map[string]int{}
+	o.definitions = map[string]definition.Fields{}
+	o.counted = map[string]int{}
 	for _, item := range o.others() {
-		if o.definitions[item], err = o.define(ctx, item); err != nil {
+		o.definitions[item], err = o.define(ctx, item)
+		if err != nil {
 			return err
 		}
 	}
@@ -247,7 +252,8 @@ func (o *originals) record(ctx context.Context) (err error) {
 }
 
 func (o *originals) recordVM(ctx context.Context, name string) (err error) {
-	if o.definitions["vm/"+name], err = o.define(ctx, "vm/"+name); err != nil || name == "efi" {
+	o.definitions["vm/"+name], err = o.define(ctx, "vm/"+name)
+	if err != nil || name == "efi" {
 		return err
 	}
 	return o.Poll(ctx, pollInterval, func() error {
@@ -389,7 +395,8 @@ func (s *site) installAnotherSite(ctx context.Context, components []string, flag
 	if err := os.RemoveAll(s.Path("cloud")); err != nil {
 		return err
 	}
-	if s.Controller, err = s.Lab.Add(s.Controller.Spec); err != nil {
+	s.Controller, err = s.Lab.Add(s.Controller.Spec)
+	if err != nil {
 		return err
 	}
 	if err := s.InitSite(ctx, flags...); err != nil {

@@ -29,7 +29,8 @@ func TestReplace(t *testing.T) {
 }
 
 func (s *site) replaceHost(ctx context.Context) (err error) {
-	iso, medium := s.Path("release.iso"), s.Path("spare.iso")
+	iso := s.Path("release.iso")
+	medium := s.Path("spare.iso")
 	err = s.Controller.SetCable(false)
 	if err != nil {
 		return err
@@ -65,7 +66,8 @@ func (s *site) replaceHost(ctx context.Context) (err error) {
 	}
 	if err := s.Eventually(ctx, func() error {
 		console, _ := os.ReadFile(s.Controller.ConsoleLog())
-		if found = regexp.MustCompile(`Fingerprint +([a-z ]+)\r`).FindSubmatch(console); found == nil {
+		found = regexp.MustCompile(`Fingerprint +([a-z ]+)\r`).FindSubmatch(console)
+		if found == nil {
 			return errors.New("the spare shows no fingerprint")
 		}
 		return nil

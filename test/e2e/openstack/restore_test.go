@@ -190,7 +190,8 @@ func (s *site) awaitHeldHypervisor(ctx context.Context) error {
 func (s *site) restoreAll(ctx context.Context) error {
 	began := time.Now()
 	err := s.Roost(ctx, "backup", "restore", "--all")
-	if s.Figure("roost backup restore --all until the VMs run", e2e.Since(began)); err != nil {
+	s.Figure("roost backup restore --all until the VMs run", e2e.Since(began))
+	if err != nil {
 		return err
 	}
 	_, err = s.AwaitHost(ctx, "controller-0", e2e.Ready(time.Time{}, cloudComponents()...))

@@ -122,7 +122,8 @@ func (s *tempest) run(name, selection string, env ...string) {
 		var out strings.Builder
 		cmd := exec.CommandContext(ctx, "unshare", "--mount", "--pid", "--kill-child", "sh", script, s.root,
 			"--concurrency", "3", "--regex", selection)
-		cmd.Dir, cmd.Env = s.Path("cloud"), append(env, "PATH=/usr/sbin:/usr/bin", "LC_ALL=C.UTF-8")
+		cmd.Dir = s.Path("cloud")
+		cmd.Env = append(env, "PATH=/usr/sbin:/usr/bin", "LC_ALL=C.UTF-8")
 		cmd.Stdout = io.MultiWriter(log, &out, s.Output())
 		cmd.Stderr = cmd.Stdout
 		failed = s.Run(cmd)
@@ -150,7 +151,8 @@ var tempestSkips = []string{
 // judgeTempest counts the results. It fails unless each test has passed or has skipped itself for a listed reason.
 func judgeTempest(output string) (figure string, err error) {
 	var errs []error
-	passed, skipped := 0, 0
+	passed := 0
+	skipped := 0
 	for _, result := range tempestResult.FindAllStringSubmatch(output, -1) {
 		allows := func(reason string) bool { return regexp.MustCompile(reason).MatchString(result[3]) }
 		switch {

@@ -64,7 +64,8 @@ func (s *site) debianSteps() {
 					return err
 				}
 			}
-			if guest, err = s.logIn(ctx, "debian"); err != nil {
+			guest, err = s.logIn(ctx, "debian")
+			if err != nil {
 				return err
 			}
 			const unseal = "sudo mkdir /run/new-boot && sudo systemd-creds decrypt sealed"
@@ -131,12 +132,14 @@ func (s *site) timeSnapshot(ctx context.Context, guest *ssh.Client) error {
 	var longest time.Duration
 	for tick := time.Tick(100 * time.Millisecond); len(taken) == 0; <-tick {
 		took, err := write()
-		if longest = max(longest, took); err != nil {
+		longest = max(longest, took)
+		if err != nil {
 			return errors.Join(err, <-taken)
 		}
 	}
 	s.Figure("longest write of a guest during a snapshot (target 2 s)", longest.Round(10*time.Millisecond).String())
-	if session, err = guest.NewSession(); err != nil {
+	session, err = guest.NewSession()
+	if err != nil {
 		return err
 	}
 	if err := <-taken; err != nil {

@@ -131,7 +131,8 @@ func (s *site) addBootImages(ctx context.Context) error {
 func (s *site) cloudInventory(ctx context.Context) (all string, err error) {
 	for _, kind := range []string{"server", "volume", "volume snapshot", "port", "floating ip", "image"} {
 		out, failed := s.openstackText(ctx, words(kind+" list -f value -c ID --sort-column ID")...)
-		all, err = all+kind+": "+strings.Join(words(out), " ")+"\n", errors.Join(err, failed)
+		all = all + kind + ": " + strings.Join(words(out), " ") + "\n"
+		err = errors.Join(err, failed)
 	}
 	return all, err
 }
@@ -326,7 +327,8 @@ func (s *site) interruptCreation(ctx context.Context) error {
 	if err == nil {
 		err = cmd.Process.Signal(os.Interrupt)
 	}
-	if cmd.Wait(); err != nil || cmd.ProcessState.ExitCode() != 130 {
+	cmd.Wait()
+	if err != nil || cmd.ProcessState.ExitCode() != 130 {
 		return errors.Join(err, fmt.Errorf("the command ended with %s", cmd.ProcessState))
 	}
 	return s.Eventually(ctx, isListed(false))

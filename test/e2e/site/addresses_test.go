@@ -17,7 +17,8 @@ import (
 // single controller to another address.
 func TestAddresses(t *testing.T) {
 	const management, provisioning = spec.RoleManagement, spec.RoleProvisioning
-	s, subnet := start(t, "addresses/edge"), e2e.Subnet
+	s := start(t, "addresses/edge")
+	subnet := e2e.Subnet
 	s.BuildEdge()
 	s.MakeSite(e2e.Containers("1"))
 	s.Step("install the first controller", s.InstallController)

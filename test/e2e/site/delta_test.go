@@ -38,7 +38,8 @@ func TestDelta(t *testing.T) {
 			err = s.Query(ctx, &u, "update", "status")
 		}
 		for _, h := range u.Hosts {
-			if s.Figure("bytes that "+h.Name+" saved", e2e.Megabytes(h.Saved)); h.Saved == 0 {
+			s.Figure("bytes that "+h.Name+" saved", e2e.Megabytes(h.Saved))
+			if h.Saved == 0 {
 				err = errors.Join(err, fmt.Errorf("%s downloaded the full image", h.Name))
 			}
 		}

@@ -57,7 +57,9 @@ func (s *site) verifyDist(ctx context.Context, dir string) error {
 			./roost-2.0.0-linux-amd64 release list $archive
 			roost image verify $archive --key keys/release.pub --cert keys/db.crt
 		done`)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, s.Output(), s.Output()
+	cmd.Dir = dir
+	cmd.Stdout = s.Output()
+	cmd.Stderr = s.Output()
 	return cmd.Run()
 }
 

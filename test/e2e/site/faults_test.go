@@ -68,7 +68,8 @@ func (s *site) injectFaults(ctx context.Context, faults []siteFault) error {
 	}
 	watching, stop := context.WithCancel(ctx)
 	defer stop()
-	named, watched := make([]*api.Alarm, len(faults)), make(chan error, 1)
+	named := make([]*api.Alarm, len(faults))
+	watched := make(chan error, 1)
 	// From the start, since a later fault may change the text of an earlier one's alarm, and with it its time.
 	go func() { watched <- s.awaitNames(watching, faults, named) }()
 	begun := make([]time.Time, len(faults))
@@ -87,7 +88,8 @@ func (s *site) injectFaults(ctx context.Context, faults []siteFault) error {
 	}
 	var errs []error
 	for i, a := range named {
-		took, limit := max(0, a.Changed.Sub(begun[i])), faults[i].period+scenario.Stretch(namedWithin)
+		took := max(0, a.Changed.Sub(begun[i]))
+		limit := faults[i].period + scenario.Stretch(namedWithin)
 		fmt.Fprintf(s.Out, "      after %s: %s %s: %s\n", took.Round(100*time.Millisecond), a.Kind, a.State, a.Text)
 		if took > limit {
 			errs = append(errs, fmt.Errorf("%s was raised after %s, want %s", a.Kind, took, limit))
@@ -149,7 +151,8 @@ func (s *site) takeAdvice(ctx context.Context, named []*api.Alarm) error {
 		}
 		var out strings.Builder
 		cmd := s.Command(ctx, strings.Fields(command)...)
-		cmd.Stdout, cmd.Stderr = &out, &out
+		cmd.Stdout = &out
+		cmd.Stderr = &out
 		if err := s.Run(cmd); err != nil {
 			errs = append(errs, fmt.Errorf("%s advises %s: %w: %s", a.Kind, a.Next, err, out.String()))
 		}
@@ -167,7 +170,8 @@ func (s *site) repairFaults(ctx context.Context, faults []siteFault) error {
 			}
 		}
 	}
-	start, limit := time.Now(), time.Duration(0)
+	start := time.Now()
+	limit := time.Duration(0)
 	faults = slices.DeleteFunc(slices.Clone(faults), func(f siteFault) bool { return f.period+f.lasts > maxWait })
 	if len(faults) == 0 {
 		return nil

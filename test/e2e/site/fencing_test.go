@@ -116,7 +116,8 @@ func (s *site) withOwner(name string, run func(ctx context.Context, host string)
 func (s *site) onControllers(ctx context.Context, script string) (all string, err error) {
 	for _, host := range threeControllers {
 		out, failed := s.Exec(ctx, s.MachineOf(host), script)
-		all, err = all+out+"\n", errors.Join(err, failed)
+		all = all + out + "\n"
+		err = errors.Join(err, failed)
 	}
 	return all, err
 }
@@ -163,7 +164,8 @@ func (s *site) awaitTakeover(ctx context.Context, host string, proof api.Proof) 
 // cutAndFence pulls the cable of a host until it is fenced, and waits until it has returned by itself.
 func (s *site) cutAndFence(ctx context.Context, host string, proof api.Proof) error {
 	var f api.HostFencing
-	m, cut := s.MachineOf(host), time.Now()
+	m := s.MachineOf(host)
+	cut := time.Now()
 	err := m.SetCable(false)
 	if err == nil {
 		err = s.AwaitFencing(ctx, host, "suspect", "proving", "cleared")

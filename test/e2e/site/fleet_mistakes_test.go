@@ -95,7 +95,8 @@ func (f *fleet) awaitReach(ctx context.Context, name string) error {
 
 // restoreDrill restores the hub's backup of site direct on a spare in a fourth network, which also reaches the hub.
 func (f *fleet) restoreDrill(ctx context.Context) error {
-	home, backup := f.Lab.Sites()[0], f.Path("direct.backup")
+	home := f.Lab.Sites()[0]
+	backup := f.Path("direct.backup")
 	err := f.Poll(ctx, 2*time.Second, func() error {
 		var stored []api.FleetBackup
 		if err := f.Query(ctx, &stored, "fleet", "backups", "direct"); err != nil || len(stored) == 0 {
@@ -154,7 +155,8 @@ func (f *fleet) restoreDrill(ctx context.Context) error {
 func (f *fleet) roostIn(ctx context.Context, l *lab.Lab, args ...string) error {
 	var out bytes.Buffer
 	cmd := f.Command(ctx, args...)
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Stdout = &out
+	cmd.Stderr = &out
 	err := l.Start(cmd)
 	if err == nil {
 		err = cmd.Wait()
@@ -183,7 +185,8 @@ func (f *fleet) revert(ctx context.Context) error {
 		err = f.Poll(ctx, 2*time.Second, func() error {
 			var c spec.SiteConfig
 			err := f.Query(ctx, &c, "site", "config", "--site", "hub:"+name)
-			if revision = c.Revision; err == nil && (c.Updates != nil && c.Updates.Rate != "") != limited {
+			revision = c.Revision
+			if err == nil && (c.Updates != nil && c.Updates.Rate != "") != limited {
 				err = fmt.Errorf("site %s has the section updates %+v", name, c.Updates)
 			}
 			return err
@@ -295,7 +298,8 @@ func (b *balancer) start(ctx context.Context, f *fleet) error {
 }
 
 func (b *balancer) forward(ctx context.Context, near, far net.Conn) {
-	began, closeBoth := time.Now(), func() { near.Close(); far.Close() }
+	began := time.Now()
+	closeBoth := func() { near.Close(); far.Close() }
 	idle := time.AfterFunc(idleTimeout, func() { b.cuts.Add(1); closeBoth() })
 	defer idle.Stop()
 	defer context.AfterFunc(ctx, closeBoth)()
@@ -306,7 +310,8 @@ func (b *balancer) forward(ctx context.Context, near, far net.Conn) {
 			if err != nil {
 				return
 			}
-			if idle.Reset(idleTimeout); time.Since(began) > 3*idleTimeout {
+			idle.Reset(idleTimeout)
+			if time.Since(began) > 3*idleTimeout {
 				b.lasted.Store(true)
 			}
 			if _, err := to.Write(buffer[:n]); err != nil {

@@ -144,7 +144,8 @@ func (f *fleet) simulate(ctx context.Context) error {
 		return err
 	}
 	route := link.Route{Dial: f.Dial}
-	if f.admin, _, err = hubclient.Connect(ctx, login, key, route); err != nil {
+	f.admin, _, err = hubclient.Connect(ctx, login, key, route)
+	if err != nil {
 		return err
 	}
 	f.T.Cleanup(func() {
@@ -167,7 +168,8 @@ func (f *fleet) simulate(ctx context.Context) error {
 			nil); err != nil {
 			return err
 		}
-		s.Route, f.simulated = route, append(f.simulated, s)
+		f.simulated = append(f.simulated, s)
+		s.Route = route
 		s.Start()
 		f.Progress(s.Name)
 	}
@@ -193,7 +195,8 @@ func (f *fleet) campaign(ctx context.Context, args ...string) (c api.Campaign, e
 	}
 	shown := ""
 	err = f.Poll(ctx, 2*time.Second, func() (err error) {
-		if c, err = hubclient.Get[api.Campaign](ctx, f.admin, "/v1/campaigns/latest"); err != nil {
+		c, err = hubclient.Get[api.Campaign](ctx, f.admin, "/v1/campaigns/latest")
+		if err != nil {
 			return err
 		}
 		if state := fmt.Sprintln("     ", c.State, c.Progress); state != shown {

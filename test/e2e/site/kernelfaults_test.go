@@ -14,7 +14,8 @@ import (
 // TestKernelFaults injects faults into a worker that has its own kernel and devices. Its controllers are containers; a
 // lease needs three. The last steps leave the worker with a wrong clock and a damaged slot.
 func TestKernelFaults(t *testing.T) {
-	s, machines := start(t, "kernel-faults"), e2e.Containers("1")[:4]
+	s := start(t, "kernel-faults")
+	machines := e2e.Containers("1")[:4]
 	s.Virtual = true
 	machines[1] = e2e.VM(lab.Spec{
 		Name: "m2", Memory: 3 << 30, DiskKind: "nvme", Disks: []int64{64 << 20, 64 << 20}, ExtraNICs: 1,

@@ -27,7 +27,10 @@ func (s *site) resolveLocal(ctx context.Context) error {
 		})
 	}
 	var before []string
-	err = s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { before, c.DNS = c.DNS, []string{lab.Gateway} })
+	err = s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
+		before = c.DNS
+		c.DNS = []string{lab.Gateway}
+	})
 	if err != nil {
 		return err
 	}
@@ -63,7 +66,8 @@ func answerQueries(conn net.PacketConn) {
 		if m.Unpack(buffer[:n]) != nil || len(m.Questions) != 1 {
 			continue
 		}
-		m.Response, m.RecursionAvailable = true, true
+		m.Response = true
+		m.RecursionAvailable = true
 		if q := m.Questions[0]; q.Type == dnsmessage.TypeA {
 			m.Answers = []dnsmessage.Resource{{
 				Header: dnsmessage.ResourceHeader{Name: q.Name, Class: q.Class},

@@ -118,7 +118,8 @@ func (s *site) stopDaemon(ctx context.Context, host string) (err error) {
 func (s *site) bootSlowly(ctx context.Context, owner string) error {
 	before, err := s.countPowerOffs(ctx)
 	others := slices.DeleteFunc(slices.Clone(threeControllers), func(host string) bool { return host == owner })
-	hosts, delays := append([]string{owner}, others...), []time.Duration{15 * time.Minute, 5 * time.Minute, 0}
+	hosts := append([]string{owner}, others...)
+	delays := []time.Duration{15 * time.Minute, 5 * time.Minute, 0}
 	for _, host := range hosts {
 		if err == nil {
 			err = s.MachineOf(host).PowerOff()

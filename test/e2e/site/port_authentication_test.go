@@ -53,7 +53,8 @@ func (a *authenticator) start() error {
 	root := scenario.Programs(a.T, "8021x")
 	cmd := exec.Command(root+"/usr/sbin/hostapd", "hostapd.conf")
 	cmd.Env = []string{"LD_LIBRARY_PATH=" + root + "/usr/lib/x86_64-linux-gnu:" + root + "/lib/x86_64-linux-gnu"}
-	cmd.Dir, cmd.Stderr = a.Path(), a.Out
+	cmd.Dir = a.Path()
+	cmd.Stderr = a.Out
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return err

@@ -30,7 +30,8 @@ func TestRack(t *testing.T) {
 			return err
 		}
 		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-			c.KernelAddons, c.Modules = []string{"nosmt"}, []spec.Module{{Name: "nbd", Options: []string{"nbds_max=1"}}}
+			c.KernelAddons = []string{"nosmt"}
+			c.Modules = []spec.Module{{Name: "nbd", Options: []string{"nbds_max=1"}}}
 			c.Sysctl = map[string]string{"vm.max_map_count": "262145"}
 		})
 	})
@@ -65,7 +66,9 @@ func (s *site) makeRack(ctx context.Context) error {
 		}
 		s.Fleet = append(s.Fleet, added)
 	}
-	s.Controller, s.Worker, s.Fleet = s.Fleet[0], s.Fleet[1], s.Fleet[2:]
+	s.Controller = s.Fleet[0]
+	s.Worker = s.Fleet[1]
+	s.Fleet = s.Fleet[2:]
 	file, err := filepath.Abs("../../../appliance/manager/config/testdata/networks/10-rack.yaml")
 	if err != nil {
 		return err
@@ -149,7 +152,8 @@ for peer in 10.77.20.2 10.77.30.2 fd00:40::2; do timeout 20 head -1 </dev/tcp/$p
 
 // approveWith approves a discovered machine with a network of its own.
 func (s *site) approveWith(ctx context.Context, name, network string, flags ...string) error {
-	m, file := s.MachineOf(name), s.Path("network.yaml")
+	m := s.MachineOf(name)
+	file := s.Path("network.yaml")
 	if err := m.PowerOn(ctx); err != nil {
 		return err
 	}
@@ -270,7 +274,8 @@ func (s *site) cutOffByVLAN(ctx context.Context) error {
 	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
 		bond := c.Network.Bonds["bond0"]
 		bond.Parameters.HashPolicy = "layer2"
-		c.Network.Bonds["bond0"], c.Network.Subnets["mgmt"] = bond, spec.Subnet{Link: "br0"}
+		c.Network.Bonds["bond0"] = bond
+		c.Network.Subnets["mgmt"] = spec.Subnet{Link: "br0"}
 		c.Network.VLANs = map[string]spec.VLAN{"wrong": {ID: 99, Link: "bond0"}}
 		c.Network.Bridges = map[string]spec.Bridge{"br0": {Interfaces: []string{"wrong"}}}
 	}); err != nil {

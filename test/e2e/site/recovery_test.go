@@ -121,7 +121,8 @@ func (s *site) replaceMachines() error {
 		return err
 	}
 	changed := strings.ReplaceAll(string(text), s.Controller.MAC(), blanks[0].MAC())
-	s.Controller, s.Fleet = blanks[0], slices.Concat(blanks[1:], s.Fleet[2:])
+	s.Controller = blanks[0]
+	s.Fleet = slices.Concat(blanks[1:], s.Fleet[2:])
 	return os.WriteFile(file, []byte(changed), 0o644)
 }
 
@@ -274,7 +275,8 @@ func (s *site) recoverWithRootKey(ctx context.Context) error {
 		s.recoverQuorum("--lost", strings.Join(lostControllers(), ","))...); err != nil {
 		return err
 	}
-	if send, err = s.signRecovery(ctx, cutOff.URL); err != nil {
+	send, err = s.signRecovery(ctx, cutOff.URL)
+	if err != nil {
 		return err
 	}
 	if err := s.Roost(ctx, s.recoverQuorum("--yes", "--lost", strings.Join(lostControllers(), ","))...); err != nil {

@@ -132,11 +132,13 @@ func (s *site) movesWeb(name string, cause, repair func(ctx context.Context, hos
 		if err != nil {
 			return err
 		}
-		old, last := before.Instances[0], time.Now()
+		old := before.Instances[0]
+		last := time.Now()
 		causing, asking := errgroup.WithContext(ctx)
 		causing.Go(func() error { return cause(ctx, old.HostName) })
 		for epoch := int64(0); epoch <= old.Epoch && sleep.For(asking, 20*time.Millisecond); {
-			if epoch = s.askWeb(ctx); epoch == old.Epoch {
+			epoch = s.askWeb(ctx)
+			if epoch == old.Epoch {
 				last = time.Now()
 			}
 		}

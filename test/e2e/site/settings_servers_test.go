@@ -32,13 +32,15 @@ type servers struct {
 }
 
 func (s *servers) start(ctx context.Context) error {
-	cert, key := s.Path("server.crt"), s.Path("server.key")
+	cert := s.Path("server.crt")
+	key := s.Path("server.key")
 	if err := e2e.Tool(ctx, "openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=servers",
 		"-addext", "subjectAltName=IP:"+outsideAddress+",IP:"+lab.Gateway, "-keyout", key, "-out", cert); err != nil {
 		return err
 	}
 	text, err := os.ReadFile(cert)
-	if s.authority = string(text); err != nil {
+	s.authority = string(text)
+	if err != nil {
 		return err
 	}
 	if err := s.Run(exec.CommandContext(ctx, "ip", "address", "add", outsideAddress, "dev", "lo")); err != nil {
@@ -63,7 +65,8 @@ func (s *servers) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	io.Copy(io.Discard, r.Body)
 	first := strings.Split(r.URL.Path, "/")[1]
 	s.requests.Store(r.Host+" "+first, strings.HasPrefix(r.RemoteAddr, outsideAddress+":"))
-	if w.Header().Set("ETag", `"stored"`); first == "v2" {
+	w.Header().Set("ETag", `"stored"`)
+	if first == "v2" {
 		http.NotFound(w, r)
 	}
 }
@@ -90,14 +93,16 @@ action(type="omfile" file="DIR/syslog" template="fields")
 
 // daemon starts an unpacked program, with the file of its configuration as the last argument.
 func (s *servers) daemon(config, program string, args ...string) (stop func(), err error) {
-	file, root := s.Path(filepath.Base(program)+".conf"), scenario.Programs(s.T, "servers")
+	file := s.Path(filepath.Base(program) + ".conf")
+	root := scenario.Programs(s.T, "servers")
 	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
 		return nil, err
 	}
 	cmd := exec.Command(filepath.Join(root, program), append(args, file)...)
 	libraries := root + "/usr/lib/x86_64-linux-gnu"
 	cmd.Env = []string{"LD_LIBRARY_PATH=" + libraries, "RSYSLOG_MODDIR=" + libraries + "/rsyslog"}
-	cmd.Stdout, cmd.Stderr = s.Out, s.Out
+	cmd.Stdout = s.Out
+	cmd.Stderr = s.Out
 	if err := s.Lab.Start(cmd); err != nil {
 		return nil, err
 	}

@@ -55,7 +55,9 @@ func (s *servers) refuseSettings(ctx context.Context) error {
 func (s *servers) applySettings(ctx context.Context) error {
 	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 		c.Proxy = &spec.Proxy{URL: "http://" + lab.Gateway + ":3128", Username: "roost", Password: proxyPassword}
-		c.CertificateAuthorities, c.TimeZone, c.Syslog = s.authority, "Asia/Tokyo", &spec.Syslog{Server: lab.Gateway}
+		c.CertificateAuthorities = s.authority
+		c.TimeZone = "Asia/Tokyo"
+		c.Syslog = &spec.Syslog{Server: lab.Gateway}
 		c.Sysctl = map[string]string{"net.ipv4.tcp_fin_timeout": "17", "net.ipv4.conf.default.rp_filter": "1"}
 	}); err != nil {
 		return err
@@ -188,7 +190,8 @@ func (s *servers) restartDuringOutage(ctx context.Context) error {
 		return err
 	}
 	return s.Eventually(ctx, func() error {
-		before, during := s.logged("marker before the outage"), s.logged("controller-0 local3.err numbers ")
+		before := s.logged("marker before the outage")
+		during := s.logged("controller-0 local3.err numbers ")
 		if before != 1 || during != 500 {
 			return fmt.Errorf("rsyslog has %d of 1 lines from before the outage, and %d of 500", before, during)
 		}
@@ -197,7 +200,10 @@ func (s *servers) restartDuringOutage(ctx context.Context) error {
 }
 
 func (s *servers) removeSettings(ctx context.Context, original string) error {
-	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) { c.System, c.Backup = spec.System{}, nil }); err != nil {
+	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
+		c.System = spec.System{}
+		c.Backup = nil
+	}); err != nil {
 		return err
 	}
 	for _, m := range []*lab.Machine{s.Controller, s.Worker} {

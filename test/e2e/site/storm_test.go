@@ -81,7 +81,9 @@ func (s *storm) gust(ctx context.Context) error {
 			Verb: api.Clear, Program: fmt.Sprint("p", s.random.IntN(8)), Name: fmt.Sprint("a", s.random.IntN(50)),
 		}
 		if s.random.IntN(2) == 0 {
-			n.Verb, n.Severity, n.Text = api.Raise, api.Minor, fmt.Sprint("change ", s.notices)
+			n.Verb = api.Raise
+			n.Severity = api.Minor
+			n.Text = fmt.Sprint("change ", s.notices)
 		}
 		if err := s.tell(ctx, n); err != nil {
 			return err

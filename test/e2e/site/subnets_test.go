@@ -52,7 +52,8 @@ func (s *site) takeUsedAddress(ctx context.Context) error {
 	}
 	var own string
 	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
-		own, c.SubnetAddresses["main"] = c.SubnetAddresses["main"], used
+		own = c.SubnetAddresses["main"]
+		c.SubnetAddresses["main"] = used
 	}); err != nil {
 		return err
 	}
@@ -75,7 +76,8 @@ func (s *site) tuneLinks(ctx context.Context) error {
 	const mac = "52:54:00:77:00:01"
 	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
 		bridge := c.Network.Bridges["br0"]
-		bridge.MAC, bridge.Parameters.ForwardDelay = mac, 2
+		bridge.MAC = mac
+		bridge.Parameters.ForwardDelay = 2
 		c.Network.Bridges["br0"] = bridge
 		c.Network.Ethernets["eth0"] = spec.Ethernet{NICSettings: spec.NICSettings{GSO: new(false)}}
 	}); err != nil {
@@ -127,7 +129,8 @@ func (s *site) breakSubnets(ctx context.Context) error {
 		return s.ChangeSite(ctx, func(c *spec.SiteConfig) {
 			second := c.Network.Subnets["second"]
 			second.Link = link
-			c.Network.Subnets["second"], c.Network.Bridges["br0"] = second, spec.Bridge{Interfaces: ports}
+			c.Network.Subnets["second"] = second
+			c.Network.Bridges["br0"] = spec.Bridge{Interfaces: ports}
 		})
 	}
 	if err := connect("eth0"); err != nil {

@@ -88,7 +88,8 @@ func (s *site) onSwitch(ctx context.Context, script string) error {
 PATH="$PATH:$TREE/usr/bin:$TREE/usr/sbin:$TREE/usr/lib/openvswitch-switch"
 export LD_LIBRARY_PATH="$(echo "$TREE"/usr/lib/*-linux-gnu)"
 `+script)
-	cmd.Dir, cmd.Env = s.Path("ovs"), append(os.Environ(), "TREE="+tree)
+	cmd.Dir = s.Path("ovs")
+	cmd.Env = append(os.Environ(), "TREE="+tree)
 	return s.Lab.Do(func() error {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("on the switch: %w: %s", err, out)

@@ -60,7 +60,8 @@ func TestTwoNetworks(t *testing.T) {
 		if err != nil {
 			return err
 		}
-		m, since := s.MachineOf(active), time.Now()
+		m := s.MachineOf(active)
+		since := time.Now()
 		if err := m.SetCable(false); err != nil {
 			return err
 		}
@@ -174,9 +175,11 @@ func (s *site) routeOperator(ctx context.Context, verb string) error {
 
 func (s *site) swapSubnets(ctx context.Context) error {
 	swap := func(c *spec.Config) {
-		first, second := c.Network.Subnets["first"], c.Network.Subnets["second"]
+		first := c.Network.Subnets["first"]
+		second := c.Network.Subnets["second"]
 		first.Link, second.Link = second.Link, first.Link
-		c.Network.Subnets["first"], c.Network.Subnets["second"] = first, second
+		c.Network.Subnets["first"] = first
+		c.Network.Subnets["second"] = second
 	}
 	if err := s.ChangeHost(ctx, "worker-0", swap); err != nil {
 		return err

@@ -23,7 +23,8 @@ func (s *site) verifySteps() {
 		return s.drill(ctx, "worker-0")
 	})
 	s.Step("roost site verify measures all hosts", func(ctx context.Context) error {
-		err, began := s.AddBMC(ctx, "worker-0"), time.Now()
+		err := s.AddBMC(ctx, "worker-0")
+		began := time.Now()
 		_, failed := s.Verify(ctx, statuses{
 			"worker-0 watchdog": api.CheckPassed, "worker-0 bmc": api.CheckPassed, "worker-0 clock": api.CheckPassed,
 			"worker-0 mtu": api.CheckPassed, "worker-0 throughput": api.CheckPassed,
@@ -67,7 +68,8 @@ func (s *site) drill(ctx context.Context, host string, flags ...string) error {
 	v, err := s.Verify(ctx, statuses{host + " drill-watchdog": api.CheckPassed, host + " drill-boot": api.CheckPassed},
 		append(flags, "--drill", host, "--yes")...)
 	for _, r := range v.Results {
-		if s.Figure(r.Check+" of "+host, r.Detail); r.Status == api.CheckFailed {
+		s.Figure(r.Check+" of "+host, r.Detail)
+		if r.Status == api.CheckFailed {
 			err = errors.Join(err, errors.New(r.Check+" failed"))
 		}
 	}

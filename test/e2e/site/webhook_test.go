@@ -20,7 +20,8 @@ type inbox struct {
 
 // open adds it to the site. It listens until ctx ends.
 func (b *inbox) open(ctx context.Context, s *site) error {
-	b.messages, b.raised = make(chan api.Notification, 1000), map[string]string{}
+	b.messages = make(chan api.Notification, 1000)
+	b.raised = map[string]string{}
 	var listener net.Listener
 	if err := s.Lab.Do(func() (err error) {
 		listener, err = net.Listen("tcp", lab.Gateway+":0")

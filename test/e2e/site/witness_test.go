@@ -101,7 +101,8 @@ func (s *site) startWithout(witness string) func(context.Context) error {
 		if err := s.Roost(ctx, "release", "use", s.Digest("1")); err != nil {
 			return err
 		}
-		second, third := s.MachineOf("controller-1"), s.MachineOf(witness)
+		second := s.MachineOf("controller-1")
+		third := s.MachineOf(witness)
 		if err := s.Controller.PowerOff(); err != nil {
 			return err
 		}
@@ -143,7 +144,8 @@ func (s *site) moveVote(ctx context.Context) error {
 		return fmt.Errorf("a vote with a leased address: want the advice to keep %s, got %v", address, err)
 	}
 	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) {
-		c.Vote, c.Interfaces = true, []spec.Interface{{MAC: s.Worker.MAC(), Addresses: []string{address}, Kept: true}}
+		c.Vote = true
+		c.Interfaces = []spec.Interface{{MAC: s.Worker.MAC(), Addresses: []string{address}, Kept: true}}
 	}); err != nil {
 		return err
 	}

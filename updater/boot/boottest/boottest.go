@@ -57,7 +57,8 @@ func (c change) apply(files map[string]*content) {
 func (p *Partition) Put(name string, data []byte) {
 	p.init()
 	c := &content{data: bytes.Clone(data), synced: bytes.Clone(data)}
-	p.files[name], p.synced[name] = c, c
+	p.files[name] = c
+	p.synced[name] = c
 }
 
 // spelled returns name in the case that the directory stores. FAT is case-insensitive.
@@ -73,7 +74,8 @@ func (p *Partition) spelled(name string) string {
 
 func (p *Partition) init() {
 	if p.files == nil {
-		p.files, p.synced = map[string]*content{}, map[string]*content{}
+		p.files = map[string]*content{}
+		p.synced = map[string]*content{}
 	}
 }
 
@@ -176,7 +178,8 @@ func (p *Partition) Check(reverse bool) {
 		c := p.files[name]
 		if seen[c] {
 			c = &content{}
-			p.files[name], p.synced[name] = c, c
+			p.files[name] = c
+			p.synced[name] = c
 		}
 		seen[c] = true
 	}
@@ -285,7 +288,8 @@ func (p *Partition) Sync() error {
 	if err := p.tick(); err != nil {
 		return err
 	}
-	p.synced, p.pending = maps.Clone(p.files), nil
+	p.synced = maps.Clone(p.files)
+	p.pending = nil
 	return nil
 }
 
@@ -349,7 +353,8 @@ func (p *Partition) Model(options int) boot.Model {
 		if lines := bytes.SplitN(data, []byte("\n"), 3); len(lines) == 3 {
 			_, full := UKI(string(lines[0]), string(lines[1]))
 			image.Listed = len(data) >= len(full)/2 && bytes.Equal(data[:len(full)/2], full[:len(full)/2])
-			image.SortKey, image.Version = string(lines[0]), string(lines[1])
+			image.SortKey = string(lines[0])
+			image.Version = string(lines[1])
 		}
 		m.Images = append(m.Images, image)
 	}
@@ -382,6 +387,8 @@ func (p *Partition) PowerOnImage(
 	for i, image := range after.Images {
 		files[image.File] = p.files[before.Images[i].File]
 	}
-	p.files, p.synced, p.pending = files, maps.Clone(files), nil
+	p.files = files
+	p.synced = maps.Clone(files)
+	p.pending = nil
 	return up.File, up.Version, ok
 }

@@ -48,7 +48,8 @@ func Decrypt(ctx context.Context, path string, keys ...string) (state string, er
 	if err != nil {
 		return "", err
 	}
-	if state = fmt.Sprint(h.Percent, "%"); h.Converting {
+	state = fmt.Sprint(h.Percent, "%")
+	if h.Converting {
 		if err := Finish(ctx, path); err != nil {
 			return state, err
 		}

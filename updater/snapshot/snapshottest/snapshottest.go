@@ -68,7 +68,8 @@ func (t *Tree) Write(dir, text string) error { return t.change(func() { t.Dirs[d
 func (t *Tree) Size(dir string) (n int64, found bool, err error) {
 	for name, text := range t.Dirs {
 		if name == dir || strings.HasPrefix(name, dir+"/") {
-			n, found = n+int64(len(text)), true
+			n = n + int64(len(text))
+			found = true
 		}
 	}
 	return n, found, nil
@@ -119,6 +120,7 @@ func (t *Tree) Sync() error {
 	if err := t.Disk.Tick(); err != nil {
 		return err
 	}
-	t.synced, t.pending = maps.Clone(t.Dirs), nil
+	t.synced = maps.Clone(t.Dirs)
+	t.pending = nil
 	return nil
 }

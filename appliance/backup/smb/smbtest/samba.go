@@ -85,7 +85,8 @@ func Serve(t *testing.T) (share spec.SMBShare, root string) {
 		}
 		defer socket.Close()
 		smbd := exec.CommandContext(t.Context(), filepath.Join(usr, "sbin", "smbd"), "-s", dir+"/smb.conf", "-l", dir)
-		smbd.Stdin, smbd.Env = socket, []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}
+		smbd.Stdin = socket
+		smbd.Env = []string{"LD_LIBRARY_PATH=" + strings.Join(libraries, ":")}
 		smbd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // it signals its process group when it exits
 		if out, err := smbd.CombinedOutput(); len(out) > 0 || smbd.Process == nil {
 			t.Logf("smbd: %v\n%s", err, out)

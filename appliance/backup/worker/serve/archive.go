@@ -36,7 +36,8 @@ func (s *server) saveArchive(ctx context.Context, r *worker.Directory) error {
 	return withSocket(ctx, r.Socket, func(conn net.Conn) error {
 		in := &receivedArchive{stream: tarstream.NewReader(bufio.NewReader(conn))}
 		if damaged {
-			if in.spool, err = os.CreateTemp("", "spool"); err != nil {
+			in.spool, err = os.CreateTemp("", "spool")
+			if err != nil {
 				return err
 			}
 			defer in.spool.Close()

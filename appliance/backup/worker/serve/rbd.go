@@ -49,7 +49,8 @@ func (s *server) addDisks(ctx context.Context, item *repository.Item, disks []wo
 		if d.Unsettled {
 			disk.Version = ""
 		}
-		snapshots, item.Disks = append(snapshots, snapshot), append(item.Disks, disk)
+		snapshots = append(snapshots, snapshot)
+		item.Disks = append(item.Disks, disk)
 	}
 	item.Confirm = func(context.Context) (err error) {
 		for _, snapshot := range snapshots {

@@ -35,7 +35,8 @@ func addStream(ctx context.Context, item *repository.Item, socket string) {
 				return err
 			}
 			known := []string{api.ConsistencyFrozen, api.ConsistencyPaused, api.ConsistencyStopped}
-			if item.Labels[labelConsistency] = api.ConsistencyCrash; slices.Contains(known, end.Consistency) {
+			item.Labels[labelConsistency] = api.ConsistencyCrash
+			if slices.Contains(known, end.Consistency) {
 				item.Labels[labelConsistency] = end.Consistency
 			}
 			for name, data := range end.Files {
@@ -56,7 +57,8 @@ func (s *server) send(ctx context.Context, in *worker.Transfer) error {
 	}
 	end := sparse.Trailer{Files: map[string][]byte{}}
 	for _, name := range in.Files {
-		if end.Files[name], err = s.readFile(ctx, &worker.Part{Backup: b.ID, Name: name}); err != nil {
+		end.Files[name], err = s.readFile(ctx, &worker.Part{Backup: b.ID, Name: name})
+		if err != nil {
 			return err
 		}
 	}

@@ -44,7 +44,8 @@ func (s *server) serveFiles(ctx context.Context, r *worker.Tree, out *worker.Res
 		return errNoCeph
 	}
 	if s.files == nil {
-		if s.files, err = cephfs.Connect(ctx, *s.config.Ceph); err != nil {
+		s.files, err = cephfs.Connect(ctx, *s.config.Ceph)
+		if err != nil {
 			return err
 		}
 	}
@@ -135,7 +136,8 @@ func (s *server) serveUsers(ctx context.Context, r *worker.Tree, out *worker.Res
 		return err
 	}
 	missing, err := s.gateway.MissingUsers(ctx, saved)
-	if out.Lost = len(missing) > 0; err != nil || r.Action == worker.Check {
+	out.Lost = len(missing) > 0
+	if err != nil || r.Action == worker.Check {
 		return err
 	}
 	return s.gateway.PutUsers(ctx, missing)

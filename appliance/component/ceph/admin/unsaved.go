@@ -117,7 +117,8 @@ func (a Access) poolOptions(ctx context.Context) (names []string, err error) {
 	for _, p := range pools {
 		var options []string
 		if p.Applications["rbd"] != nil {
-			if options, err = a.imageOptions(ctx, p.Name); err != nil {
+			options, err = a.imageOptions(ctx, p.Name)
+			if err != nil {
 				return names, fmt.Errorf("cannot list the RBD options of the pool %s: %w", p.Name, err)
 			}
 		}

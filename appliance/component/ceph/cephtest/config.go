@@ -19,14 +19,17 @@ func SomeKeys() map[string]string {
 		cephx.MetadataUser("one"), cephx.GatewayUser("one")) {
 		keys[user] = cephx.KeyOf([]byte("seed"), user)
 	}
-	keys[cephx.SecretAccess], keys[cephx.SecretSecret], keys[cephx.OSDKeys] = "ACCESS", "AQ-secret", "AQ-osds"
+	keys[cephx.SecretAccess] = "ACCESS"
+	keys[cephx.SecretSecret] = "AQ-secret"
+	keys[cephx.OSDKeys] = "AQ-osds"
 	return keys
 }
 
 // PlacedOn returns the placement of a site whose roles are all on one host.
 func PlacedOn(host string) func() *api.Placement {
 	p := api.FirstPlacement(host, "one", []string{"https://10.77.0.2:7443"})
-	p.Founder, p.Revision = host, 1
+	p.Founder = host
+	p.Revision = 1
 	return func() *api.Placement { return p }
 }
 
@@ -34,7 +37,8 @@ func PlacedOn(host string) func() *api.Placement {
 // +leaving.
 func MonitorsOn(monitors ...string) *api.Placement {
 	p := PlacedOn("id-one")().Clone()
-	p.Founder, p.Monitors = "", nil
+	p.Founder = ""
+	p.Monitors = nil
 	for _, text := range monitors {
 		name, state, found := strings.Cut(text, "+")
 		if !found {
@@ -60,7 +64,9 @@ func ThreeDisks() *spec.Config {
 // AllServices asks for everything on three disks.
 func AllServices() *spec.Config {
 	c := ThreeDisks()
-	c.Ceph.Files, c.Ceph.Objects, c.Kubernetes = true, true, &spec.Kubernetes{}
+	c.Ceph.Files = true
+	c.Ceph.Objects = true
+	c.Kubernetes = &spec.Kubernetes{}
 	return c
 }
 

@@ -151,11 +151,13 @@ func (w *World) runCrushtool(args []string) ([]byte, error) {
 // runMapCommand answers the commands of ceph that concern the maps.
 func (w *World) runMapCommand(input []byte, args []string) (out []byte, known bool, err error) {
 	user := cephx.UserAdmin
-	if args = args[min(2, len(args)):]; len(args) > 4 && args[0] == "--name" {
+	args = args[min(2, len(args)):]
+	if len(args) > 4 && args[0] == "--name" {
 		if _, err := os.Stat(args[3]); err != nil {
 			return nil, true, err
 		}
-		user, args = args[1], args[4:]
+		user = args[1]
+		args = args[4:]
 	}
 	line := strings.TrimSuffix(strings.Join(args, " "), " --format json")
 	if value, known := w.queryMaps(line); known {
@@ -330,7 +332,8 @@ func (w *World) purgeOSD(text string, force bool) error {
 	case w.OSDs[i].Up == 1:
 		return errors.New("the OSD is not down")
 	case slices.Equal(w.OSDs[i].State, []string{"noup"}): // it still runs, and boots again
-		w.OSDs[i].Up, w.OSDs[i].State = 1, nil
+		w.OSDs[i].Up = 1
+		w.OSDs[i].State = nil
 		return nil
 	case !force && (!w.Maps.Safe || w.WeightOf(id) > 0):
 		return errors.New("the OSD is not safe to destroy")

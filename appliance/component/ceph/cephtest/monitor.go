@@ -125,7 +125,8 @@ func (w *World) dialMonitor() (net.Conn, error) {
 	}
 	status := map[string]any{"state": "probing", "monmap": monitorsJSON(w.OwnMap())}
 	if w.OwnQuorum() {
-		status["state"], status["quorum"] = "peon", []int{0, 1, 2}
+		status["state"] = "peon"
+		status["quorum"] = []int{0, 1, 2}
 	}
 	response, err := json.Marshal(status)
 	here, there := net.Pipe()

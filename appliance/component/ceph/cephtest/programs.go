@@ -24,7 +24,9 @@ import (
 // Run is the ceph program.
 func (w *World) Run(_ context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	if program == "python3" && bytes.Contains(input, []byte("mon_command")) {
-		input, program, args = nil, "ceph", args[2:]
+		input = nil
+		program = "ceph"
+		args = args[2:]
 	}
 	w.Mu.Lock()
 	defer w.Mu.Unlock()
@@ -53,7 +55,8 @@ func (w *World) Run(_ context.Context, input []byte, program string, args ...str
 	keyring := filepath.Join(w.Root, units.ConfDir, "ceph.client.admin.keyring")
 	keeper := args[0] == "--name" && args[1] == cephx.UserBootstrap
 	if keeper {
-		keyring, args = args[3], args[4:]
+		keyring = args[3]
+		args = args[4:]
 	}
 	line := strings.TrimSuffix(strings.Join(args, " "), " --format json")
 	if _, err := os.Stat(keyring); err != nil ||
@@ -81,7 +84,8 @@ func (w *World) Run(_ context.Context, input []byte, program string, args ...str
 		w.metricsAddress = fields[4]
 	case "new " + pool.FileSystem:
 		i := slices.IndexFunc(w.Pools, func(p client.Pool) bool { return p.Name == fields[3] })
-		w.Pools[i].Applications[pool.FileSystem], w.files = map[string]any{"metadata": pool.FileSystem}, true
+		w.Pools[i].Applications[pool.FileSystem] = map[string]any{"metadata": pool.FileSystem}
+		w.files = true
 	case "subvolumegroup create":
 		if !w.files || fields[4] != pool.SharedGroup {
 			return nil, fmt.Errorf("no file system for %s", line)
@@ -124,7 +128,8 @@ func (w *World) setPool(name, setting, value string) error {
 		return errors.New("configuring pool size as 1 is disabled by default")
 	case setting == "size":
 		least, _ := strconv.Atoi(w.Options["osd_pool_default_min_size"]["value"])
-		p.Size, p.MinSize = n, min(least, n)
+		p.Size = n
+		p.MinSize = min(least, n)
 	case n > p.Size:
 		return fmt.Errorf("pool min_size must be between 1 and size, which is set to %d", p.Size)
 	default:
@@ -150,7 +155,8 @@ func (w *World) newOSD(uuid string, input []byte) ([]byte, error) {
 	if err := w.act("ceph osd new"); err != nil {
 		return nil, err
 	}
-	w.OSDs, w.logins[uuid] = append(w.OSDs, client.OSD{ID: id, UUID: uuid, In: 1, State: []string{"new"}}), secret.Key
+	w.OSDs = append(w.OSDs, client.OSD{ID: id, UUID: uuid, In: 1, State: []string{"new"}})
+	w.logins[uuid] = secret.Key
 	return fmt.Appendf(nil, "%d\n", id), nil
 }
 

@@ -39,7 +39,8 @@ func WithSite(t *testing.T, config *spec.Config, test func(*Site)) {
 
 // Reboot starts a new daemon.
 func (s *Site) Reboot() {
-	s.Agent, s.Left = s.NewAgent(), -1
+	s.Agent = s.NewAgent()
+	s.Left = -1
 	s.Agent.Placement = func() *api.Placement { return s.Placement }
 }
 
@@ -117,8 +118,10 @@ func (s *Site) IdOf(path string) (id int) {
 // Damage makes the OSD of a disk fail at each start, and returns its unit. Its label stays readable.
 func (s *Site) Damage(path string) (unit string) {
 	o := &osd.Record{ID: s.IdOf(path)}
-	unit, s.Damaged = o.Unit().Name, osd.MemberOf(s.OSDs, o).UUID
-	s.Units[unit], s.Groups = "activating", "active+undersized+degraded"
+	unit = o.Unit().Name
+	s.Damaged = osd.MemberOf(s.OSDs, o).UUID
+	s.Units[unit] = "activating"
+	s.Groups = "active+undersized+degraded"
 	s.MarkDown(unit)
 	return unit
 }

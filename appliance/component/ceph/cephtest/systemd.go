@@ -59,16 +59,21 @@ func (w *World) StartUnit(_ context.Context, unit string) error {
 	if err := w.act("start %s", unit); err != nil {
 		return err
 	}
-	w.Units[unit], w.started[unit] = w.runOSD(string(text)), time.Now()
+	w.Units[unit] = w.runOSD(string(text))
+	w.started[unit] = time.Now()
 	if unit == GatewayUnit {
-		if w.Shown, err = tls.LoadX509KeyPair(filepath.Join(w.Root, units.KeyDir, "gateway.crt"),
-			filepath.Join(w.Root, units.KeyDir, "gateway.key")); err != nil {
+		w.Shown, err = tls.LoadX509KeyPair(filepath.Join(w.Root, units.KeyDir, "gateway.crt"),
+			filepath.Join(w.Root, units.KeyDir, "gateway.key"))
+		if err != nil {
 			return err
 		}
 	}
 	for i := range w.OSDs {
 		if w.Units[unit] == "active" && unit == fmt.Sprintf("ceph-osd@%d.service", w.OSDs[i].ID) {
-			w.OSDs[i].Up, w.OSDs[i].In, w.OSDs[i].UpFrom, w.OSDs[i].State = 1, 1, len(w.Acts), nil
+			w.OSDs[i].Up = 1
+			w.OSDs[i].In = 1
+			w.OSDs[i].UpFrom = len(w.Acts)
+			w.OSDs[i].State = nil
 			w.OSDs[i].Public.Addresses = []client.TypedAddress{{Type: "v2"}}
 			if w.Options["ms_bind_msgr1"]["value"] != "false" {
 				w.OSDs[i].Public.Addresses = append(w.OSDs[i].Public.Addresses, client.TypedAddress{Type: "v1"})
@@ -109,7 +114,8 @@ var (
 
 // runOSD does what the services of OSDs do, and returns the state that they come to.
 func (w *World) runOSD(text string) string {
-	begin, run := mkfsCommand.FindStringSubmatch(text), osdCommand.FindStringSubmatch(text)
+	begin := mkfsCommand.FindStringSubmatch(text)
+	run := osdCommand.FindStringSubmatch(text)
 	if begin == nil && run == nil {
 		return "active"
 	}
@@ -121,9 +127,11 @@ func (w *World) runOSD(text string) string {
 		}
 		handed[found[1]] = string(b)
 	}
-	device, header := blockLink.FindStringSubmatch(text)[1], disktest.FinishedLabel
+	device := blockLink.FindStringSubmatch(text)[1]
+	header := disktest.FinishedLabel
 	if found := luksOpen.FindStringSubmatch(text); found != nil {
-		device, header = found[1], disktest.NewLUKS
+		device = found[1]
+		header = disktest.NewLUKS
 	}
 	content := w.Disks[device]
 	if begin != nil {

@@ -105,7 +105,8 @@ func (w *World) PowerCut() {
 			w.T.Fatal(err)
 		}
 	}
-	w.Units, w.Left = map[string]string{}, -1
+	w.Units = map[string]string{}
+	w.Left = -1
 }
 
 // NewAgent is the daemon of the world, newly started.

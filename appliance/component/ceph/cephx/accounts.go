@@ -33,7 +33,8 @@ func AccountCaps(role string, pools []string) [][2]string {
 	case "admin":
 		return CapsOf(UserAdmin, nil)
 	case "operator":
-		list, files := operatorRBDCaps(pools), CapsOf(UserFiles, nil)
+		list := operatorRBDCaps(pools)
+		files := CapsOf(UserFiles, nil)
 		list[1][1] += ", " + files[1][1]
 		list[2][1] += ", " + files[2][1]
 		return append(list, files[0])

@@ -10,7 +10,8 @@ import (
 
 // TestKey is of the form that Ceph reads.
 func TestKey(t *testing.T) {
-	a, b := KeyOf([]byte("seed"), "client.a"), KeyOf([]byte("seed"), "client.b")
+	a := KeyOf([]byte("seed"), "client.a")
+	b := KeyOf([]byte("seed"), "client.b")
 	raw, err := base64.StdEncoding.DecodeString(a)
 	if err != nil || len(raw) != 28 || raw[0] != 1 || raw[10] != 16 || a == b ||
 		a != KeyOf([]byte("seed"), "client.a") {

@@ -84,7 +84,8 @@ func (sc *Cache) Recent(ctx context.Context, maxAge time.Duration) (*Status, err
 		}
 		sc.mu.Lock()
 	}
-	last, done := sc.last, make(chan struct{})
+	last := sc.last
+	done := make(chan struct{})
 	if fresh() {
 		sc.mu.Unlock()
 		return last.cluster, nil
@@ -102,7 +103,9 @@ func (sc *Cache) Recent(ctx context.Context, maxAge time.Duration) (*Status, err
 		return nil, err
 	}
 	if sc.last.cluster == nil || !c.At.Before(sc.last.cluster.At) {
-		sc.last.cluster, sc.last.valid, sc.last.at = c, sc.last.serial == last.serial, sc.Now()
+		sc.last.cluster = c
+		sc.last.valid = sc.last.serial == last.serial
+		sc.last.at = sc.Now()
 	}
 	return c, nil
 }
@@ -129,7 +132,8 @@ func (sc *Cache) readStatus(ctx context.Context, previous *Status) (*Status, err
 // readMaps reuses the maps of the previous status if their versions are the same, and queries the others.
 func (c *Status) readMaps(ctx context.Context, reader *Client, previous *Status) error {
 	if previous != nil && previous.Epoch > 0 && previous.Epoch == c.Members.Epoch {
-		c.OSDMap, c.Crush = previous.OSDMap, previous.Crush
+		c.OSDMap = previous.OSDMap
+		c.Crush = previous.Crush
 		return nil
 	}
 	if err := reader.query(ctx, &c.OSDMap, "osd", "dump"); err != nil {
@@ -173,7 +177,9 @@ func (sc *Cache) RecordHealth(healthy bool) {
 func (sc *Cache) Invalidate() {
 	sc.mu.Lock()
 	defer sc.mu.Unlock()
-	sc.last.valid, sc.last.healthy, sc.last.since = false, false, sc.Now()
+	sc.last.valid = false
+	sc.last.healthy = false
+	sc.last.since = sc.Now()
 	sc.last.serial++
 }
 

@@ -52,9 +52,12 @@ func (c *Client) Do(ctx context.Context, command Command) error {
 // run runs ceph. It waits for the monitors longer than their election takes.
 func (c *Client) run(ctx context.Context, input []byte, args ...string) ([]byte, error) {
 	args = Command(args).As(c.identity)
-	program, all := "ceph", append([]string{"--connect-timeout", "15"}, args...)
+	program := "ceph"
+	all := append([]string{"--connect-timeout", "15"}, args...)
 	if isFrequent(args) {
-		program, all, input = "python3", append([]string{"-I", "-"}, all...), []byte(queryScript)
+		program = "python3"
+		all = append([]string{"-I", "-"}, all...)
+		input = []byte(queryScript)
 	}
 	out, err := c.Machine.Run(ctx, input, program, all...)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) { // the program was killed

@@ -85,7 +85,8 @@ func Names(osds []PlacedOSD) (list []string) {
 
 // Placed returns the OSDs in the CRUSH map, ordered by host. An OSD enters it when it first starts.
 func (c *Status) Placed() (list []PlacedOSD) {
-	members, classes := map[int]OSD{}, map[int]string{}
+	members := map[int]OSD{}
+	classes := map[int]string{}
 	for _, d := range c.Crush.Devices {
 		classes[d.ID] = d.Class
 	}

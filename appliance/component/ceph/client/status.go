@@ -78,7 +78,8 @@ func InState(combination string, states ...string) bool {
 // count returns the number of placement groups in one of the states, and of all.
 func (c *Status) count(states ...string) (n, total int) {
 	for _, g := range c.Placement.Groups {
-		if total += g.Count; InState(g.State, states...) {
+		total += g.Count
+		if InState(g.State, states...) {
 			n += g.Count
 		}
 	}
@@ -183,10 +184,12 @@ func (c *Status) Reachable() error {
 
 // Available reports whether the cluster serves all data, possibly with warnings.
 func (c *Status) Available() bool {
-	failed, explained := false, c.Health.Status != "HEALTH_ERR"
+	failed := false
+	explained := c.Health.Status != "HEALTH_ERR"
 	for code, check := range c.Health.Checks {
 		if c.Health.Status == "HEALTH_ERR" && check.Severity == "HEALTH_ERR" && !check.Muted {
-			failed, explained = failed || !slices.Contains(Harmless, code), true
+			failed = failed || !slices.Contains(Harmless, code)
+			explained = true
 		}
 	}
 	return explained && !failed && c.Reachable() == nil

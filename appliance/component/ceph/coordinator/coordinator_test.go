@@ -17,14 +17,16 @@ func TestReplacedCoordinator(t *testing.T) {
 		old := s.Placement
 		s.Depart()
 		s.Converge()
-		s.Placement, s.Config = old, cephtest.ThreeDisks()
+		s.Placement = old
+		s.Config = cephtest.ThreeDisks()
 		s.Config.Ceph.Copies = 1
 		done := len(s.Acts)
 		if _, err := s.RunAgent(); !strings.Contains(fmt.Sprint(err), "another controller") || len(s.Acts) > done {
 			t.Errorf("%v, and it did %q", err, s.Acts[done:])
 		}
 		s.Agent.EpochOf = func(*api.Placement) int64 { return 2 } // the site continues from this controller's store
-		if s.Converge(); s.Pools[0].Size != 1 {
+		s.Converge()
+		if s.Pools[0].Size != 1 {
 			t.Errorf("in a new epoch: pools %v", s.Pools)
 		}
 	})
@@ -37,7 +39,9 @@ func TestLoopCrash(t *testing.T) {
 			for i, host := range []string{"b", "c", "d"} {
 				s.AddOSDs(host, fmt.Sprintf("10.77.0.%d", 3+i), 1)
 			}
-			s.Config, s.Maps.Safe, s.Left = cephtest.WithLeavingDisk(), true, n
+			s.Config = cephtest.WithLeavingDisk()
+			s.Maps.Safe = true
+			s.Left = n
 			s.Depart(departureOf("d", api.Removing, "10.77.0.5"))
 			_, _ = s.RunAgent()
 			done = s.Left > 0

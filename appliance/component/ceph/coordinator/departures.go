@@ -45,21 +45,25 @@ func (hr *hostRemover) depart(ctx context.Context, publish func(departures)) (ou
 		var err error
 		switch {
 		case d.State == api.Draining:
-			if op, err = hr.drain(ctx, l, d); op == nil && err == nil {
+			op, err = hr.drain(ctx, l, d)
+			if op == nil && err == nil {
 				out.drained = append(out.drained, d.Host)
 			}
 		case d.KeepDisks && purges(hr.Plan, d.Name): // its OSDs are leaving with a successor
 		case d.KeepDisks: // an earlier attempt to remove them may have stopped its OSDs
 			var c *client.Status
-			if c, err = hr.Cache.Status(ctx); err == nil {
+			c, err = hr.Cache.Status(ctx)
+			if err == nil {
 				err = hr.allowStart(ctx, c.OSDsOn(d.Name))
 			}
 		case d.State == api.Removing:
-			if op, err = hr.removeHost(ctx, d); op == nil && err == nil {
+			op, err = hr.removeHost(ctx, d)
+			if op == nil && err == nil {
 				out.removed = append(out.removed, d.Host)
 			}
 		}
-		if errs = append(errs, err); op != nil {
+		errs = append(errs, err)
+		if op != nil {
 			out.operations = append(out.operations, *op)
 		}
 	}

@@ -63,22 +63,26 @@ func TestBlocklist(t *testing.T) {
 			t.Errorf("afterwards: %+v", data)
 		}
 		delete(s.Maps.Ranges, "cidr:10.77.0.3:0/32")
-		if s.Converge(); len(s.Maps.Ranges) != 4 {
+		s.Converge()
+		if len(s.Maps.Ranges) != 4 {
 			t.Errorf("an entry was not restored: %v", s.Maps.Ranges)
 		}
 		short := time.Now().Add(time.Hour).Format(client.StampLayout)
 		s.Maps.Ranges["cidr:10.77.0.3:0/32"] = short
-		if s.Converge(); s.Maps.Ranges["cidr:10.77.0.3:0/32"] <= short {
+		s.Converge()
+		if s.Maps.Ranges["cidr:10.77.0.3:0/32"] <= short {
 			t.Errorf("an entry was not extended: %v", s.Maps.Ranges)
 		}
 		old, s.Placement = s.Placement, old
-		if s.Converge(); len(s.Maps.Ranges) != 4 {
+		s.Converge()
+		if len(s.Maps.Ranges) != 4 {
 			t.Errorf("a replaced coordinator left %v", s.Maps.Ranges)
 		}
 		s.Placement = old
 		s.Depart(departureOf("b", api.Removed, "fd00::3"))
 		want := []string{"cidr:10.77.0.9:0/32", "cidr:10.77.1.3:0/32", "cidr:[fd00::3]:0/128"}
-		if s.Converge(); !slices.Equal(slices.Sorted(maps.Keys(s.Maps.Ranges)), want) {
+		s.Converge()
+		if !slices.Equal(slices.Sorted(maps.Keys(s.Maps.Ranges)), want) {
 			t.Errorf("with addresses in use again: %v", s.Maps.Ranges)
 		}
 	})
@@ -93,7 +97,8 @@ func TestBlocklistAfterRebuild(t *testing.T) {
 		s.Reboot()
 		s.Converge()
 		s.Depart(departureOf("b", api.Removed))
-		if s.Converge(); len(s.Maps.Ranges) > 0 {
+		s.Converge()
+		if len(s.Maps.Ranges) > 0 {
 			t.Errorf("with the address in use again: %v", s.Maps.Ranges)
 		}
 	})
@@ -147,9 +152,11 @@ func TestKeepDisks(t *testing.T) {
 		s.Grow(2)
 		s.SetUp("b", 0)
 		d := departureOf("b", api.Removing, "10.77.0.3")
-		d.KeepDisks, s.OSDs[3].State = true, []string{"noup"}
+		d.KeepDisks = true
+		s.OSDs[3].State = []string{"noup"}
 		s.Depart(d)
-		if s.Converge(); len(s.OSDs) != 5 || len(s.OSDs[3].State) > 0 || len(s.Maps.Ranges) != 1 {
+		s.Converge()
+		if len(s.OSDs) != 5 || len(s.OSDs[3].State) > 0 || len(s.Maps.Ranges) != 1 {
 			t.Errorf("OSDs %v, blocklist %v", s.OSDs, s.Maps.Ranges)
 		}
 	})
@@ -161,7 +168,8 @@ func TestRemoveReinstalledHost(t *testing.T) {
 		s.Grow(2)
 		s.Depart(api.Departure{Host: "former", Name: "b", State: api.Removed, KeepDisks: true, Replaced: true},
 			departureOf("b", api.Removing, "10.77.0.3"))
-		if s.Converge(); len(s.OSDs) != 4 || strings.Contains(fmt.Sprint(s.Acts), "unset-group") {
+		s.Converge()
+		if len(s.OSDs) != 4 || strings.Contains(fmt.Sprint(s.Acts), "unset-group") {
 			t.Errorf("OSDs %v after %q", s.OSDs, s.Acts)
 		}
 	})
@@ -172,7 +180,8 @@ func TestForgottenHostLosesUsers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := cephtest.Founded(t, cephtest.ThreeDisks())
 		p := cephtest.MonitorsOn("two")
-		p.Managers, p.Departures = p.Monitors, []api.Departure{{Host: "id-one", Name: "one", State: api.Removing}}
+		p.Managers = p.Monitors
+		p.Departures = []api.Departure{{Host: "id-one", Name: "one", State: api.Removing}}
 		err := coordinator.RevokeUsers(t.Context(),
 			&coordinator.Term{Plan: plan.Plan{Placement: p}, Client: &client.Client{Machine: w}})
 		if err != nil || strings.Contains(w.Users, "[mgr.one]") {

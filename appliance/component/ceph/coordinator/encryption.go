@@ -88,7 +88,8 @@ func (e *encryptionEnforcer) passEncryption(ctx context.Context) (err error) {
 		state.quietSince = time.Time{}
 	}
 	if state.checked.IsZero() || e.Now().Sub(state.checked).Abs() >= interval {
-		if state, err = e.reconcileEncryption(ctx, c, state); err != nil {
+		state, err = e.reconcileEncryption(ctx, c, state)
+		if err != nil {
 			state.quietSince = time.Time{}
 		}
 	}

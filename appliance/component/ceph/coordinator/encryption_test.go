@@ -62,11 +62,13 @@ func TestUpdatedClusterRequiresEncryption(t *testing.T) {
 		s.WantAlarm("ceph-client-unencrypted ceph: msgr1 is in use by client.till at 192.0.2.9")
 
 		s.Maps.Sessions = others
-		if encryptionAfter(s, coordinator.QuietTime/2); refusesCRC(s) {
+		encryptionAfter(s, coordinator.QuietTime/2)
+		if refusesCRC(s) {
 			t.Error("a client that looks for another monitor is cut off")
 		}
 		s.Maps.Silent = []string{"mon.one"}
-		if encryptionAfter(s, 2*coordinator.QuietTime); refusesCRC(s) {
+		encryptionAfter(s, 2*coordinator.QuietTime)
+		if refusesCRC(s) {
 			t.Error("the clients of a monitor that does not respond are cut off")
 		}
 		s.Maps.Silent = nil

@@ -84,7 +84,8 @@ func (fk *fullRatioKeeper) reconcileFullRatio(ctx context.Context, raise bool) e
 	if err != nil {
 		return fmt.Errorf("cannot read the key %s of Ceph: %w", fullRatioKey, err)
 	}
-	from, to := ratioOf(share), ratioOf(share).raised()
+	from := ratioOf(share)
+	to := ratioOf(share).raised()
 	if !raise {
 		from, to = to, from
 	}

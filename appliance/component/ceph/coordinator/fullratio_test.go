@@ -16,7 +16,8 @@ func requestFullRatio(s *cephtest.Site) {
 
 func wantFullRatio(s *cephtest.Site, want float32, recorded string) {
 	s.T.Helper()
-	if s.Converge(); s.Maps.FullRatio != want || s.Maps.NormalRatio != recorded {
+	s.Converge()
+	if s.Maps.FullRatio != want || s.Maps.NormalRatio != recorded {
 		s.T.Fatalf("the full ratio is %v and the record %q, want %v and %q",
 			s.Maps.FullRatio, s.Maps.NormalRatio, want, recorded)
 	}

@@ -42,7 +42,8 @@ func (bl *blocklister) isolate(ctx context.Context) (err error) {
 		case api.Lifting:
 			bl.Complete(i)
 		case api.Blocklisting:
-			pending, err = append(pending, i), errors.Join(err, bl.markDown(ctx, i))
+			pending = append(pending, i)
+			err = errors.Join(err, bl.markDown(ctx, i))
 		}
 	}
 	if err == nil && len(pending) > 0 {

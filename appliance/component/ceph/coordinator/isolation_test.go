@@ -38,7 +38,8 @@ func TestIsolation(t *testing.T) {
 		}
 		returned := s.Placement
 		s.Placement = fenced
-		if s.Converge(); len(s.Maps.Ranges) != 0 {
+		s.Converge()
+		if len(s.Maps.Ranges) != 0 {
 			t.Errorf("a former coordinator has added %v", s.Maps.Ranges)
 		}
 		s.Placement = returned
@@ -46,12 +47,14 @@ func TestIsolation(t *testing.T) {
 		if err := s.ChangeRange("add", "10.77.0.3/32"); err != nil {
 			t.Fatal(err)
 		}
-		if s.Converge(); len(s.Maps.Ranges) != 0 {
+		s.Converge()
+		if len(s.Maps.Ranges) != 0 {
 			t.Errorf("a late entry remains: %v", s.Maps.Ranges)
 		}
 		isolate(s, "b", api.Blocklisting, "10.77.0.3")
 		s.Placement = returned
-		if s.Converge(); len(s.Maps.Ranges) != 1 {
+		s.Converge()
+		if len(s.Maps.Ranges) != 1 {
 			t.Error("a former coordinator has lifted a newer fence")
 		}
 	})

@@ -30,7 +30,8 @@ const ledgerKey = "roost/departures" // frozen: stored in the cluster
 func (l *ledger) add(addresses []netip.Addr) (changed bool) {
 	for _, a := range addresses {
 		if !slices.Contains(l.Blocklist, a.String()) {
-			l.Blocklist, changed = append(l.Blocklist, a.String()), true
+			l.Blocklist = append(l.Blocklist, a.String())
+			changed = true
 		}
 	}
 	return changed
@@ -61,7 +62,8 @@ func (t *Term) writeLedger(ctx context.Context, l *ledger) error {
 // checkLedger returns an error if a coordinator with a newer placement has taken over. A controller that was cut off
 // or forgotten still takes itself for the coordinator, and would apply its outdated configuration.
 func (t *Term) checkLedger(l *ledger) (epoch int64, err error) {
-	if epoch = t.EpochOf(t.Placement); l.Epoch > epoch || l.Epoch == epoch && l.Revision > t.Placement.Revision {
+	epoch = t.EpochOf(t.Placement)
+	if l.Epoch > epoch || l.Epoch == epoch && l.Revision > t.Placement.Revision {
 		return 0, errors.New("another controller coordinates Ceph, with a newer placement than this host has")
 	}
 	return epoch, nil
@@ -80,7 +82,8 @@ func (t *Term) claimLedger(ctx context.Context) (*ledger, error) {
 			l.Blocklist = blocklisted(p)
 		}
 		l.add(isolatedAddresses(t.Plan, true)) // saves a write while workloads wait
-		l.Epoch, l.Revision = epoch, p.Revision
+		l.Epoch = epoch
+		l.Revision = p.Revision
 		err = t.writeLedger(ctx, l)
 	}
 	return l, err

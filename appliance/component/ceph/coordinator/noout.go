@@ -52,10 +52,12 @@ func (nk *nooutKeeper) reconcileNoout(ctx context.Context, c *client.Status, hel
 	var commands, setting []client.Command
 	var own []string
 	for _, o := range c.Placed() {
-		needed, recorded := client.ContainsOSD(held, o), strings.Contains(record, o.UUID)
+		needed := client.ContainsOSD(held, o)
+		recorded := strings.Contains(record, o.UUID)
 		switch {
 		case needed && !o.HasNoout():
-			own, setting = append(own, o.UUID), append(setting, client.SetOSDFlag("noout", client.OSDName(o.ID)))
+			own = append(own, o.UUID)
+			setting = append(setting, client.SetOSDFlag("noout", client.OSDName(o.ID)))
 		case needed && recorded:
 			own = append(own, o.UUID)
 		case recorded && o.HasNoout():

@@ -71,7 +71,8 @@ func TestGoneDoesNotOverfill(t *testing.T) {
 				t.Errorf("%v, OSDs %v", err, s.OSDs)
 			}
 			replace(s)
-			if s.Converge(); strings.Contains(fmt.Sprint(s.OSDs), s.Damaged) {
+			s.Converge()
+			if strings.Contains(fmt.Sprint(s.OSDs), s.Damaged) {
 				t.Errorf("with a new disk: OSDs %v", s.OSDs)
 			}
 		})

@@ -74,7 +74,8 @@ func (rep *replicator) outdatedOptions(ctx context.Context, desired map[string]s
 	outdated := withoutStored(desired, dump)
 	rep.state.optionsMu.Lock()
 	defer rep.state.optionsMu.Unlock()
-	if rep.state.verified = nil; len(outdated) == 0 {
+	rep.state.verified = nil
+	if len(outdated) == 0 {
 		rep.state.verified = desired
 	}
 	return outdated, nil

@@ -87,7 +87,8 @@ func (rep *replicator) createRule(ctx context.Context, c *client.Status, l repli
 		return err
 	}
 	defer os.RemoveAll(dir)
-	compiled, source := filepath.Join(dir, "map"), filepath.Join(dir, "map.txt")
+	compiled := filepath.Join(dir, "map")
+	source := filepath.Join(dir, "map.txt")
 	if err := rep.Client.Do(ctx, client.SaveCrushMap(compiled)); err != nil {
 		return err
 	}
@@ -101,7 +102,8 @@ func (rep *replicator) createRule(ctx context.Context, c *client.Status, l repli
 	}
 	// Rules must precede the weight sets of the balancer.
 	head, weightSets, found := strings.Cut(string(text), "\nchoose_args ")
-	if head += replication.RuleText(id, l); found {
+	head += replication.RuleText(id, l)
+	if found {
 		head += "\nchoose_args " + weightSets
 	}
 	if err := os.WriteFile(source, []byte(head), 0o600); err != nil {

@@ -102,10 +102,12 @@ func (rep *replicator) replicate(ctx context.Context) (*api.Operation, error) {
 func (rep *replicator) replicateTier(ctx context.Context, c replication.Tier) (_ *api.Operation, err error) {
 	t := replication.TargetOf(rep.Plan, c)
 	op := &api.Operation{Kind: "replicate", Subject: api.Ceph}
-	unmoved, pools := c.Unmoved(t.Scheme), len(replication.ManagedPools(c.Status))
+	unmoved := c.Unmoved(t.Scheme)
+	pools := len(replication.ManagedPools(c.Status))
 	switch {
 	case len(unmoved) > 0:
-		op.Step, op.Progress = "moving replicas to different hosts", 100*(pools-len(unmoved))/pools
+		op.Step = "moving replicas to different hosts"
+		op.Progress = 100 * (pools - len(unmoved)) / pools
 		if !c.Moving() && c.AllGroups("active") && rep.Cache.UnchangedFor(c.Status, moveDelay) {
 			err = rep.Cache.Change(ctx, client.SetPool(unmoved[0].Name, "crush_rule", c.Layout(t.Scheme).RuleName()))
 		}
@@ -113,7 +115,9 @@ func (rep *replicator) replicateTier(ctx context.Context, c replication.Tier) (_
 		return nil, nil
 	case slices.ContainsFunc(c.ReplicatedPools(),
 		func(p client.Pool) bool { return p.MinSize < replication.MinSize(t.Copies) }):
-		if op.Step, op.Progress = "creating replicas", c.Progress(); c.AllGroups("clean") {
+		op.Step = "creating replicas"
+		op.Progress = c.Progress()
+		if c.AllGroups("clean") {
 			op.Step = "raising min_size"
 		}
 	default:

@@ -42,7 +42,8 @@ func TestGrow(t *testing.T) {
 			t.Errorf("with small hosts: %+v", data)
 		}
 		s.WantAlarm("ceph-not-redundant", "add disks to it")
-		s.Maps.Data, s.Groups = 1<<30, "active+remapped+backfilling"
+		s.Maps.Data = 1 << 30
+		s.Groups = "active+remapped+backfilling"
 		if status := s.Converge(); !slices.Equal(rulesOf(s), []int{0, 0, 0, 0, 1}) || len(status.Operations) != 1 {
 			t.Errorf("while data moves: rules %v, %+v", rulesOf(s), status.Operations)
 		}
@@ -94,12 +95,14 @@ func TestLaterHosts(t *testing.T) {
 		spec.CephDisk{Host: "c", Path: "/dev/a"})
 	cephtest.WithSite(t, config, func(s *cephtest.Site) {
 		s.WantAlarm("ceph-too-few-hosts ceph: Ceph can keep only 1 of 3 replicas: host b has no OSD yet")
-		s.Groups, s.Maps.Remapped = "active+undersized+degraded+remapped+backfilling",
-			[]client.ActingSet{{ID: "0.0", OSDs: []int{0}}}
+		s.Groups = "active+undersized+degraded+remapped+backfilling"
+		s.Maps.Remapped = []client.ActingSet{{ID: "0.0", OSDs: []int{0}}}
 		if data := s.Grow(2).Data; data.Replicas != 3 || data.MinReplicas != 1 || data.FailureDomain != "osd" {
 			t.Errorf("while the replicas are created: %+v", data)
 		}
-		s.Groups, s.Maps.Remapped, s.Acts = "", nil, append(s.Acts, "a new OSD map")
+		s.Groups = ""
+		s.Maps.Remapped = nil
+		s.Acts = append(s.Acts, "a new OSD map")
 		if data := s.Converge().Data; data.MinReplicas != 2 || data.FailureDomain != "host" || !data.Clean {
 			t.Errorf("afterwards: %+v", data)
 		}
@@ -123,15 +126,19 @@ func TestTwoCopies(t *testing.T) {
 	cephtest.WithSite(t, cephtest.ThreeDisks(), func(s *cephtest.Site) {
 		s.Config = cephtest.ThreeDisks()
 		s.Config.Ceph.Copies = 2
-		if s.Converge(); s.Pools[0].MinSize != 2 {
+		s.Converge()
+		if s.Pools[0].MinSize != 2 {
 			t.Fatalf("pools %v", s.Pools)
 		}
-		s.Pools[0].MinSize, s.Groups = 1, "active+undersized+degraded"
-		if s.Converge(); s.Pools[0].MinSize != 1 {
+		s.Pools[0].MinSize = 1
+		s.Groups = "active+undersized+degraded"
+		s.Converge()
+		if s.Pools[0].MinSize != 1 {
 			t.Errorf("with a disk away: pools %v", s.Pools)
 		}
 		s.Groups = "active+clean+scrubbing"
-		if s.Converge(); s.Pools[0].MinSize != 2 {
+		s.Converge()
+		if s.Pools[0].MinSize != 2 {
 			t.Errorf("with all copies: pools %v", s.Pools)
 		}
 	})
@@ -152,11 +159,13 @@ func TestClasses(t *testing.T) {
 		addHardDisks(s, "b", "b", "c")
 		s.WantRules(mixed)
 		s.WantAlarm("ceph-classes-mixed", "hdd and ssd")
-		s.Config.Ceph.DeviceClass, s.Config.Ceph.PoolClasses = "ssd", map[string]string{"a": "hdd"}
+		s.Config.Ceph.DeviceClass = "ssd"
+		s.Config.Ceph.PoolClasses = map[string]string{"a": "hdd"}
 		s.WantRules(mixed, ssd)
 		s.WantAlarm("ceph-class-blocked", "in class hdd, copies: 3 needs 3 hosts")
 		addHardDisks(s, "d")
-		s.Maps.Data, s.Maps.Stored = 5*cephtest.TiB, map[string]float64{"a": 5 * cephtest.TiB}
+		s.Maps.Data = 5 * cephtest.TiB
+		s.Maps.Stored = map[string]float64{"a": 5 * cephtest.TiB}
 		s.WantRules(hdd, ssd)
 		s.WantAlarm()
 		if got := s.Options["osd_pool_default_crush_rule"]["value"]; got != fmt.Sprint(s.Pools[1].Rule) {

@@ -77,7 +77,8 @@ func summarize(p plan.Plan, c *client.Status, last api.DataStatus, trusted bool)
 	}
 	capacity := int64(0)
 	for _, h := range replication.AllHosts(c) {
-		out.Hosts, capacity = append(out.Hosts, h.Name), capacity+h.Capacity
+		out.Hosts = append(out.Hosts, h.Name)
+		capacity = capacity + h.Capacity
 	}
 	if step := capacity / 100; step > 0 {
 		out.Stored = (c.Stored()/step + 1) * step
@@ -88,7 +89,8 @@ func summarize(p plan.Plan, c *client.Status, last api.DataStatus, trusted bool)
 	for _, have := range replication.ManagedPools(c) {
 		r, _ := replication.SchemeOf(c.Crush, have)
 		if out.Replicas == 0 || have.Size < out.Replicas {
-			out.Replicas, out.MinReplicas = have.Size, have.MinSize
+			out.Replicas = have.Size
+			out.MinReplicas = have.MinSize
 		}
 		out.ReplicasPerHost = max(out.ReplicasPerHost, r.Limit())
 	}
@@ -104,7 +106,8 @@ func summarize(p plan.Plan, c *client.Status, last api.DataStatus, trusted bool)
 	} else if !trusted { // the data may still be where the previous rule had put it
 		out.ReplicasPerHost = max(out.ReplicasPerHost, last.ReplicasPerHost)
 	}
-	if out.ReplicasPerHost = min(out.ReplicasPerHost, out.Replicas); out.ReplicasPerHost < out.Replicas {
+	out.ReplicasPerHost = min(out.ReplicasPerHost, out.Replicas)
+	if out.ReplicasPerHost < out.Replicas {
 		out.FailureDomain = "host"
 	} else {
 		out.FailureDomain = "osd"
@@ -120,7 +123,8 @@ func summarize(p plan.Plan, c *client.Status, last api.DataStatus, trusted bool)
 // remappedPerHost returns the most replicas that one host has of a placement group which is not where its rule puts
 // it. Replicas that do not exist yet count as that host's.
 func remappedPerHost(c *client.Status) (most int) {
-	hosts, sizes := map[int]string{}, map[string]int{}
+	hosts := map[int]string{}
+	sizes := map[string]int{}
 	for _, o := range c.Placed() {
 		hosts[o.ID] = o.Host
 	}
@@ -132,7 +136,8 @@ func remappedPerHost(c *client.Status) (most int) {
 		size, managed := sizes[pool]
 		replicas := map[string]int{}
 		for _, id := range g.OSDs {
-			if replicas[hosts[id]]++; managed {
+			replicas[hosts[id]]++
+			if managed {
 				most = max(most, replicas[hosts[id]]+max(0, size-len(g.OSDs)))
 			}
 		}

@@ -102,7 +102,8 @@ func (sk *survivorKeeper) passSurvivor(ctx context.Context) error {
 		return nil
 	}
 	sk.survivor.inputs = "failed"
-	if c, err = sk.Cache.Recent(ctx, 0); err != nil {
+	c, err = sk.Cache.Recent(ctx, 0)
+	if err != nil {
 		return err
 	}
 	before := state(c)
@@ -117,7 +118,8 @@ func (sk *survivorKeeper) passSurvivor(ctx context.Context) error {
 func (sk *survivorKeeper) probeSurvivor(ctx context.Context, c *client.Status) {
 	s := sk.survivor
 	if !c.IsUp(s.host) || sk.IsFenced(s.host) {
-		s.probed, s.responded = time.Time{}, time.Time{}
+		s.probed = time.Time{}
+		s.responded = time.Time{}
 		return
 	}
 	if sk.Now().Sub(s.probed).Abs() < probeInterval {
@@ -132,7 +134,8 @@ func (sk *survivorKeeper) probeSurvivor(ctx context.Context, c *client.Status) {
 		_, err := sk.Client.NewestEpoch(ctx, o.ID)
 		return err != nil
 	})
-	if s.probed = sk.Now(); !silent || s.responded.IsZero() {
+	s.probed = sk.Now()
+	if !silent || s.responded.IsZero() {
 		s.responded = s.probed
 	}
 }
@@ -201,7 +204,8 @@ func (sk *survivorKeeper) lowerMinSize(ctx context.Context, c *client.Status, su
 		if err := sk.Cache.Change(ctx, client.SetOSDFlag("nodown", client.Names(osds)...)); err != nil {
 			return err
 		}
-		if c, err = sk.Cache.Recent(ctx, 0); err != nil || !c.IsUp(survivor) { // it failed before it had the flag
+		c, err = sk.Cache.Recent(ctx, 0)
+		if err != nil || !c.IsUp(survivor) { // it failed before it had the flag
 			return err
 		}
 	}

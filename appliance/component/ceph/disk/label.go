@@ -32,7 +32,9 @@ func parseLabel(b []byte) (*Label, error) {
 		return nil, nil
 	}
 	r := &decoder{rest: b[min(text, len(b)):]}
-	version, _, length := r.bytes(1), r.bytes(1), r.number()
+	version := r.bytes(1)
+	_ = r.bytes(1)
+	length := r.number()
 	if r.failed || length > len(r.rest) {
 		return nil, errors.New("cannot read BlueStore label: it is truncated")
 	}
@@ -112,7 +114,9 @@ func parseLUKS(b []byte) *Label {
 	}
 	out := &Label{UUID: text(168, 208), Encrypted: true, Meta: map[string]string{"ceph_fsid": text(208, 256)}}
 	if id, created := strings.CutPrefix(rest, "."); created {
-		out.Meta["whoami"], out.Meta["mkfs_done"], out.Meta["ready"] = id, "yes", "ready"
+		out.Meta["whoami"] = id
+		out.Meta["mkfs_done"] = "yes"
+		out.Meta["ready"] = "ready"
 	}
 	return out
 }
@@ -143,7 +147,8 @@ func parseMark(b []byte) string {
 func NewUUID() string {
 	b := make([]byte, 16)
 	rand.Read(b) // never fails
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
+	b[6] = b[6]&0x0f | 0x40
+	b[8] = b[8]&0x3f | 0x80
 	return formatUUID(b)
 }
 

@@ -69,7 +69,8 @@ func FuzzLabel(f *testing.F) {
 // TestLook names what disks hold.
 func TestLook(t *testing.T) {
 	const uuid = "01234567-89ab-cdef-0123-456789abcdef"
-	ones, half := bytes.Repeat([]byte{0xff}, 10<<20), append(make([]byte, secondHeader), secondMagic...)
+	ones := bytes.Repeat([]byte{0xff}, 10<<20)
+	half := append(make([]byte, secondHeader), secondMagic...)
 	for name, test := range map[string]struct {
 		head, tail []byte
 		size       int

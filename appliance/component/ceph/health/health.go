@@ -38,9 +38,11 @@ func AddFaults(p plan.Plan, c *client.Status, f *component.Faults) {
 // addHealthChecks adds one condition per alarm kind, which quotes all of its health checks. hasFiles is whether the
 // site has CephFS.
 func addHealthChecks(c *client.Status, f *component.Faults, hasFiles bool) {
-	texts, critical := map[string][]string{}, map[string]bool{}
+	texts := map[string][]string{}
+	critical := map[string]bool{}
 	for _, code := range slices.Sorted(maps.Keys(c.Health.Checks)) {
-		check, kind := c.Health.Checks[code], kindOf(code)
+		check := c.Health.Checks[code]
+		kind := kindOf(code)
 		if code == "OSDMAP_FLAGS" && strings.Contains(check.Summary.Message, "pause") {
 			kind = "ceph-stopped" // an operator paused all reads or writes
 		}

@@ -81,7 +81,8 @@ func TestHealth(t *testing.T) {
 		"muted":     {clean, []string{strings.Replace(warn("RECENT_CRASH", "1 crashed"), "false", "true", 1)}, ""},
 		"overdue":   {clean, []string{warn("PG_NOT_SCRUBBED", "12 pgs not scrubbed in time")}, ""},
 	} {
-		c, f := &client.Status{}, &component.Faults{}
+		c := &client.Status{}
+		f := &component.Faults{}
 		text := fmt.Sprintf(`{"health": {"status": "HEALTH_WARN", "checks": {%s}, "mutes": []},
 			"pgmap": {"pgs_by_state": [{"state_name": %q, "count": 33}], "bytes_used": 86, "bytes_avail": 14, "bytes_total": 100}}`,
 			strings.Join(test.checks, ","), test.groups)
@@ -93,7 +94,8 @@ func TestHealth(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 		f = &component.Faults{}
-		if addHealthChecks(c, f, false); name == "no files" && len(f.Conditions()) > 0 {
+		addHealthChecks(c, f, false)
+		if name == "no files" && len(f.Conditions()) > 0 {
 			t.Errorf("a site without the file system misses it: %v", f.Conditions())
 		}
 	}
@@ -101,15 +103,19 @@ func TestHealth(t *testing.T) {
 
 // TestKeyTypeIsNoFault has the health of Ceph 20.2.4 with the keys of Ceph 18.
 func TestKeyTypeIsNoFault(t *testing.T) {
-	c, faults := &client.Status{}, &component.Faults{}
-	c.Health.Status, c.Health.Checks = "HEALTH_ERR", map[string]client.HealthCheck{
+	c := &client.Status{}
+	faults := &component.Faults{}
+	c.Health.Status = "HEALTH_ERR"
+	c.Health.Checks = map[string]client.HealthCheck{
 		"AUTH_INSECURE_SERVICE_KEY_TYPE": {Severity: "HEALTH_ERR"},
 		"AUTH_INSECURE_KEYS_ALLOWED":     {Severity: "HEALTH_WARN"},
 	}
-	if addHealthChecks(c, faults, true); c.Healthy() != nil || !c.Available() || len(faults.Conditions()) > 0 {
+	addHealthChecks(c, faults, true)
+	if c.Healthy() != nil || !c.Available() || len(faults.Conditions()) > 0 {
 		t.Errorf("health %v, available %v, faults %v", c.Healthy(), c.Available(), faults.Conditions())
 	}
-	if c.Health.Checks["OSD_FULL"] = (client.HealthCheck{Severity: "HEALTH_ERR"}); c.Healthy() == nil || c.Available() {
+	c.Health.Checks["OSD_FULL"] = (client.HealthCheck{Severity: "HEALTH_ERR"})
+	if c.Healthy() == nil || c.Available() {
 		t.Error("they hide a full OSD")
 	}
 }

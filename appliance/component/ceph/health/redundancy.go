@@ -15,7 +15,8 @@ import (
 
 // replicaFault returns the kind and text of an alarm if a tier has too few replicas or hosts.
 func replicaFault(p plan.Plan, c replication.Tier) (kind, text string) {
-	t, hosts := replication.TargetOf(p, c), c.Hosts()
+	t := replication.TargetOf(p, c)
+	hosts := c.Hosts()
 	switch short := cmp.Or(t.Short, c.Qualify(t.WithRepair(t.CheckPlaces(hosts), hosts, c.Stored()))); {
 	case short != nil:
 		return "ceph-too-few-hosts", fmt.Sprintf("Ceph can keep only %d of %d replicas: %v",

@@ -96,7 +96,8 @@ func (k *Keys) Fetch(ctx context.Context) error {
 		keys[name] = string(secret)
 	}
 	k.DiskKeys.mu.Lock()
-	k.DiskKeys.current, k.DiskKeys.generations = material.Secrets[cephx.DiskKey], nil
+	k.DiskKeys.current = material.Secrets[cephx.DiskKey]
+	k.DiskKeys.generations = nil
 	for i := 0; keys[cephx.InGeneration(i, cephx.DiskKey)] != ""; i++ {
 		k.DiskKeys.generations = append(k.DiskKeys.generations, material.Secrets[cephx.InGeneration(i, cephx.DiskKey)])
 		delete(keys, cephx.InGeneration(i, cephx.DiskKey))
@@ -126,7 +127,8 @@ func (k *Keys) HasDiskKey() bool {
 func (k *Keys) WithDiskKeys(use func(current []byte, all [][]byte) error) error {
 	k.DiskKeys.mu.Lock()
 	defer k.DiskKeys.mu.Unlock()
-	current, all := k.DiskKeys.current, k.DiskKeys.generations
+	current := k.DiskKeys.current
+	all := k.DiskKeys.generations
 	if generation := k.DaemonGeneration(k.Node); generation < len(all) {
 		current = all[generation]
 	}

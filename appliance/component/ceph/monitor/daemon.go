@@ -76,7 +76,9 @@ func (mon *Daemon) Gates() []component.Step {
 
 // attempt returns a step that is applied once in each run, and then passes whatever the result.
 func attempt(step component.Step) component.Step {
-	check, apply, applied := step.Check, step.Apply, false
+	check := step.Check
+	apply := step.Apply
+	applied := false
 	step.Serves = nil
 	step.Check = func(ctx context.Context) error {
 		if applied {
@@ -139,7 +141,8 @@ func (mon *Daemon) hasNoOSDs() error {
 // startMonitor returns the step that starts the monitor, after it has created a missing database.
 func (mon *Daemon) startMonitor() component.Step {
 	step := mon.Start(Unit(mon.Plan), "monitor", 2*time.Minute)
-	check, start := step.Check, step.Apply
+	check := step.Check
+	start := step.Apply
 	step.Check = func(ctx context.Context) error {
 		switch {
 		case mon.Watcher.HasDatabase():

@@ -58,7 +58,8 @@ func TestNoSecondCluster(t *testing.T) {
 				if err := os.Remove(w.Root + "/" + units.KeyDir + "/osds.json"); err != nil {
 					t.Fatal(err)
 				}
-				h, status := placedAgent(w, p), &api.ServiceStatus{}
+				h := placedAgent(w, p)
+				status := &api.ServiceStatus{}
 				if err := w.Ensure(h, cephtest.ThreeDisks()); err == nil ||
 					!strings.Contains(err.Error(), "roost ceph rebuild") ||
 					w.OwnMap() != nil {
@@ -67,7 +68,8 @@ func TestNoSecondCluster(t *testing.T) {
 				if kinds := monitorAlarms(w, h); !slices.Equal(kinds, []string{"ceph-monitors-lost"}) {
 					t.Errorf("alarms %v", kinds)
 				}
-				if h.Report(cephtest.ThreeDisks(), status); status.Monitor.Exists || !status.Monitor.HasOSDs {
+				h.Report(cephtest.ThreeDisks(), status)
+				if status.Monitor.Exists || !status.Monitor.HasOSDs {
 					t.Errorf("reports %+v", status.Monitor)
 				}
 			})
@@ -193,9 +195,11 @@ func TestRebuild(t *testing.T) {
 			stage := func(p *api.Placement) *api.RebuildStatus {
 				for n := 0; ; n++ {
 					w.Left = n
-					h, status := placedAgent(w, p), &api.ServiceStatus{}
+					h := placedAgent(w, p)
+					status := &api.ServiceStatus{}
 					err := w.Ensure(h, cephtest.AllServices())
-					if h.Report(cephtest.AllServices(), status); status.Monitor.Rebuild != nil &&
+					h.Report(cephtest.AllServices(), status)
+					if status.Monitor.Rebuild != nil &&
 						!errors.Is(err, cephtest.ErrDied) &&
 						(p.Rebuild.State == api.Collecting || status.Monitor.Rebuild.Restored) {
 						return status.Monitor.Rebuild

@@ -62,7 +62,8 @@ func (mon *Daemon) lostMonitors(ctx context.Context, m State) string {
 // leader ignores a duplicate, also after an election, and the cluster would report a slow operation forever. The wait
 // depends on the rank, so that two monitors do not restart for the same cause at once.
 func (mon *Daemon) DropLostMessages(ctx context.Context) error {
-	c, m := mon.Cache.Cached(), mon.Watcher.Last()
+	c := mon.Cache.Cached()
+	m := mon.Watcher.Last()
 	if c == nil || c.Health.Checks["SLOW_OPS"].Severity == "" || !m.inQuorum || len(m.quorum) < len(m.names) ||
 		len(m.names) == 2 || mon.Now().Sub(mon.Watcher.dropped).Abs() < time.Hour {
 		return nil

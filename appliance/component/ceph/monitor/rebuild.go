@@ -93,12 +93,14 @@ func (rb *Rebuilder) Steps() []component.Step {
 
 // tracked returns a step that appears in the host's operation.
 func (rb *Rebuilder) tracked(step component.Step) component.Step {
-	check, apply := step.Check, step.Apply
+	check := step.Check
+	apply := step.Apply
 	step.Check = func(ctx context.Context) error {
 		err := check(ctx)
 		rb.progress(func(r *rebuildProgress) {
 			if err != nil && r.step != step.Name {
-				r.step, r.blocker = step.Name, ""
+				r.step = step.Name
+				r.blocker = ""
 			}
 		})
 		return err
@@ -180,7 +182,8 @@ func (rb *Rebuilder) stopDaemons(ctx context.Context) error {
 
 // readEpochs finds the newest OSD map on this host's disks, and in its monitor's database.
 func (rb *Rebuilder) readEpochs(ctx context.Context, status *api.RebuildStatus) (err error) {
-	if _, status.OSDEpoch, err = rb.newestOSD(ctx); err != nil || !rb.Watcher.HasDatabase() ||
+	_, status.OSDEpoch, err = rb.newestOSD(ctx)
+	if err != nil || !rb.Watcher.HasDatabase() ||
 		!slices.Contains(rb.Placement.Rebuild.Survivors, rb.HostID) {
 		return err
 	}
@@ -203,7 +206,8 @@ func (rb *Rebuilder) newestOSD(ctx context.Context) (newest *osd.Record, epoch i
 				"path of a new one, or else set gone: true, with 'roost site config --edit'", d.Path, err)
 		}
 		if found > epoch {
-			newest, epoch = o, found
+			newest = o
+			epoch = found
 		}
 	}
 	return newest, epoch, nil
@@ -222,7 +226,8 @@ func (rb *Rebuilder) readOSD(ctx context.Context, d osd.Disk) (o *osd.Record, ep
 		return nil, 0, nil
 	}
 	o = &osd.Record{Path: d.Path, UUID: d.Found.OSD.UUID, Encrypted: d.Found.OSD.Encrypted}
-	if o.ID, err = strconv.Atoi(d.Found.OSD.Meta["whoami"]); err != nil {
+	o.ID, err = strconv.Atoi(d.Found.OSD.Meta["whoami"])
+	if err != nil {
 		return nil, 0, errors.New("its label has no OSD number")
 	}
 	if err := rb.OSDs.WriteCredentials(o); err != nil {

@@ -100,7 +100,8 @@ func (w *Watcher) observeMonitor(ctx context.Context) State {
 		if err == nil {
 			m = parseMonitor(response)
 		}
-		m.Exists, m.since = true, w.Now()
+		m.Exists = true
+		m.since = w.Now()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()

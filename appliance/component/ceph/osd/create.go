@@ -36,7 +36,8 @@ func (ds *Daemons) create(ctx context.Context, d Disk) (*Record, error) {
 	if o == nil {
 		o = &Record{UUID: disk.NewUUID(), ID: -1}
 	}
-	o.Path, o.Size = d.Path, d.Found.Size
+	o.Path = d.Path
+	o.Size = d.Found.Size
 	if !o.IsOn(d.Found) {
 		o.Encrypted = ds.Inventory.Encrypts(d.CephDisk)
 	}
@@ -62,7 +63,8 @@ func (ds *Daemons) create(ctx context.Context, d Disk) (*Record, error) {
 		if err != nil {
 			return nil, err
 		}
-		if o.ID, err = strconv.Atoi(strings.TrimSpace(string(out))); err != nil {
+		o.ID, err = strconv.Atoi(strings.TrimSpace(string(out)))
+		if err != nil {
 			return nil, fmt.Errorf("cannot create an OSD on disk %s: Ceph returned %q instead of its number",
 				d.Path, out)
 		}
@@ -80,7 +82,8 @@ func (ds *Daemons) create(ctx context.Context, d Disk) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Created = true; !o.IsOn(found) {
+	o.Created = true
+	if !o.IsOn(found) {
 		return nil, fmt.Errorf("cannot create an OSD on disk %s: afterwards the disk contains %s", d.Path, found)
 	}
 	return o, ds.Records.Save(o)

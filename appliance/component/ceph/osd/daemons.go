@@ -72,7 +72,8 @@ func (ds *Daemons) EnsureOSDs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	failed, created := make([]error, len(list)), false
+	failed := make([]error, len(list))
+	created := false
 	var group sync.WaitGroup
 	for i, d := range list {
 		switch {
@@ -121,7 +122,10 @@ func (ds *Daemons) ensureOSD(ctx context.Context, d Disk) (err error) {
 		o, err = ds.create(ctx, d)
 	case serve:
 		if o.Path != d.Path || o.Size != d.Found.Size { // the OSD keeps running
-			err = ds.Records.Edit(o, func(o *Record) { o.Path, o.Size = d.Path, d.Found.Size })
+			err = ds.Records.Edit(o, func(o *Record) {
+				o.Path = d.Path
+				o.Size = d.Found.Size
+			})
 		}
 		err = errors.Join(err, ds.WriteCredentials(o))
 	}

@@ -18,12 +18,16 @@ func TestJudge(t *testing.T) {
 	osdOf := func(uuid, cluster string, done bool) *disk.Contents {
 		l := &disk.Label{UUID: uuid, Meta: map[string]string{"ceph_fsid": cluster, "whoami": "2"}}
 		if done {
-			l.Meta["mkfs_done"], l.Meta["ready"] = "yes", "ready"
+			l.Meta["mkfs_done"] = "yes"
+			l.Meta["ready"] = "ready"
 		}
 		return &disk.Contents{OSD: l}
 	}
-	made, begun := &Record{UUID: mine, ID: 2, Created: true}, &Record{UUID: mine, ID: 2}
-	blank, files, trouble := &disk.Contents{}, &disk.Contents{Others: "ext4"}, errors.New("there is no such device")
+	made := &Record{UUID: mine, ID: 2, Created: true}
+	begun := &Record{UUID: mine, ID: 2}
+	blank := &disk.Contents{}
+	files := &disk.Contents{Others: "ext4"}
+	trouble := errors.New("there is no such device")
 	for name, test := range map[string]struct {
 		disk  spec.CephDisk
 		noted *Record
@@ -111,7 +115,9 @@ func TestBackoffEnds(t *testing.T) {
 		".....": ".....", ".q..q.": "..X..X", "d.d..": ".X...", "oooooo": "..X..X", ".ss": ".X.", "qdd.": "...X",
 		"...rrr": ".....X",
 	} {
-		w, now, got := &backoff{}, time.Now(), ""
+		w := &backoff{}
+		now := time.Now()
+		got := ""
 		for _, c := range seen {
 			now = now.Add(40 * time.Second)
 			observed := circumstances{fmt.Sprint(c == 's'), c != 'd', c != 'q', c == 'o' || c == 'r', 0}

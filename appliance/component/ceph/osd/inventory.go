@@ -95,7 +95,8 @@ func decide(disk spec.CephDisk, record *Record, found *disk.Contents, readErr er
 func (inv *Inventory) review(d *Disk, c *client.Status) {
 	if d.Record != nil && d.Record.Created && d.Action != purge && d.Action != recreate {
 		if o := c.Find(d.Record.UUID); o == nil || o.Host != "" && o.Host != inv.Node && !d.Record.IsOn(d.Found) {
-			d.Action, d.refused = drop, nil
+			d.Action = drop
+			d.refused = nil
 		}
 	}
 	if _, err := mislabeled(inv.Plan, c, *d); err != nil {
@@ -107,22 +108,26 @@ func (inv *Inventory) review(d *Disk, c *client.Status) {
 	const purged = "disk %s contains %s, but that OSD is not in the cluster, and the disk is left untouched"
 	switch o := c.Find(d.Found.OSD.UUID); {
 	case o != nil && d.Found.OSD.Encrypted && o.Host != "" && o.Host != inv.Node:
-		d.Action, d.refused = refuse, fmt.Errorf("disk %s contains OSD %d, which only host %s can decrypt; "+
+		d.Action = refuse
+		d.refused = fmt.Errorf("disk %s contains OSD %d, which only host %s can decrypt; "+
 			"return the disk, or set gone: true in its entry for that host and wipe: true in this one", d.Path, o.ID, o.Host)
 	case o != nil:
 	case d.Leave:
 		inv.mayReuse(d) // so that wipe can replace leave
 		d.Action = skip
 	case !inv.mayReuse(d):
-		d.Action, d.refused = refuse, fmt.Errorf(purged+" although its entry sets wipe. To erase it, "+
+		d.Action = refuse
+		d.refused = fmt.Errorf(purged+" although its entry sets wipe. To erase it, "+
 			"remove wipe: true from the entry and then set it again", d.Path, d.Found)
 	case c.AnyGroup(client.UnsafeStates...) || len(c.Placement.Groups) == 0 || !c.Manager.Available:
-		d.Action, d.refused = refuse, fmt.Errorf(purged+". It may have the only copy of data that is missing now: "+
+		d.Action = refuse
+		d.refused = fmt.Errorf(purged+". It may have the only copy of data that is missing now: "+
 			"keep it until 'ceph status' shows all placement groups again, then set wipe: true to reuse it", d.Path, d.Found)
 	case d.Wipe:
 		d.Action = create
 	default:
-		d.Action, d.refused = refuse, fmt.Errorf(purged+". No data is missing in the cluster: "+
+		d.Action = refuse
+		d.refused = fmt.Errorf(purged+". No data is missing in the cluster: "+
 			"set wipe: true to reuse the disk", d.Path, d.Found)
 	}
 }
@@ -170,9 +175,9 @@ func (inv *Inventory) Disks() ([]Disk, error) {
 		d.Action, d.refused = decide(d.CephDisk, d.Record, d.Found, d.ReadErr, inv.Issued.FSID())
 		duplicate := slices.IndexFunc(list, func(other Disk) bool { return other.Record.IsOn(d.Found) })
 		if duplicate >= 0 && duplicate != i && !d.Gone {
-			d.Action, d.refused = refuse,
-				fmt.Errorf("disk %s is the same as disk %s, or a copy of it; list only one of them",
-					d.Path, list[duplicate].Path)
+			d.Action = refuse
+			d.refused = fmt.Errorf("disk %s is the same as disk %s, or a copy of it; list only one of them",
+				d.Path, list[duplicate].Path)
 		}
 	}
 	for _, uuid := range slices.Sorted(maps.Keys(records)) {
@@ -226,7 +231,8 @@ func match(list []Disk, records map[string]Record) {
 func (inv *Inventory) unconfigured(o *Record, path string) Disk {
 	d := Disk{CephDisk: spec.CephDisk{Path: path}, Record: o}
 	d.Found, d.ReadErr = inv.Inspector.Inspect(path)
-	if d.Action, d.refused = decide(d.CephDisk, o, d.Found, d.ReadErr, inv.Issued.FSID()); d.Action == serve {
+	d.Action, d.refused = decide(d.CephDisk, o, d.Found, d.ReadErr, inv.Issued.FSID())
+	if d.Action == serve {
 		d.refused = fmt.Errorf(
 			"disk %s has OSD %d but is not in the configuration; add it, with leave: true to retire it",
 			path, o.ID)

@@ -103,7 +103,8 @@ func TestMovedNames(t *testing.T) {
 			w.Left = n
 			done = w.Ensure(w.NewAgent(), cephtest.ThreeDisks()) == nil
 			w.PowerCut()
-			w.Disks["/dev/a"], w.Disks["/dev/d"] = append([]byte("XFSB"), make([]byte, 10<<20)...), w.Disks["/dev/a"]
+			w.Disks["/dev/d"] = w.Disks["/dev/a"]
+			w.Disks["/dev/a"] = append([]byte("XFSB"), make([]byte, 10<<20)...)
 			if err := w.Ensure(w.NewAgent(), cephtest.ThreeDisks()); err == nil ||
 				string(w.Disks["/dev/a"][:4]) != "XFSB" {
 				t.Fatalf("died before act %d of %v, then: %v; the other disk holds %q", n, w.Acts,
@@ -192,7 +193,8 @@ func TestReinstall(t *testing.T) {
 					w.PowerCut()
 					h := w.NewAgent()
 					if !control {
-						h.Placement, w.Peers.Quorum = cephtest.PlacedOn("id-two"), true
+						h.Placement = cephtest.PlacedOn("id-two")
+						w.Peers.Quorum = true
 					}
 					return h
 				}
@@ -201,8 +203,8 @@ func TestReinstall(t *testing.T) {
 				if err := w.Ensure(start(), c); err != nil {
 					t.Fatal(err)
 				}
-				before, same := slices.Clone(w.OSDs),
-					func(a, b client.OSD) bool { return a.UUID == b.UUID && a.Up == b.Up }
+				before := slices.Clone(w.OSDs)
+				same := func(a, b client.OSD) bool { return a.UUID == b.UUID && a.Up == b.Up }
 				for _, file := range []string{"osds.json", "keys.json"} {
 					if err := os.Remove(filepath.Join(w.Root, units.KeyDir, file)); err != nil {
 						t.Fatal(err)

@@ -128,7 +128,10 @@ func (rm *Remover) RecreateOSD(ctx context.Context, d Disk) error {
 		return fmt.Errorf("cannot recreate %s: disk %s needs an entry without gone and leave, and with encrypt if "+
 			"it is encrypted; see 'roost site config'", client.OSDName(o.ID), d.Path)
 	}
-	if err := rm.Records.Edit(o, func(o *Record) { o.Recreate, o.Path = true, d.Path }); err != nil {
+	if err := rm.Records.Edit(o, func(o *Record) {
+		o.Recreate = true
+		o.Path = d.Path
+	}); err != nil {
 		return err
 	}
 	if err := rm.OSDs.removeUnits(ctx, o); err != nil {

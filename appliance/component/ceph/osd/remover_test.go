@@ -31,7 +31,8 @@ func TestLastCopy(t *testing.T) {
 			delete(w.Disks, "/dev/c")
 			w.PowerCut()
 			gone := cephtest.AllServices()
-			gone.Ceph.Disks[2].Gone, w.Groups = true, state
+			gone.Ceph.Disks[2].Gone = true
+			w.Groups = state
 			err := w.Ensure(w.NewAgent(), gone)
 			if err == nil || len(w.OSDs) != 3 {
 				t.Fatalf("%s: %v, OSDs %v", state, err, w.OSDs)
@@ -45,7 +46,9 @@ func TestLastCopy(t *testing.T) {
 			if w.Units["ceph-radosgw@one.service"] != "active" || w.Units["ceph-mds@one.service"] != "active" {
 				t.Errorf("%s: services wait for the disk: %v", state, w.Units)
 			}
-			w.Groups, w.Disks["/dev/c"] = "", disk // it was the cable
+			// It was the cable.
+			w.Groups = ""
+			w.Disks["/dev/c"] = disk
 			if err := w.Ensure(w.NewAgent(), cephtest.AllServices()); err != nil || len(w.OSDs) != 3 {
 				t.Errorf("%s: connected again: %v, OSDs %v", state, err, w.OSDs)
 			}
@@ -98,7 +101,8 @@ func TestGivenUp(t *testing.T) {
 			}
 			delete(w.Disks, "/dev/c")
 			gone := cephtest.ThreeDisks()
-			gone.Ceph.Disks[2].Gone, w.Groups = true, state
+			gone.Ceph.Disks[2].Gone = true
+			w.Groups = state
 			if state == "down" {
 				notes, err := w.Records().All()
 				if err != nil {
@@ -120,7 +124,8 @@ func TestGivenUp(t *testing.T) {
 
 func TestRetire(t *testing.T) {
 	cephtest.WithSite(t, cephtest.ThreeDisks(), func(s *cephtest.Site) {
-		id, fourth := s.IdOf("/dev/a"), spec.CephDisk{Path: "/dev/d"}
+		id := s.IdOf("/dev/a")
+		fourth := spec.CephDisk{Path: "/dev/d"}
 		s.SetWeight(id, 12345)
 		s.Config = cephtest.WithLeavingDisk()
 		if ops := s.Converge().Operations; len(ops) != 1 || ops[0].Blocker == "" || s.WeightOf(id) == 0 {
@@ -136,7 +141,8 @@ func TestRetire(t *testing.T) {
 		if ops := s.Converge().Operations; len(ops) > 0 || s.WeightOf(id) != 12345 {
 			t.Errorf("canceled: %+v, weight %d", ops, s.WeightOf(id))
 		}
-		s.Config, s.Maps.Safe = cephtest.WithLeavingDisk(fourth), true
+		s.Config = cephtest.WithLeavingDisk(fourth)
+		s.Maps.Safe = true
 		s.Config.Ceph.Disks[0].Wipe = true
 		if status := s.Converge(); len(status.Operations) > 0 || status.Data.OSDs != 3 || len(s.OSDs) != 3 {
 			t.Errorf("retired: %+v, OSDs %v", status, s.OSDs)
@@ -144,7 +150,8 @@ func TestRetire(t *testing.T) {
 		s.WantAlarm()
 		s.PowerCut()
 		s.Reboot()
-		if s.Converge(); len(s.OSDs) != 3 {
+		s.Converge()
+		if len(s.OSDs) != 3 {
 			t.Errorf("after a restart: OSDs %v", s.OSDs)
 		}
 	})
@@ -153,7 +160,8 @@ func TestRetire(t *testing.T) {
 // TestPurgedDiskReturns has a host come back with a disk whose OSD was purged in the meantime.
 func TestPurgedDiskReturns(t *testing.T) {
 	cephtest.WithSite(t, cephtest.ThreeDisks(), func(s *cephtest.Site) {
-		id, before := s.IdOf("/dev/a"), slices.Clone(s.Disks["/dev/a"])
+		id := s.IdOf("/dev/a")
+		before := slices.Clone(s.Disks["/dev/a"])
 		s.OSDs = slices.DeleteFunc(s.OSDs, func(m client.OSD) bool { return m.ID == id })
 		s.PowerCut()
 		s.Reboot()
@@ -161,14 +169,16 @@ func TestPurgedDiskReturns(t *testing.T) {
 			t.Errorf("got %v", err)
 		}
 		s.WantAlarm("ceph-disk-refused host/1/disk/a")
-		s.Config, s.Groups = cephtest.ThreeDisks(), "incomplete"
+		s.Config = cephtest.ThreeDisks()
+		s.Groups = "incomplete"
 		s.Config.Ceph.Disks[0].Wipe = true
 		if _, err := s.RunAgent(); !strings.Contains(fmt.Sprint(err), "may have the only copy") ||
 			!bytes.Equal(before, s.Disks["/dev/a"]) {
 			t.Errorf("while data is missing: %v", err)
 		}
 		s.Groups = ""
-		if s.Converge(); len(s.OSDs) != 3 || bytes.Equal(before, s.Disks["/dev/a"]) {
+		s.Converge()
+		if len(s.OSDs) != 3 || bytes.Equal(before, s.Disks["/dev/a"]) {
 			t.Errorf("with wipe: OSDs %v", s.OSDs)
 		}
 	})
@@ -197,7 +207,8 @@ func TestGoneElsewhere(t *testing.T) {
 		}
 		s.WantAlarm("no configured disk has OSD")
 		s.Config.Ceph.Disks[1].Gone = true
-		if s.Converge(); len(s.OSDs) != 2 || s.HostOf(moved) != "b" {
+		s.Converge()
+		if len(s.OSDs) != 2 || s.HostOf(moved) != "b" {
 			t.Errorf("reinstalled: OSDs %v", s.OSDs)
 		}
 	})

@@ -66,7 +66,8 @@ func (rs *Restarter) outdatedOSDs(ctx context.Context) (outdated []*Record, reas
 			continue
 		}
 		if err := rs.Runs(ctx, d.Record.Unit()); errors.Is(err, component.ErrOutdated) {
-			outdated, reason = append(outdated, d.Record), err
+			outdated = append(outdated, d.Record)
+			reason = err
 		}
 	}
 	return outdated, reason

@@ -31,7 +31,8 @@ func startedSince(w *cephtest.World, n int) (units []string) {
 func TestCopiesRestartNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := cephtest.NewWorld(t)
-		h, c := w.NewAgent(), cephtest.AllServices()
+		h := w.NewAgent()
+		c := cephtest.AllServices()
 		c.Ceph.Copies = 1
 		if err := w.Ensure(h, c); err != nil {
 			t.Fatal(err)
@@ -54,7 +55,8 @@ func TestCopiesRestartNothing(t *testing.T) {
 func TestRestartAwaitsCreation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := cephtest.NewWorld(t)
-		h, c := w.NewAgent(), cephtest.ThreeDisks()
+		h := w.NewAgent()
+		c := cephtest.ThreeDisks()
 		if err := w.Ensure(h, c); err != nil {
 			t.Fatal(err)
 		}
@@ -73,13 +75,15 @@ func TestRestartAwaitsCreation(t *testing.T) {
 			t.Errorf("while another host creates an OSD: started %q", got)
 		}
 		w.Mu.Lock()
-		w.OSDs[3], w.Units["ceph-osd@3.service"] = client.OSD{ID: 3, In: 1, Up: 1}, "active"
+		w.OSDs[3] = client.OSD{ID: 3, In: 1, Up: 1}
+		w.Units["ceph-osd@3.service"] = "active"
 		w.Mu.Unlock()
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}
 		got := startedSince(w, done)[len(want):]
-		if slices.Sort(got); !slices.Equal(got, []string{"ceph-osd@0", "ceph-osd@1", "ceph-osd@2"}) {
+		slices.Sort(got)
+		if !slices.Equal(got, []string{"ceph-osd@0", "ceph-osd@1", "ceph-osd@2"}) {
 			t.Errorf("afterwards: started %q", got)
 		}
 	})

@@ -38,7 +38,8 @@ func (rm *Remover) RetireDisks(ctx context.Context) (operations []api.Operation,
 			continue
 		}
 		op := api.Operation{Kind: "retire-disk", Subject: rm.Node + ":" + d.Path, Step: "moving data to other disks"}
-		errs, operations = append(errs, rm.retireDisk(ctx, d, list, &op)), append(operations, op)
+		errs = append(errs, rm.retireDisk(ctx, d, list, &op))
+		operations = append(operations, op)
 	}
 	return operations, errors.Join(errs...)
 }
@@ -129,5 +130,8 @@ func (rm *Remover) cancelRetirement(ctx context.Context, o *Record) error {
 			return err
 		}
 	}
-	return rm.Records.Edit(o, func(o *Record) { o.Weight, o.Retired = 0, false })
+	return rm.Records.Edit(o, func(o *Record) {
+		o.Weight = 0
+		o.Retired = false
+	})
 }

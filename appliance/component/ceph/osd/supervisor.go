@@ -61,9 +61,11 @@ type backoff struct {
 // ends records an observation, and reports whether the OSD should start now.
 func (w *backoff) ends(seen circumstances, now time.Time) bool {
 	if w.since.IsZero() || seen.restarts != w.past.restarts {
-		w.since, w.past = now, seen
+		w.since = now
+		w.past = seen
 	}
-	w.past.disk, w.past.quorum = w.past.disk && seen.disk, w.past.quorum && seen.quorum
+	w.past.disk = w.past.disk && seen.disk
+	w.past.quorum = w.past.quorum && seen.quorum
 	switch {
 	case !seen.disk || !seen.quorum:
 		return false

@@ -16,17 +16,21 @@ func TestFlappingOSD(t *testing.T) {
 			t.Errorf("the back-off was reset %d times", n)
 		}
 		s.WantAlarm("ceph-disk-down", "keeps failing")
-		if s.Groups = "undersized+degraded+peered"; s.Starts(unit) == 0 {
+		s.Groups = "undersized+degraded+peered"
+		if s.Starts(unit) == 0 {
 			t.Error("the OSD waits although data is unavailable")
 		}
-		s.Groups, s.Damaged = "", ""
+		s.Groups = ""
+		s.Damaged = ""
 		s.WantRepair(api.RestartOSD, "/dev/b", "")
 		s.RestartCounts = map[string]int{unit: 4}
-		if s.Converge(); s.RestartCounts[unit] == 0 {
+		s.Converge()
+		if s.RestartCounts[unit] == 0 {
 			t.Error("the failures are discarded after minutes")
 		}
 		time.Sleep(osd.BackoffReset)
-		if s.Converge(); s.RestartCounts[unit] > 0 {
+		s.Converge()
+		if s.RestartCounts[unit] > 0 {
 			t.Error("the failures still count after a day")
 		}
 	})

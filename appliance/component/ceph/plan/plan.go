@@ -51,10 +51,12 @@ type Roles struct {
 // RolesOf returns the roles that a placement gives the host with an ID.
 func RolesOf(p *api.Placement, host string) (r Roles) {
 	monitor := p.Monitors.On(host)
-	r.KeepsMonitor, r.Manages = monitor != nil && monitor.State != api.Leaving, p.Managers.Has(host)
+	r.KeepsMonitor = monitor != nil && monitor.State != api.Leaving
+	r.Manages = p.Managers.Has(host)
 	r.Bootstraps = r.KeepsMonitor && p.Founder == host
 	r.Rebuilds = r.KeepsMonitor && p.Rebuild != nil && p.Rebuild.State == api.Restoring
-	if r.MonitorKey = cephx.UserMonitor; p.Generation != 0 {
+	r.MonitorKey = cephx.UserMonitor
+	if p.Generation != 0 {
 		r.MonitorKey += strconv.FormatInt(p.Generation, 10)
 	}
 	return r
@@ -79,10 +81,13 @@ func (r Roles) UserNames(node string) (list []string) {
 
 // Place sets the roles of a host.
 func (p *Plan) Place(placement *api.Placement, host string) (err error) {
-	p.Placement, p.MonHost, p.Roles = placement, placement.MonHost(), RolesOf(placement, host)
+	p.Placement = placement
+	p.MonHost = placement.MonHost()
+	p.Roles = RolesOf(placement, host)
 	p.Coordinates = placement.Coordinates(placement.Managers, host)
 	if in := cmp.Or(placement.Managers.On(host), placement.Monitors.On(host)); in != nil {
-		if p.Own, err = netip.ParseAddr(in.Address); err != nil {
+		p.Own, err = netip.ParseAddr(in.Address)
+		if err != nil {
 			return fmt.Errorf("cannot run Ceph at %q: the URL of the controller must have an IP address", in.Address)
 		}
 	}
@@ -96,7 +101,8 @@ func (p *Plan) Locate(c *spec.Config, host string) {
 	if in == nil || !p.Storage.IsValid() {
 		return
 	}
-	if p.Monitor, _ = netip.ParseAddr(in.Address); c.Has(in.Address) {
+	p.Monitor, _ = netip.ParseAddr(in.Address)
+	if c.Has(in.Address) {
 		p.Storage = p.Monitor
 	}
 }
@@ -118,7 +124,8 @@ func (p *Plan) Bind(have []netip.Addr) (err error) {
 	if !p.Own.IsValid() {
 		p.Own = p.Address
 	}
-	if p.ClusterAddr = p.Address; err == nil && p.Spec.Cluster != "" {
+	p.ClusterAddr = p.Address
+	if err == nil && p.Spec.Cluster != "" {
 		p.ClusterAddr, err = addressIn(have, p.Spec.Cluster)
 	}
 	return err

@@ -9,7 +9,8 @@ import (
 
 // TestPools has a pool for each use that other components make of Ceph, whatever pools the site names.
 func TestPools(t *testing.T) {
-	kubernetes, openstack := &spec.Kubernetes{}, &spec.OpenStack{}
+	kubernetes := &spec.Kubernetes{}
+	openstack := &spec.OpenStack{}
 	for _, test := range []struct {
 		named []string
 		more  spec.Components

@@ -76,7 +76,8 @@ func (g growth) withCopies(copies int) (Scheme, error) {
 	if g.current.spread() {
 		same.perHost = g.current.perHost
 	}
-	wide, err := widest(copies, g.hosts), same.Check(g.hosts, g.stored)
+	wide := widest(copies, g.hosts)
+	err := same.Check(g.hosts, g.stored)
 	if err != nil && wide.spread() && wide.Check(g.hosts, g.stored) == nil {
 		return wide, nil
 	}

@@ -80,7 +80,8 @@ func ClassOf(m client.CrushMap, p client.Pool) string {
 // RuleText returns a rule in the language of crushtool. With the default of 50 attempts, CRUSH would often miss a
 // host that is much smaller than the others, and leave placement groups undersized.
 func RuleText(id int, l Layout) string {
-	root, steps := "default", "step chooseleaf firstn 0 type host"
+	root := "default"
+	steps := "step chooseleaf firstn 0 type host"
 	if l.class != "" {
 		root += " class " + l.class
 	}

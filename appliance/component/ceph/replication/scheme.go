@@ -79,7 +79,9 @@ func (r Scheme) Check(hosts []Host, stored int64) error {
 // shares estimates the average number of replicas on each host. A host gets those that the others cannot have, and a
 // part of the rest in proportion to its capacity. The hosts must have enough places.
 func (r Scheme) shares(hosts []Host) []float64 {
-	shares, rest, places := make([]float64, len(hosts)), float64(r.Copies), r.Places(hosts)
+	shares := make([]float64, len(hosts))
+	rest := float64(r.Copies)
+	places := r.Places(hosts)
 	for i, h := range hosts {
 		shares[i] = float64(max(0, r.Copies-(places-r.on(h))))
 		rest -= shares[i]
@@ -96,7 +98,8 @@ func (r Scheme) shares(hosts []Host) []float64 {
 		for i, h := range hosts {
 			if room(i) > epsilon {
 				part := min(room(i), rest*float64(h.Capacity)/capacity)
-				shares[i], placed = shares[i]+part, placed+part
+				shares[i] = shares[i] + part
+				placed = placed + part
 			}
 		}
 		rest -= placed

@@ -70,11 +70,14 @@ func TestGrowthProperties(t *testing.T) {
 			for i := range disks {
 				disks[i] = 1 + random.IntN(3)
 			}
-			g.hosts, g.stored, g.awaited = hostsWith(disks...), random.Int64N(120), make([]string, random.IntN(2))
+			g.hosts = hostsWith(disks...)
+			g.stored = random.Int64N(120)
+			g.awaited = make([]string, random.IntN(2))
 			if random.IntN(4) == 0 {
 				g.copies = 1 + random.IntN(5)
 			}
-			before, after := g.current, g.next().Scheme
+			before := g.current
+			after := g.next().Scheme
 			switch {
 			case after.Copies < 1 || after.Copies > g.copies || after.Copies < min(before.Copies, g.copies):
 				t.Fatalf("%+v: %d copies", g, after.Copies)
@@ -86,7 +89,8 @@ func TestGrowthProperties(t *testing.T) {
 				after.Check(g.hosts, g.stored) != nil:
 				t.Fatalf("%+v: the hosts cannot hold %+v", g, after)
 			}
-			if g.current = after; before.Copies > 0 && g.next().Scheme != after {
+			g.current = after
+			if before.Copies > 0 && g.next().Scheme != after {
 				t.Fatalf("%+v: %+v was followed by %+v", g, before, g.next())
 			}
 		}
@@ -107,7 +111,8 @@ func TestShares(t *testing.T) {
 		}
 		sum := 0.0
 		for i, share := range r.shares(hosts) {
-			if sum += share; share > float64(r.on(hosts[i]))+1e-6 {
+			sum += share
+			if share > float64(r.on(hosts[i]))+1e-6 {
 				t.Fatalf("%v on %v: host %d has %v", r, hosts, i, share)
 			}
 		}

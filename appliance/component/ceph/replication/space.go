@@ -13,7 +13,8 @@ import (
 // CheckRemaining returns nil if the other OSDs can hold all data without the leaving ones.
 func CheckRemaining(p plan.Plan, c *client.Status, leaving []client.PlacedOSD) error {
 	for _, tier := range TiersOf(p, c) {
-		r, hosts := TargetOf(p, tier).Scheme, tier.Hosts(leaving...)
+		r := TargetOf(p, tier).Scheme
+		hosts := tier.Hosts(leaving...)
 		if err := r.Check(hosts, tier.Stored()); err != nil && slices.ContainsFunc(leaving, tier.uses) {
 			return tier.Qualify(r.WithRepair(err, hosts, tier.Stored()))
 		}
@@ -47,7 +48,8 @@ func Unrecoverable(p plan.Plan, c *client.Status) (held []client.PlacedOSD, reas
 	var lost []client.PlacedOSD
 	for _, o := range down {
 		if err := CheckRecovery(p, c, append(lost, o)...); err != nil {
-			held, reason = append(held, o), cmp.Or(reason, err)
+			held = append(held, o)
+			reason = cmp.Or(reason, err)
 		} else {
 			lost = append(lost, o)
 		}

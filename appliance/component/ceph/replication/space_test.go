@@ -14,7 +14,8 @@ import (
 // TestRecoveryFits fails random disks of three hosts, each of which has one replica of all data.
 func TestRecoveryFits(t *testing.T) {
 	for seed := range uint64(500) {
-		random, w := rand.New(rand.NewPCG(seed, 0)), &cephtest.World{}
+		random := rand.New(rand.NewPCG(seed, 0))
+		w := &cephtest.World{}
 		w.Maps.Rules = []client.Rule{{ID: 1, Name: "roost-1-per-host"}}
 		for _, host := range []string{"a", "b", "c"} {
 			w.AddOSDs(host, "10.77.0.3", 1+random.IntN(4))

@@ -42,10 +42,12 @@ func newTier(c *client.Status, class string, pools []client.Pool) Tier {
 // TiersOf divides the cluster by the rules that the pools have now. The first tier gets new pools, and has those with
 // the rule of an operator.
 func TiersOf(p plan.Plan, c *client.Status) []Tier {
-	pools, first := map[string][]client.Pool{}, ""
+	pools := map[string][]client.Pool{}
+	first := ""
 	for _, have := range ManagedPools(c) {
 		class := ClassOf(c.Crush, have)
-		if pools[class] = append(pools[class], have); len(pools[class]) > len(pools[first]) {
+		pools[class] = append(pools[class], have)
+		if len(pools[class]) > len(pools[first]) {
 			first = class
 		}
 	}
@@ -88,7 +90,9 @@ func (t Tier) Hosts(without ...client.PlacedOSD) (list []Host) {
 			list = append(list, Host{Name: o.Host})
 		}
 		h := &list[len(list)-1]
-		h.OSDs, h.Down, h.Capacity = h.OSDs+1, h.Down+1-o.Up, h.Capacity+int64(o.Weight)*client.WeightUnit
+		h.OSDs = h.OSDs + 1
+		h.Down = h.Down + 1 - o.Up
+		h.Capacity = h.Capacity + int64(o.Weight)*client.WeightUnit
 	}
 	return list
 }
@@ -131,7 +135,8 @@ func TargetOf(p plan.Plan, c Tier) target {
 		}
 	}
 	t := g.next()
-	t.Short, t.Waiting = c.Qualify(t.Short), c.Qualify(t.Waiting)
+	t.Short = c.Qualify(t.Short)
+	t.Waiting = c.Qualify(t.Waiting)
 	return t
 }
 

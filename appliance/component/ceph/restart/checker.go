@@ -61,14 +61,21 @@ func (s *Checker) Observe(ctx context.Context, facts *State, current bool) {
 		facts.silent = len(facts.Monitors) > 1 && s.Now().Sub(cache.answered) < silenceGrace
 		return
 	}
-	facts.Cluster, cache.answered = status, s.Now()
-	facts.paired, facts.survivor = replication.ServersOf(s.Plan, status) != nil, replication.IsAlone(status, s.Node)
+	facts.Cluster = status
+	cache.answered = s.Now()
+	facts.paired = replication.ServersOf(s.Plan, status) != nil
+	facts.survivor = replication.IsAlone(status, s.Node)
 	key := fmt.Sprint(s.Placement.Revision, facts.Own, status.Quorum, status.Members, status.Placement.Groups)
 	if current || key != cache.status || s.Now().Sub(cache.at) > verdictTTL {
-		cache.verdict, cache.status, cache.at = OkToStop(ctx, s.Client, s.Node, facts), key, s.Now()
+		cache.verdict = OkToStop(ctx, s.Client, s.Node, facts)
+		cache.status = key
+		cache.at = s.Now()
 	}
-	if facts.verdict = cache.verdict; facts.Incomplete {
-		cache.status, facts.Incomplete = "", current // a timeout blocks the restart itself, but not its preparation
+	facts.verdict = cache.verdict
+	if facts.Incomplete {
+		// A timeout blocks the restart itself, but not its preparation.
+		cache.status = ""
+		facts.Incomplete = current
 	}
 }
 
@@ -87,7 +94,8 @@ func OkToStop(ctx context.Context, c *client.Client, node string, facts *State) 
 		return v
 	}
 	if facts.hasAllOSDs() {
-		v.OSDsNeeded, v.Inherent = true, true
+		v.OSDsNeeded = true
+		v.Inherent = true
 		return v
 	}
 	var ids []string
@@ -96,7 +104,8 @@ func OkToStop(ctx context.Context, c *client.Client, node string, facts *State) 
 	}
 	if refuses(client.OSDsOKToStop(ids)) {
 		groups, err := c.AsBootstrap().Groups(ctx)
-		v.OSDsNeeded, v.Incomplete = err == nil, v.Incomplete || err != nil
+		v.OSDsNeeded = err == nil
+		v.Incomplete = v.Incomplete || err != nil
 		v.Inherent = err == nil && dependsOn(facts.Cluster, facts.Own, groups, facts.paired)
 	}
 	return v

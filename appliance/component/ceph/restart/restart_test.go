@@ -39,7 +39,8 @@ func (c *stopCluster) Run(_ context.Context, _ []byte, _ string, args ...string)
 	}
 	var osds []client.OSD
 	for id := range c.osds {
-		if osds = append(osds, client.OSD{ID: id, Up: 1}); slices.Contains(c.down, id) {
+		osds = append(osds, client.OSD{ID: id, Up: 1})
+		if slices.Contains(c.down, id) {
 			osds[id].Up = 0
 		}
 	}
@@ -84,7 +85,8 @@ func TestRestartImpact(t *testing.T) {
 		recovery = "Ceph is restoring missing copies, and this host may have the only copy of some data"
 		some     = "data in Ceph that has too few copies on other hosts"
 	)
-	osd, mon := []string{"osd ok-to-stop 0"}, []string{"mon ok-to-stop a"}
+	osd := []string{"osd ok-to-stop 0"}
+	mon := []string{"mon ok-to-stop a"}
 	outage := api.RestartImpact{
 		Stops: []string{"Ceph, with all its volumes, files and objects"}, Unreachable: []string{"all data in Ceph"},
 	}
@@ -129,10 +131,12 @@ func TestRestartImpact(t *testing.T) {
 
 // TestRestartVerdictIsCached checks that a steady cluster costs no query, and that a restart does not use the cache.
 func TestRestartVerdictIsCached(t *testing.T) {
-	c, now := &stopCluster{osds: 3, state: "active+clean"}, time.Now()
+	c := &stopCluster{osds: 3, state: "active+clean"}
+	now := time.Now()
 	b := newStopper(c, &now)
 	restartOf(b, 3, false)
-	c.calls, c.refuses = 0, []string{"mon ok-to-stop"}
+	c.calls = 0
+	c.refuses = []string{"mon ok-to-stop"}
 	if got := restartOf(b, 3, false); c.calls > 0 || got.Blockers != nil {
 		t.Errorf("%d queries, blockers %q", c.calls, got.Blockers)
 	}
@@ -164,7 +168,10 @@ func TestRestartOfAServer(t *testing.T) {
 		{groups: "active+degraded", state: State{survivor: true}, blocker: "only complete copy"},
 	} {
 		d := test.state
-		d.Own, d.paired, d.Imminent, d.Cluster = []int{0}, true, test.imminent, &client.Status{}
+		d.Own = []int{0}
+		d.paired = true
+		d.Imminent = test.imminent
+		d.Cluster = &client.Status{}
 		text := fmt.Sprintf(`{"osdmap":{"num_osds":2},"pgmap":{"pgs_by_state":[{"state_name":%q,"count":1}]}}`,
 			test.groups)
 		if err := json.Unmarshal([]byte(text), d.Cluster); err != nil {

@@ -67,7 +67,8 @@ func (d State) Effects() (out api.RestartImpact) {
 		out.Unreachable = append(out.Unreachable, "all data in Ceph")
 	case d.Inherent:
 		const data = "data in Ceph that has too few copies on other hosts"
-		out.Stops, out.Unreachable = append(out.Stops, data), append(out.Unreachable, data)
+		out.Stops = append(out.Stops, data)
+		out.Unreachable = append(out.Unreachable, data)
 	case d.OnlyManager:
 		out.Stops = append(out.Stops, "Ceph's metrics, files and objects; its volumes keep working")
 	}

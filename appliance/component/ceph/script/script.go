@@ -47,9 +47,12 @@ func Start(ctx context.Context, source string, access Arguments) (*Process, erro
 	if err := cmp.Or(inErr, outErr); err != nil {
 		return nil, err
 	}
-	p.in, p.out = in, bufio.NewReader(out)
+	p.in = in
+	p.out = bufio.NewReader(out)
 	// At the end of its input, a script releases what it holds. After a kill, others would wait for a timeout of Ceph.
-	p.command.Stderr, p.command.Cancel, p.command.WaitDelay = os.Stderr, in.Close, 5*time.Second
+	p.command.Stderr = os.Stderr
+	p.command.Cancel = in.Close
+	p.command.WaitDelay = 5 * time.Second
 	if err := p.command.Start(); err != nil {
 		return nil, fmt.Errorf("cannot connect to Ceph: %w", err)
 	}

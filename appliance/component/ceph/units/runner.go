@@ -36,7 +36,8 @@ func (r Runner) Path(name string) string { return filepath.Join("/", r.Root, nam
 func (r Runner) Start(u component.Unit, name string, limit time.Duration) component.Step {
 	step := component.Start(r.Machine, r.Root, u, "active", "reloading")
 	apply := step.Apply
-	step.Name, step.Limit = name, limit
+	step.Name = name
+	step.Limit = limit
 	step.Apply = func(ctx context.Context) error {
 		r.BeforeStart()
 		if r.Runs(ctx, u) == nil {

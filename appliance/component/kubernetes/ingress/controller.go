@@ -49,7 +49,9 @@ func (c *Controller) path(name string) string { return filepath.Join("/", c.Root
 
 // Sync runs one pass: it renders HAProxy's files from the Ingress objects of the class roost, and updates their status.
 func (c *Controller) Sync(ctx context.Context) error {
-	ingresses, services, pairs := kube.List[ingress]{}, kube.List[backendService]{}, kube.List[keyPair]{}
+	ingresses := kube.List[ingress]{}
+	services := kube.List[backendService]{}
+	pairs := kube.List[keyPair]{}
 	if err := c.API.Get(ctx, "/apis/networking.k8s.io/v1/ingresses", &ingresses); err != nil {
 		return err
 	}

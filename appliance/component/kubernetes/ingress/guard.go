@@ -53,7 +53,9 @@ var literalPrefix = regexp.MustCompile(`^/[A-Za-z0-9._~,=:@%/-]*`)
 func (a route) blocked() route {
 	a.backend = unavailable
 	if literal := literalPrefix.FindString(a.path); literal != a.path {
-		a.path, a.exact, a.partial = "/"+strings.TrimPrefix(strings.TrimRight(literal, "."), "/"), false, true
+		a.path = "/" + strings.TrimPrefix(strings.TrimRight(literal, "."), "/")
+		a.exact = false
+		a.partial = true
 	}
 	return a
 }

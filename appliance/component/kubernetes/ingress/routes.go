@@ -187,7 +187,8 @@ func (r *router) add(i ingress) {
 				refuse(fmt.Errorf("path %q has characters that are not allowed in URLs", p.Path))
 			}
 			if closed || !valid && r.Strict {
-				rt, r.guarded[rule.Host] = rt.blocked(), true
+				rt = rt.blocked()
+				r.guarded[rule.Host] = true
 			}
 			if !rt.exact && !rt.partial {
 				rt.path = strings.TrimRight(rt.path, "/")

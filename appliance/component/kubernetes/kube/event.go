@@ -39,6 +39,8 @@ func (c *Client) Warn(ctx context.Context, w Warning, now time.Time) error {
 		return nil
 	}
 	at := now.UTC().Format(time.RFC3339)
-	event["firstTimestamp"], event["lastTimestamp"], event["count"] = at, at, 1
+	event["firstTimestamp"] = at
+	event["lastTimestamp"] = at
+	event["count"] = 1
 	return c.Apply(ctx, event)
 }

@@ -103,7 +103,8 @@ func (c *Informer[T]) list(ctx context.Context, api *Client) (version string, er
 		for i := range page.Items {
 			items[c.key(&page.Items[i])] = page.Items[i]
 		}
-		if next = page.Metadata.Continue; next == "" {
+		next = page.Metadata.Continue
+		if next == "" {
 			version = page.Metadata.ResourceVersion
 			break
 		}
@@ -136,7 +137,8 @@ func (c *Informer[T]) watch(ctx context.Context, api *Client, version string) (s
 		if err != nil {
 			return "", err
 		}
-		if version, err = c.applyEvent(event.Type, event.Object, version); err != nil {
+		version, err = c.applyEvent(event.Type, event.Object, version)
+		if err != nil {
 			return "", err
 		}
 	}

@@ -62,7 +62,8 @@ func (p *Pod) Workload() (kind, name string) {
 	if len(m.Owners) == 0 || m.Owners[0].Kind == "Node" {
 		return "pod", m.Name
 	}
-	kind, name = m.Owners[0].Kind, m.Owners[0].Name
+	kind = m.Owners[0].Kind
+	name = m.Owners[0].Name
 	if hash := m.Labels["pod-template-hash"]; kind == "ReplicaSet" && hash != "" && strings.HasSuffix(name, "-"+hash) {
 		return "Deployment", strings.TrimSuffix(name, "-"+hash)
 	}

@@ -12,10 +12,12 @@ type StorageAmount struct{ Storage string }
 // the quantity.
 func (a StorageAmount) Bytes() int64 {
 	const limit = 1 << 60
-	text, unit := a.Storage, big.NewRat(1, 1)
+	text := a.Storage
+	unit := big.NewRat(1, 1)
 	for i, prefix := range []string{"K", "M", "G", "T", "P", "E"} {
 		if number, ok := strings.CutSuffix(text, prefix+"i"); ok {
-			text, unit = number, big.NewRat(1<<(10*(i+1)), 1)
+			text = number
+			unit = big.NewRat(1<<(10*(i+1)), 1)
 		}
 	}
 	for suffix, exponent := range map[string]string{

@@ -146,7 +146,8 @@ func balance(
 			pooled = append(pooled, s)
 			continue
 		}
-		v, refused := assignment{service: s}, ""
+		v := assignment{service: s}
+		refused := ""
 		for _, p := range s.Spec.Ports {
 			port := fmt.Sprintf("%d/%s", p.Port, strings.ToLower(p.Protocol))
 			if owner := owners[port]; owner != "" {

@@ -42,7 +42,8 @@ func (c *Controller) Sync(ctx context.Context) error {
 	endpoints := map[string][]string{}
 	for _, s := range list.Items {
 		if s.Spec.Type == "LoadBalancer" && s.Spec.Traffic == "Local" {
-			if endpoints[s.key()], err = nodesOf(ctx, c.API, &s); err != nil {
+			endpoints[s.key()], err = nodesOf(ctx, c.API, &s)
+			if err != nil {
 				return err
 			}
 		}
@@ -128,7 +129,8 @@ func nodesOf(ctx context.Context, client *kube.Client, s *Service) (nodes []stri
 
 // updateStatus writes an assignment if it differs from the service's status, and reports its problem.
 func (c *Controller) updateStatus(ctx context.Context, v assignment) error {
-	s, want := v.service, v.condition
+	s := v.service
+	want := v.condition
 	if !slices.Equal(s.Addresses(), v.addresses) || s.condition() != want {
 		metadata := kube.Object{"name": s.Metadata.Name, "namespace": s.Metadata.Namespace}
 		ingress := []any{}

@@ -55,13 +55,15 @@ func (a balancerAddresses) allocate(
 			for _, address := range candidates(&s) {
 				free := a.inPool(address) && owners[address] == ""
 				if free && out[i].addresses == nil && cmp.Or(s.Spec.Address, address) == address {
-					out[i].addresses, owners[address] = []string{address}, "service "+s.key()
+					out[i].addresses = []string{address}
+					owners[address] = "service " + s.key()
 				}
 			}
 		}
 	}
 	for i, s := range services {
-		out[i].service, out[i].condition = s, a.explain(&s, out[i].addresses != nil, owners, endpoints[s.key()])
+		out[i].service = s
+		out[i].condition = a.explain(&s, out[i].addresses != nil, owners, endpoints[s.key()])
 	}
 	return out
 }
@@ -70,7 +72,8 @@ func (a balancerAddresses) allocate(
 func (a balancerAddresses) explain(
 	s *Service, assigned bool, owners map[string]string, endpoints []string,
 ) kube.Condition {
-	pool, asked := fmt.Sprintf("%s-%s", a.pool[0], a.pool[len(a.pool)-1]), s.Spec.Address
+	pool := fmt.Sprintf("%s-%s", a.pool[0], a.pool[len(a.pool)-1])
+	asked := s.Spec.Address
 	switch {
 	case assigned && s.Spec.Traffic == "Local" && len(endpoints) > 0 && !slices.Contains(endpoints, a.holder):
 		return kube.Condition{Type: poolCondition, Status: "True", Reason: "NoLocalPod",

@@ -67,7 +67,8 @@ func TestAllocate(t *testing.T) {
 			line := strings.Join(slices.Concat([]string{v.service.Metadata.Name}, v.addresses), " ")
 			got = append(got, strings.TrimSpace(strings.ReplaceAll(line, "10.77.0", "")+" "+v.condition.Reason))
 		}
-		if slices.Sort(got); strings.Join(got, "; ") != test.want {
+		slices.Sort(got)
+		if strings.Join(got, "; ") != test.want {
 			t.Errorf("%s: got %s", test.what, strings.Join(got, "; "))
 		}
 	}

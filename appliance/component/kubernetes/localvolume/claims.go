@@ -63,7 +63,8 @@ func provision(s *state) *provisioning {
 	for i := range s.nodes {
 		p.orders[&s.nodes[i]] = Orders{}
 	}
-	claims, provisioned := map[string]*Claim{}, map[string]bool{}
+	claims := map[string]*Claim{}
+	provisioned := map[string]bool{}
 	for i := range s.claims {
 		claims[s.claims[i].Metadata.UID] = &s.claims[i]
 	}
@@ -136,7 +137,9 @@ func (p *provisioning) create(c *Claim) {
 	if i < 0 {
 		return
 	}
-	class, name, selected := &p.classes[i], volumeNameOf(c), c.Metadata.Annotations[selectedNodeAnnotation]
+	class := &p.classes[i]
+	name := volumeNameOf(c)
+	selected := c.Metadata.Annotations[selectedNodeAnnotation]
 	if reason := p.unsupported(c, class); reason != "" {
 		p.warn(c, "ProvisioningFailed", "%s", reason)
 		return
@@ -192,7 +195,8 @@ func (p *provisioning) selectNode(c *Claim, class *storageClass) {
 	for i := range p.nodes {
 		n := &p.nodes[i]
 		if report, ok := n.report(); ok && report.Available > most && class.allows(n) && !n.isTainted() {
-			best, most = n, report.Available
+			best = n
+			most = report.Available
 		}
 	}
 	if most < c.size() {
@@ -245,7 +249,8 @@ func (p *provisioning) maintain(v *PersistentVolume, c *Claim) {
 		p.warn(c, "VolumeLost", "the volume was on host %s, which has left the cluster"+lost, v.Host())
 		return
 	}
-	name, size := v.Spec.CSI.VolumeHandle, v.Spec.Capacity.Bytes()
+	name := v.Spec.CSI.VolumeHandle
+	size := v.Spec.Capacity.Bytes()
 	want := size
 	if c != nil && c.Status.Phase == "Bound" && c.Spec.Resources.Requests.Bytes() > size {
 		want = c.size()

@@ -79,8 +79,10 @@ func boundLocalState(t *testing.T) (*state, *Claim, *PersistentVolume) {
 	s, c := pendingLocalState(t)
 	text, _ := json.Marshal(newPersistentVolume(c, &s.classes[0], "h1"))
 	s.volumes = append(s.volumes, decodeLocal[PersistentVolume](t, string(text)))
-	s.volumes[0].Status.Phase, c.Status.Phase = "Bound", "Bound"
-	c.Spec.VolumeName, c.Status.Capacity.Storage = "pvc-u", "96Mi"
+	s.volumes[0].Status.Phase = "Bound"
+	c.Status.Phase = "Bound"
+	c.Spec.VolumeName = "pvc-u"
+	c.Status.Capacity.Storage = "96Mi"
 	s.setHost(keepOrder, allocated)
 	return s, c, &s.volumes[0]
 }
@@ -107,7 +109,8 @@ func TestLocalClaimIsRescheduled(t *testing.T) {
 	checkProvision(t, s, reschedule, `"roost/volume-orders":"{}"`, "cannot provide the volume: full")
 	s.nodes[0].Status.NodeInfo.BootID = "after a rollback"
 	checkProvision(t, s, reschedule, "DELETE roost-", "its release has no local volumes")
-	c.Metadata.Annotations[selectedNodeAnnotation], s.capacities = "gone", nil
+	c.Metadata.Annotations[selectedNodeAnnotation] = "gone"
+	s.capacities = nil
 	checkProvision(t, s, reschedule, "node gone cannot")
 }
 
@@ -157,9 +160,12 @@ func TestLocalVolumeIsReclaimed(t *testing.T) {
 	s, c, v := boundLocalState(t)
 	v.Metadata.Deleted = v.Metadata.Deleted.AddDate(2000, 0, 0) // while its claim exists
 	checkProvision(t, s)
-	s.claims, v.Status.Phase, v.Spec.PersistentVolumeReclaimPolicy = nil, "Released", "Retain"
+	s.claims = nil
+	v.Status.Phase = "Released"
+	v.Spec.PersistentVolumeReclaimPolicy = "Retain"
 	checkProvision(t, s, "$deleteFromPrimitiveList/finalizers")
-	v.Metadata.Deleted, v.Spec.PersistentVolumeReclaimPolicy = c.Metadata.Deleted, "Delete"
+	v.Metadata.Deleted = c.Metadata.Deleted
+	v.Spec.PersistentVolumeReclaimPolicy = "Delete"
 	checkProvision(t, s, order)
 	s.setHost(order, allocated)
 	checkProvision(t, s)
@@ -171,10 +177,13 @@ func TestLocalVolumeIsLost(t *testing.T) {
 	s, _, v := boundLocalState(t)
 	s.setHost(keepOrder, ``)
 	checkProvision(t, s, "no longer has the volume")
-	s.nodes[0].Metadata.Labels[local.TopologyKey], s.capacities = "reinstalled", nil
+	s.nodes[0].Metadata.Labels[local.TopologyKey] = "reinstalled"
+	s.capacities = nil
 	s.setHost(`{}`, ``)
 	checkProvision(t, s, "POST csistoragecapacities", "host h1, which has left the cluster")
-	s.claims, s.nodes, v.Status.Phase = nil, nil, "Released"
+	s.claims = nil
+	s.nodes = nil
+	v.Status.Phase = "Released"
 	checkProvision(t, s, "DELETE pvc-u")
 }
 
@@ -185,7 +194,8 @@ func TestLocalClassIsDefaultOnlyAlone(t *testing.T) {
 	users := storageClass{Metadata: versionedMeta{Annotations: maps.Clone(own)}}
 	s.classes = append(s.classes, users)
 	checkProvision(t, s, unset)
-	s.classes, s.ceph = s.classes[:1], true
+	s.classes = s.classes[:1]
+	s.ceph = true
 	checkProvision(t, s, unset)
 	delete(own, defaultClassAnnotation)
 	checkProvision(t, s)
@@ -195,13 +205,17 @@ func TestLocalClassIsDefaultOnlyAlone(t *testing.T) {
 	checkProvision(t, s)
 	s.enabled = false
 	checkProvision(t, s, "DELETE roost-", "DELETE roost-local")
-	s.classes[0].Provisioner, s.capacities = "example.com/other", nil
+	s.classes[0].Provisioner = "example.com/other"
+	s.capacities = nil
 	checkProvision(t, s)
-	s.classes, s.enabled = nil, true
+	s.classes = nil
+	s.enabled = true
 	checkProvision(t, s, set)
 	s.classes = []storageClass{users}
 	checkProvision(t, s, `"annotations":{},"name":"roost-local"`)
-	s.classes, s.volumes = nil, []PersistentVolume{{}} // made by hand, without a class
+	// Made by hand, without a class.
+	s.classes = nil
+	s.volumes = []PersistentVolume{{}}
 	checkProvision(t, s, `is-default-class":"false"`)
 }
 
@@ -209,7 +223,9 @@ func TestLocalClassIsDefaultOnlyAlone(t *testing.T) {
 func TestUnclaimedVolumeKeepsItsData(t *testing.T) {
 	for _, phase := range []string{"Pending", "Available"} {
 		s, _, v := boundLocalState(t)
-		s.claims, v.Status.Phase, v.Metadata.Deleted = nil, phase, time.Now()
+		s.claims = nil
+		v.Status.Phase = phase
+		v.Metadata.Deleted = time.Now()
 		checkProvision(t, s) // Kubernetes is about to release it, because its claim is gone
 		v.Spec.ClaimRef.UID = ""
 		checkProvision(t, s, "$deleteFromPrimitiveList/finalizers")

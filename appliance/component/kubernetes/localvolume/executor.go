@@ -107,7 +107,8 @@ func ExecuteOrders(pool local.Pool, orders Orders, enabled bool) (poolReport, er
 			report.Refused[name] = orderRefusal{orders[name].Size, refusal.Error()}
 		}
 	}
-	if have, err = pool.List(); err == nil && enabled {
+	have, err = pool.List()
+	if err == nil && enabled {
 		report.Available, err = pool.Available()
 		report.Available -= report.Available % availableStep
 	}

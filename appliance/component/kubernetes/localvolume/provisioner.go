@@ -45,7 +45,8 @@ func (l *Provisioner) Sync(ctx context.Context) (changed bool, err error) {
 			return err
 		}
 		p := provision(s)
-		changed, waiting = len(p.writes) > 0, p.waiting
+		changed = len(p.writes) > 0
+		waiting = p.waiting
 		var errs []error
 		for _, w := range p.writes {
 			errs = append(errs, w.send(ctx, l.API))
@@ -106,7 +107,8 @@ func ensureLocalDriver(ctx context.Context, client *kube.Client, enabled bool) e
 func (w apiWrite) send(ctx context.Context, client *kube.Client) (err error) {
 	var body []byte
 	if w.body != nil {
-		if body, err = json.Marshal(w.body); err != nil {
+		body, err = json.Marshal(w.body)
+		if err != nil {
 			return err
 		}
 	}
@@ -123,7 +125,8 @@ func (w apiWrite) send(ctx context.Context, client *kube.Client) (err error) {
 
 // record creates the event, unless the claim has it.
 func (w claimWarning) record(ctx context.Context, client *kube.Client, now time.Time) error {
-	m, at := w.claim.Metadata, now.UTC().Format(time.RFC3339)
+	m := w.claim.Metadata
+	at := now.UTC().Format(time.RFC3339)
 	event := kube.Object{
 		"apiVersion": "v1", "kind": "Event",
 		"metadata": kube.Object{"name": m.UID + "." + strings.ToLower(w.reason), "namespace": m.Namespace},

@@ -105,7 +105,8 @@ func (m *Server) SetTarget(c *Target) {
 	if m.cluster != nil {
 		m.cluster.API.Close()
 	}
-	m.cluster, m.cache = c, map[string]summary{}
+	m.cluster = c
+	m.cache = map[string]summary{}
 	if c != nil {
 		m.once.Do(func() { close(m.wanted) })
 	}
@@ -228,12 +229,14 @@ func (m *Server) ofPods(ctx context.Context, c *Target, pods []kube.Pod) (items 
 			if measured.Ref.Name != p.Metadata.Name || measured.Ref.Namespace != p.Metadata.Namespace {
 				continue
 			}
-			containers, at := []any{}, s.read
+			containers := []any{}
+			at := s.read
 			for _, one := range measured.Containers {
 				// usage is 0 until the kubelet has two samples
 				young := one.CPU.Time.Sub(one.Start) < 2*resolution
 				if used := resourceList(one.CPU, one.Memory); used != nil && !young {
-					containers, at = append(containers, kube.Object{"name": one.Name, "usage": used}), one.CPU.Time
+					containers = append(containers, kube.Object{"name": one.Name, "usage": used})
+					at = one.CPU.Time
 				}
 			}
 			if len(containers) > 0 && len(containers) == len(measured.Containers) {
@@ -273,11 +276,13 @@ func (m *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // resolves the objects and selectors.
 func (m *Server) find(ctx context.Context, c *Target, path string, query url.Values) kube.Object {
 	segments := strings.Split(path, "/")
-	kind, of := "PodMetrics", m.ofPods
+	kind := "PodMetrics"
+	of := m.ofPods
 	if segments[0] == "namespaces" && len(segments) > 2 {
 		segments = segments[2:]
 	} else if segments[0] == "nodes" {
-		kind, of = "NodeMetrics", m.ofNodes
+		kind = "NodeMetrics"
+		of = m.ofNodes
 	}
 	if segments[0] != "pods" && segments[0] != "nodes" || len(segments) > 2 {
 		return failure(http.StatusNotFound, "there are metrics of nodes and pods only")

@@ -58,7 +58,10 @@ func (e *Enforcer) SetTarget(t *Target) {
 	if t == nil && e.target == nil || t != nil && e.target != nil && t.Key == e.target.Key {
 		return
 	}
-	e.target, e.loaded, e.lastErr, e.pods = t, "", nil, nil
+	e.target = t
+	e.loaded = ""
+	e.lastErr = nil
+	e.pods = nil
 	if e.changed != nil {
 		close(e.changed)
 	}
@@ -75,7 +78,9 @@ func (e *Enforcer) Target() *Target {
 // Check returns nil if the policies of the target with a key are enforced.
 func (e *Enforcer) Check(ctx context.Context, key string) error {
 	e.mu.Lock()
-	t, loaded, lastErr := e.target, e.loaded, e.lastErr
+	t := e.target
+	loaded := e.loaded
+	lastErr := e.lastErr
 	e.mu.Unlock()
 	switch {
 	case t == nil || t.Key != key:
@@ -102,7 +107,8 @@ func (e *Enforcer) Run(ctx context.Context) error {
 		if e.changed == nil {
 			e.changed = make(chan struct{})
 		}
-		t, changed := e.target, e.changed
+		t := e.target
+		changed := e.changed
 		e.mu.Unlock()
 		if hadTarget && t == nil && e.Routes != nil {
 			if err := e.Routes.SetPodRoutes(nil); err != nil {

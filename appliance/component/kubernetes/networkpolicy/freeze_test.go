@@ -27,7 +27,8 @@ func TestPodsThatALostLeaseFreezes(t *testing.T) {
 		"not seen":   {"ReplicaSet", `"nodeName":""`, true},
 	} {
 		for _, class := range []string{"kubepods", "kubepods-burstable.slice/kubepods-burstable"} {
-			e, p := &Enforcer{Root: t.TempDir()}, kube.Pod{}
+			e := &Enforcer{Root: t.TempDir()}
+			p := kube.Pod{}
 			p.Spec.NodeName = "one"
 			cgroup := filepath.Join(e.Root, "sys/fs/cgroup/kubepods.slice", class+"-pod0a_1b.slice")
 			err := errors.Join(os.MkdirAll(cgroup, 0o700), json.Unmarshal(fmt.Appendf(nil,

@@ -212,7 +212,8 @@ for to in 10.244.0.2 10.244.0.3 10.244.0.4; do reach host $to; done
 	for line := range strings.Lines(string(out)) {
 		f := strings.Fields(line)
 		want := f[0] == "host" || f[1] == "10.244.0.1" || free[f[0]] && free[f[1]]
-		if seen++; (f[2] == "passes") != want {
+		seen++
+		if (f[2] == "passes") != want {
 			t.Errorf("%s", line)
 		}
 	}

@@ -93,7 +93,8 @@ func TestRoutesFollowNodes(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	routes, api := make(routeLog, 100), kube.NewClient(server.URL, server.Client().Transport)
+	routes := make(routeLog, 100)
+	api := kube.NewClient(server.URL, server.Client().Transport)
 	e := &Enforcer{Routes: routes, Log: slog.New(slog.DiscardHandler)}
 	e.SetTarget(&Target{API: api, Nodes: api, Node: "one", Network: "10.244.0.0/16", Key: "k"})
 	ctx, cancel := context.WithCancel(t.Context())

@@ -203,7 +203,8 @@ func (w snapshot) expand(d direction, p kube.Pod, ns string, r rule, pods []kube
 		}
 	}
 	if len(peers) == 0 {
-		blocks, selected = []string{""}, nil
+		blocks = []string{""}
+		selected = nil
 	}
 	ports := r.Ports
 	if len(ports) == 0 {

@@ -82,7 +82,8 @@ func (c *configurator) syncAccounts(ctx context.Context) error {
 	}
 	projects := map[string]string{}
 	for _, name := range append(slices.Collect(maps.Keys(c.plan.Spec.Projects)), "admin") {
-		if projects[name], err = c.project(ctx, identity, name); err != nil {
+		projects[name], err = c.project(ctx, identity, name)
+		if err != nil {
 			return err
 		}
 	}

@@ -149,7 +149,8 @@ func (a *Agent) logIn(ctx context.Context, c *spec.Config) (*reconciler, *nova.C
 // newReconciler returns a reconciler whose plan has no secrets yet. The first steps add them.
 func (a *Agent) newReconciler(c *spec.Config) (*reconciler, error) {
 	p, err := a.NewPlan(c)
-	if p.Volume = a.usesVolume(); a.HasCeph(c) {
+	p.Volume = a.usesVolume()
+	if a.HasCeph(c) {
 		p.Ceph = &deployment.CephAccess{}
 	}
 	r := &reconciler{

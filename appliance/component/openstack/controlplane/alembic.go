@@ -13,7 +13,8 @@ import (
 // heads returns the Alembic heads of a migration directory: the revisions that no other follows or depends on. There
 // is one per branch.
 func heads(dir fs.FS) ([]string, error) {
-	revisions, followed := []string{}, map[string]bool{}
+	revisions := []string{}
+	followed := map[string]bool{}
 	err := fs.WalkDir(dir, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() || path.Ext(name) != ".py" {
 			return err

@@ -45,7 +45,8 @@ func reportCapacity(f *component.Faults, nodes []nova.Node, vms []footprint) {
 	if len(nodes) < 2 {
 		return
 	}
-	rooms, missing := map[string]nova.Room{}, map[string]int{}
+	rooms := map[string]nova.Room{}
+	missing := map[string]int{}
 	for _, vm := range vms {
 		if _, found := rooms[vm.Host]; !found {
 			rooms[vm.Host] = nova.RoomFor(vm.Host, nodes, false)

@@ -17,7 +17,8 @@ func TestCapacity(t *testing.T) {
 			3, 3, 3),
 	} {
 		f := openstacktest.NewFaults()
-		if reportCapacity(f, nodes, vms); componenttest.Lines(t, f.Conditions()) != want {
+		reportCapacity(f, nodes, vms)
+		if componenttest.Lines(t, f.Conditions()) != want {
 			t.Errorf("got %v, want %s", f.Conditions(), want)
 		}
 	}

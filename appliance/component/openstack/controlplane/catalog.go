@@ -114,7 +114,8 @@ func (c *configurator) endpoints(ctx context.Context, identity *gophercloud.Serv
 	if err != nil {
 		return fmt.Errorf("cannot read catalog: %w", err)
 	}
-	if page, err = endpoints.List(identity, nil).AllPages(ctx); err != nil {
+	page, err = endpoints.List(identity, nil).AllPages(ctx)
+	if err != nil {
 		return fmt.Errorf("cannot read catalog: %w", err)
 	}
 	registered, err := endpoints.ExtractEndpoints(page)

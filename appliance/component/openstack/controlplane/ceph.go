@@ -74,13 +74,16 @@ func (l layout) useCeph(u deployment.Service, user string) deployment.Service {
 // Glance cannot make a store read-only, and this one may share a small volume with the databases, so it is removed once
 // it is empty.
 func (l layout) imageStores() []oslo.Section {
-	backends, first := "local:file", "local"
+	backends := "local:file"
+	first := "local"
 	list := []oslo.Section{oslo.NewSection("local", "filesystem_store_datadir", deployment.ImagesDir,
 		"filesystem_thin_provisioning", "true")}
 	if l.Ceph != nil {
-		backends, first = backends+","+cephBackend+":rbd", cephBackend
+		backends = backends + "," + cephBackend + ":rbd"
+		first = cephBackend
 		if l.Ceph.OnlyStore {
-			backends, list = cephBackend+":rbd", nil
+			backends = cephBackend + ":rbd"
+			list = nil
 		}
 		list = append(list, oslo.NewSection(cephBackend, "rbd_store_pool", "glance",
 			"rbd_store_user", l.CephUser("glance"),

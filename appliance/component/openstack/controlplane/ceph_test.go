@@ -22,7 +22,8 @@ import (
 
 // withCeph is a controller whose site has Ceph, and what it asked of it.
 func withCeph(t *testing.T, keys openstacktest.Keys) (h *Agent, config *spec.Config, m *openstacktest.Machine) {
-	config, m = openstacktest.Controller().Config, &openstacktest.Machine{Running: map[string]time.Time{}}
+	config = openstacktest.Controller().Config
+	m = &openstacktest.Machine{Running: map[string]time.Time{}}
 	config.Ceph = &spec.Ceph{}
 	h = &Agent{Placed: openstacktest.Placed,
 		Part: deployment.Part{Root: t.TempDir(), Machine: m, Keys: keys, Node: "controller-0",
@@ -45,7 +46,8 @@ func TestUsesCeph(t *testing.T) {
 		"both":             {func() {}, true},
 		"an older release": {func() { h.Image = nil }, false},
 		"no Ceph": {func() {
-			h.Image, config.Ceph = []images.Component{{Name: deployment.CephPart}}, nil
+			h.Image = []images.Component{{Name: deployment.CephPart}}
+			config.Ceph = nil
 		}, false},
 	} {
 		h, config, _ = withCeph(t, openstacktest.Keys{})
@@ -62,7 +64,8 @@ func TestUsesCeph(t *testing.T) {
 func TestCephAccess(t *testing.T) {
 	keys := openstacktest.Keys{}
 	h, config, _ := withCeph(t, keys)
-	a, have := openstack.Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
+	a := openstack.Authority{Signer: componenttest.NewSigner(t)}
+	have := component.Secrets{}
 	if _, err := a.EnsureSecrets(have, openstacktest.Site(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -136,15 +139,18 @@ func TestDear(t *testing.T) {
 			}
 		}
 		for _, want := range []int{2, 2} {
-			if look(deployment.Plan{}); len(m.Ran) != want {
+			look(deployment.Plan{})
+			if len(m.Ran) != want {
 				t.Errorf("asked %q", m.Ran)
 			}
 		}
-		if look(deployment.Plan{Address: "10.0.0.3"}); len(m.Ran) != 4 {
+		look(deployment.Plan{Address: "10.0.0.3"})
+		if len(m.Ran) != 4 {
 			t.Errorf("of another plan asked %q", m.Ran)
 		}
 		time.Sleep(time.Minute)
-		if look(deployment.Plan{Address: "10.0.0.3"}); len(m.Ran) != 6 {
+		look(deployment.Plan{Address: "10.0.0.3"})
+		if len(m.Ran) != 6 {
 			t.Errorf("a minute later asked %q", m.Ran)
 		}
 		m.Broken = "rados"

@@ -21,7 +21,9 @@ type Database interface {
 // openDatabase connects to the database's socket, which authenticates root by its user ID.
 func openDatabase(socket string) (Database, error) {
 	config := mysql.NewConfig()
-	config.User, config.Net, config.Addr = "root", "unix", socket
+	config.User = "root"
+	config.Net = "unix"
+	config.Addr = socket
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
 		return nil, fmt.Errorf("cannot reach the database: %w", err)

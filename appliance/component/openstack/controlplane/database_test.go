@@ -239,7 +239,8 @@ func TestUpgrade(t *testing.T) {
 				s.young = nil
 			}
 			before := len(s.acts)
-			s.latest, s.left = 2, n
+			s.latest = 2
+			s.left = n
 			broke = s.ensure(t) != nil
 			s.left = -1
 			_ = s.ensure(t) // the release's gates notice that this fails

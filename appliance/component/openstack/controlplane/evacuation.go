@@ -55,7 +55,8 @@ func (a *Agent) Run(ctx context.Context, log *slog.Logger) error {
 		err := a.evacuateAll(within)
 		cancel()
 		if text := fmt.Sprint(err); text != logged {
-			if logged = text; err != nil {
+			logged = text
+			if err != nil {
 				log.Warn("cannot evacuate VMs; retrying", "error", err)
 			}
 		}
@@ -88,8 +89,10 @@ func (a *Agent) evacuateAll(ctx context.Context) (err error) {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if next.config = a.evacuator.config; err != nil {
-		next.tried, next.stranded = overlay(last.tried, next.tried), overlay(last.stranded, next.stranded)
+	next.config = a.evacuator.config
+	if err != nil {
+		next.tried = overlay(last.tried, next.tried)
+		next.stranded = overlay(last.stranded, next.stranded)
 	}
 	a.evacuator = next
 	return err
@@ -161,7 +164,8 @@ func (a *Agent) evacuate(ctx context.Context, e api.Evacuation, last, next *evac
 				break
 			}
 			if errors.Is(err, errUnanswered) {
-				next.tried[s.ID], next.stranded[s.ID] = attempt{a.Now(), lastRetry}, stranded{s, errUnanswered.Error()}
+				next.tried[s.ID] = attempt{a.Now(), lastRetry}
+				next.stranded[s.ID] = stranded{s, errUnanswered.Error()}
 			}
 			if err != nil {
 				return false, err

@@ -19,14 +19,19 @@ import (
 )
 
 func TestEvacuation(t *testing.T) {
-	n, h, c := novatest.New(0, 6), &Agent{Placed: openstacktest.Placed}, openstacktest.Controller().Config
+	n := novatest.New(0, 6)
+	h := &Agent{Placed: openstacktest.Placed}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "controller-0")
-	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
+	h.evacuator.config = c
+	c.Ceph = &spec.Ceph{}
 	n.Servers = []nova.Server{novatest.VM("huge", 9), novatest.VM("local", 1), novatest.VM("open", 1),
 		novatest.VM("paused", 1), novatest.VM("scratch", 1), novatest.VM("web", 1)}
-	n.Servers[3].State, n.Servers[4].Flavor.Ephemeral = "paused", 1
+	n.Servers[3].State = "paused"
+	n.Servers[4].Flavor.Ephemeral = 1
 	n.Servers = append(n.Servers, novatest.VM("lost", 1))
-	n.Servers[6].Image, n.Servers[6].Volumes = "", []struct{ ID string }{{"v"}}
+	n.Servers[6].Image = ""
+	n.Servers[6].Volumes = []struct{ ID string }{{"v"}}
 	n.Disks = map[string]int{"huge_disk": 0, "open_disk": 1, "paused_disk": 0, "scratch_disk": 0, "web_disk": 0}
 	n.Placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
 	round := func() {
@@ -41,7 +46,8 @@ func TestEvacuation(t *testing.T) {
 		!n.Service.ForcedDown {
 		t.Errorf("requested %s of %+v", got, n.Service)
 	}
-	f, want := openstacktest.NewFaults(), ""
+	f := openstacktest.NewFaults()
+	want := ""
 	for _, s := range [][2]string{{"huge", nova.NoRoom}, {"local", "it has a local disk"},
 		{"lost", deployment.ErrLostDisk.Error()},
 		{"open", inUse}, {"scratch", "it has a local disk"}} {
@@ -51,10 +57,13 @@ func TestEvacuation(t *testing.T) {
 	if err := h.findStranded(t.Context(), c, f); err != nil || componenttest.Lines(t, f.Conditions()) != want {
 		t.Errorf("got %v, %v", f.Conditions(), err)
 	}
-	n.Placement.Cloud.Evacuations[0].State, n.Actions, n.Disks["open_disk"] = api.Lifting, nil, 0
+	n.Placement.Cloud.Evacuations[0].State = api.Lifting
+	n.Actions = nil
+	n.Disks["open_disk"] = 0
 	for _, active := range [][]string{{"web"}, nil} {
 		n.Evacuating = active
-		if round(); len(n.Actions) > 0 || (len(h.evacuator.finished) == 1) != (active == nil) {
+		round()
+		if len(n.Actions) > 0 || (len(h.evacuator.finished) == 1) != (active == nil) {
 			t.Errorf("for the returning host it requested %v, and finished %v during %v", n.Actions,
 				h.evacuator.finished, active)
 		}
@@ -63,11 +72,15 @@ func TestEvacuation(t *testing.T) {
 
 // TestEvacuationAfterFailover waits for the targets to reconnect to the new broker, and retries with backoff.
 func TestEvacuationAfterFailover(t *testing.T) {
-	n, h, c := novatest.New(0, 6), &Agent{Placed: openstacktest.Placed}, openstacktest.Controller().Config
+	n := novatest.New(0, 6)
+	h := &Agent{Placed: openstacktest.Placed}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "controller-0")
-	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
-	n.Servers, n.Disks["web_disk"], n.Disconnected = []nova.Server{novatest.VM("web", 1)}, 0,
-		[]string{"compute.a", "compute.b"}
+	h.evacuator.config = c
+	c.Ceph = &spec.Ceph{}
+	n.Servers = []nova.Server{novatest.VM("web", 1)}
+	n.Disks["web_disk"] = 0
+	n.Disconnected = []string{"compute.a", "compute.b"}
 	n.Placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
 	if err := h.evacuateAll(t.Context()); err == nil || len(n.Actions) > 0 {
 		t.Fatalf("requested %v, which the broker would drop: %v", n.Actions, err)
@@ -90,10 +103,15 @@ func TestEvacuationAfterFailover(t *testing.T) {
 
 // TestUnansweredEvacuation does not repeat a request that nova may still be processing.
 func TestUnansweredEvacuation(t *testing.T) {
-	n, h, c := novatest.New(0, 6), &Agent{Placed: openstacktest.Placed}, openstacktest.Controller().Config
+	n := novatest.New(0, 6)
+	h := &Agent{Placed: openstacktest.Placed}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "controller-0")
-	c.Ceph, h.evacuator.config = &spec.Ceph{}, c
-	n.Servers, n.Disks["web_disk"], n.Slow = []nova.Server{novatest.VM("web", 1)}, 0, true
+	h.evacuator.config = c
+	c.Ceph = &spec.Ceph{}
+	n.Servers = []nova.Server{novatest.VM("web", 1)}
+	n.Disks["web_disk"] = 0
+	n.Slow = true
 	n.Placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
 	var times []int
 	for second := 0; second <= 130; second += 2 {
@@ -111,14 +129,16 @@ func TestUnansweredEvacuation(t *testing.T) {
 
 // TestAbsentChassis deletes a chassis once for each absence, as soon as the database responds.
 func TestAbsentChassis(t *testing.T) {
-	n, h := novatest.New(), &Agent{Placed: openstacktest.Placed}
+	n := novatest.New()
+	h := &Agent{Placed: openstacktest.Placed}
 	n.Attach(t, &h.Part, "controller-0")
 	h.evacuator.config = openstacktest.Controller().Config
 	for i, c := range []struct {
 		absent, broken string
 		deletions      int
 	}{{"a", "ovn-sbctl", 0}, {"a", "", 1}, {"a", "", 1}, {"", "", 1}, {"a", "", 2}} {
-		n.Placement.Cloud.Absent, n.Broken = strings.Fields(c.absent), c.broken
+		n.Placement.Cloud.Absent = strings.Fields(c.absent)
+		n.Broken = c.broken
 		err := h.evacuateAll(t.Context())
 		deletions := strings.Count(strings.Join(n.Ran, "\n"), "chassis-del a")
 		if (err != nil) != (c.broken != "") || deletions != c.deletions {
@@ -130,10 +150,13 @@ func TestAbsentChassis(t *testing.T) {
 // TestPartialRecords has the responses of nova while its cell is down. They would show a VM that is on no host, and a
 // hypervisor without VMs.
 func TestPartialRecords(t *testing.T) {
-	n, h, config := novatest.New(0, 6), &Agent{Placed: openstacktest.Placed}, openstacktest.Controller().Config
+	n := novatest.New(0, 6)
+	h := &Agent{Placed: openstacktest.Placed}
+	config := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "controller-0")
 	h.evacuator.config = config
-	n.Servers, n.Service = []nova.Server{{ID: "web", Status: "UNKNOWN"}}, nova.ComputeService{Status: "UNKNOWN"}
+	n.Servers = []nova.Server{{ID: "web", Status: "UNKNOWN"}}
+	n.Service = nova.ComputeService{Status: "UNKNOWN"}
 	n.Placement.Cloud.Evacuations = []api.Evacuation{{ID: "f", Name: "a", State: api.Evicting}}
 	if err := h.evacuateAll(t.Context()); !errors.Is(err, openstack.ErrCellDown) || len(h.evacuator.finished) > 0 {
 		t.Errorf("the evacuation has finished %v: %v", h.evacuator.finished, err)

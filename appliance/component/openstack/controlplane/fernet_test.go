@@ -14,8 +14,9 @@ import (
 
 // TestTokenKeys has a key for tokens be next for a month, then make them, and be read for one more.
 func TestTokenKeys(t *testing.T) {
-	a, have, now := openstack.Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{},
-		time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
+	a := openstack.Authority{Signer: componenttest.NewSigner(t)}
+	have := component.Secrets{}
+	now := time.Date(2026, 11, 22, 12, 0, 0, 0, time.UTC)
 	files := func() (next, makes, made string) {
 		t.Helper()
 		if _, err := a.EnsureSecrets(have, openstacktest.Site(), now); err != nil {
@@ -45,7 +46,9 @@ func TestTokenKeys(t *testing.T) {
 		if b != next || c != makes || a == next || a == makes || a == made || len(openstack.TokenNames(have)) != 3 {
 			t.Errorf("keys did not move on: %q", openstack.TokenNames(have))
 		}
-		next, makes, made = a, b, c
+		next = a
+		makes = b
+		made = c
 	}
 	// A site of before keys had days.
 	have = component.Secrets{"fernet-keys/0": []byte("next"), "fernet-keys/1": []byte("makes")}

@@ -44,7 +44,9 @@ func (a *Agent) PlaceGateways(ctx context.Context, log *slog.Logger) error {
 			continue
 		}
 		moves, err := a.placeGateways(ctx, options)
-		if known, placed = options, time.Now(); err != nil {
+		known = options
+		placed = time.Now()
+		if err != nil {
 			log.Warn("cannot place the gateways of routers; retrying", "error", err)
 		}
 		for port, host := range moves {
@@ -138,7 +140,8 @@ func (a *Agent) gateways(ctx context.Context) (list []gateway, err error) {
 	if err != nil {
 		return nil, err
 	}
-	candidates, physical := map[string]candidate{}, map[string]string{} // the latter by port, and then by switch
+	candidates := map[string]candidate{}
+	physical := map[string]string{} // physical networks by port, and then by switch
 	for _, row := range tables[0] {
 		priority, _ := strconv.Atoi(row[2]) // the schema has an integer
 		candidates[row[0]] = candidate{row[0], row[1], priority}
@@ -156,7 +159,8 @@ func (a *Agent) gateways(ctx context.Context) (list []gateway, err error) {
 		for id := range strings.FieldsSeq(row[2]) {
 			g.candidates = append(g.candidates, candidates[id])
 		}
-		if slices.SortFunc(g.candidates, func(x, y candidate) int { return y.priority - x.priority }); row[2] != "" {
+		slices.SortFunc(g.candidates, func(x, y candidate) int { return y.priority - x.priority })
+		if row[2] != "" {
 			list = append(list, g)
 		}
 	}

@@ -21,7 +21,8 @@ func TestGatewayOrder(t *testing.T) {
 		"a restart":                {"a b c", "c", "a:roost-leaving", "b c a"},
 		"the lesser harm":          {"a b c", "c", "a:roost-cut=out b:roost-leaving", "c b a"},
 	} {
-		g, options := gateway{physical: "out"}, map[string]string{}
+		g := gateway{physical: "out"}
+		options := map[string]string{}
 		for host := range strings.FieldsSeq(test.hosts) {
 			g.candidates = append(g.candidates, candidate{host: host})
 		}

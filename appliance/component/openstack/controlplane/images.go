@@ -28,7 +28,8 @@ func declaredImages(o *spec.OpenStack) (list []vmimage.Source) {
 	for _, name := range slices.Sorted(maps.Keys(o.Images)) {
 		i := o.Images[name]
 		properties := map[string]string{vmimage.DeclaredProperty: i.SHA256}
-		if maps.Copy(properties, i.Properties); len(i.Properties) > 0 {
+		maps.Copy(properties, i.Properties)
+		if len(i.Properties) > 0 {
 			properties[namesProperty] = strings.Join(slices.Sorted(maps.Keys(i.Properties)), " ")
 		}
 		list = append(list, vmimage.Source{Name: name, Location: i.URL, SHA256: i.SHA256, Format: i.Format,
@@ -48,7 +49,8 @@ func (c *configurator) images(ctx context.Context, importer *vmimage.Importer) (
 // image ensures one image. If its file changes, the new image is created before the old one is deleted. Existing VMs
 // keep their disks.
 func (c *configurator) image(ctx context.Context, importer *vmimage.Importer, desired vmimage.Source) error {
-	client, name := c.Service("image"), desired.Name
+	client := c.Service("image")
+	name := desired.Name
 	page, err := images.List(client, images.ListOpts{Name: name, Visibility: images.ImageVisibilityPublic}).
 		AllPages(ctx)
 	if err != nil {
@@ -65,7 +67,8 @@ func (c *configurator) image(ctx context.Context, importer *vmimage.Importer, de
 		switch sum, declared := i.Properties[vmimage.DeclaredProperty].(string); {
 		case !declared: // created by a user
 		case current == "" && i.Status == images.ImageStatusActive && strings.EqualFold(sum, desired.SHA256):
-			current, changes = i.ID, propertyChanges(i.Properties, desired.Properties)
+			current = i.ID
+			changes = propertyChanges(i.Properties, desired.Properties)
 		default:
 			old = append(old, i.ID)
 		}

@@ -53,7 +53,8 @@ func TestClearHidden(t *testing.T) {
 // TestImages changes the file and the properties of an image. There is always one of its name, although the first has
 // clones, and another image fails.
 func TestImages(t *testing.T) {
-	g, dir := vmimagetest.New(t), t.TempDir()
+	g := vmimagetest.New(t)
+	dir := t.TempDir()
 	g.Set(100, "0")
 	client := openstacktest.ServeCloud(t, func(w http.ResponseWriter, r *http.Request) {
 		r.URL.Path = r.URL.Path[len("/v2"):]
@@ -70,7 +71,9 @@ func TestImages(t *testing.T) {
 		{"second", "{}", "1", nil},
 		{"third", "{}", "2", nil},
 	} {
-		file, sum, desired := filepath.Join(dir, "disk"), sha256.Sum256([]byte(step.text)), spec.OpenStack{}
+		file := filepath.Join(dir, "disk")
+		sum := sha256.Sum256([]byte(step.text))
+		desired := spec.OpenStack{}
 		if err := os.WriteFile(file, []byte(step.text), 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -111,7 +111,9 @@ func rows[T any](ctx context.Context, db Database, query string) ([]T, error) {
 
 // report adds the conditions of an instance.
 func (m *instance) report(f *component.Faults) {
-	entity, names, subject := "openstack/machine/"+m.ID, component.Names{"SERVER": m.ID}, "virtual machine "+m.Name
+	entity := "openstack/machine/" + m.ID
+	names := component.Names{"SERVER": m.ID}
+	subject := "virtual machine " + m.Name
 	fail := func(text string) {
 		f.Add("machine-failed", entity, names, subject+" "+text).Next = "openstack server show " + m.ID
 	}

@@ -63,7 +63,8 @@ func TestUpkeep(t *testing.T) {
 			want += "forgotten /" + deployment.CephConf + " /keys/cinder.keyring\n"
 		}
 		want = "sleep 15m\n--config-file=/keys/" + user + ".conf db online_data_migrations\n" + want + "sleep 7d\n"
-		if got = month.ReplaceAllString(got, "DATE"); got != want {
+		got = month.ReplaceAllString(got, "DATE")
+		if got != want {
 			t.Errorf("%s: got\n%swant\n%s%s", user, got, want, out)
 		}
 	}

@@ -31,7 +31,8 @@ func TestMTUs(t *testing.T) {
 			t.Fatal(err)
 		}
 		general, ml2 := layout{&deployment.Plan{Spec: *c.OpenStack, MTUs: deployment.MTUsOf(&c)}}.neutron()
-		text, values := deployment.SettingsFile("", general, ml2).Text, strings.Split(want, " ")
+		text := deployment.SettingsFile("", general, ml2).Text
+		values := strings.Split(want, " ")
 		for i, key := range []string{"global_physnet_mtu", "path_mtu", "physical_network_mtus"} {
 			if line := key + " = " + values[i] + "\n"; !strings.Contains(text, line) {
 				t.Errorf("%s: %q is missing in\n%s", config, line, text)

@@ -41,7 +41,8 @@ func TestOrphanedVolumes(t *testing.T) {
 	want := maps.Clone(before)
 	delete(want, name("1")+".deleted")
 	delete(want, name("2")+".deleted")
-	dir, images := t.TempDir(), t.TempDir()
+	dir := t.TempDir()
+	images := t.TempDir()
 	for path, text := range before {
 		if err := os.WriteFile(filepath.Join(images, path), []byte(text), 0o600); err != nil {
 			t.Fatal(err)

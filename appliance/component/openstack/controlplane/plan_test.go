@@ -111,11 +111,13 @@ func checkUnits(t *testing.T, p deployment.Plan) {
 
 // TestKeysAndSettings makes what the first steps of a bring-up are about, twice, and takes it away.
 func TestKeysAndSettings(t *testing.T) {
-	a, have := openstack.Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
+	a := openstack.Authority{Signer: componenttest.NewSigner(t)}
+	have := component.Secrets{}
 	if _, err := a.EnsureSecrets(have, openstacktest.Site(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	m, joins := &openstacktest.Machine{Running: map[string]time.Time{}}, 0
+	m := &openstacktest.Machine{Running: map[string]time.Time{}}
+	joins := 0
 	h := &Agent{Placed: openstacktest.Placed,
 		Part: deployment.Part{Root: t.TempDir(), Machine: m, Keys: openstacktest.Keys{}, Node: "controller-0",
 			Now: time.Now, Join: func(_ context.Context, join api.CredentialRequest) (*api.Credentials, error) {

@@ -20,7 +20,8 @@ func requiredQueues() []string { return []string{"conductor", "scheduler", "cind
 // waits for its timeout.
 func withNovaQueues(definitions map[string]any) map[string]any {
 	declare := func(kind string, o nova.Object) {
-		o["vhost"], o["arguments"] = "/", nova.Object{}
+		o["vhost"] = "/"
+		o["arguments"] = nova.Object{}
 		list, _ := definitions[kind].([]nova.Object)
 		definitions[kind] = append(list, o)
 	}

@@ -16,7 +16,8 @@ import (
 
 // TestQuotas sets what differs, and is content when it is so.
 func TestQuotas(t *testing.T) {
-	have, puts := map[string]int{"cores": 20, "key_pairs": 100, "ram": 51200}, 0
+	have := map[string]int{"cores": 20, "key_pairs": 100, "ram": 51200}
+	puts := 0
 	client := openstacktest.ServeCloud(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Host != "10.0.0.2:8774" || r.URL.Path != "/v2.1/os-quota-sets/p" {
 			http.Error(w, r.Host+r.URL.Path, http.StatusNotFound)

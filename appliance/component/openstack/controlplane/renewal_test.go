@@ -23,8 +23,10 @@ import (
 // its end, and the front shows the new one; the keys of tokens are rotated.
 func TestThreeYears(t *testing.T) {
 	now := time.Now()
-	a, secrets := openstack.Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
-	m, root := &openstacktest.Machine{Running: map[string]time.Time{}}, t.TempDir()
+	a := openstack.Authority{Signer: componenttest.NewSigner(t)}
+	secrets := component.Secrets{}
+	m := &openstacktest.Machine{Running: map[string]time.Time{}}
+	root := t.TempDir()
 	keys, err := durable.Open(filepath.Join(root, deployment.KeyDir), 0o600)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +37,9 @@ func TestThreeYears(t *testing.T) {
 			return a.Issue(secrets, openstacktest.Controller(), &join, now)
 		},
 	}}
-	certs, renewals, rotations := "", 0, map[string]bool{}
+	certs := ""
+	renewals := 0
+	rotations := map[string]bool{}
 	for end := now.AddDate(3, 0, 0); now.Before(end); now = now.AddDate(0, 0, 7) {
 		if _, err := a.EnsureSecrets(secrets, openstacktest.Site(), now); err != nil {
 			t.Fatal(err)
@@ -67,7 +71,8 @@ func TestThreeYears(t *testing.T) {
 			}
 		}
 		names := openstack.TokenNames(secrets)
-		if rotations[names[len(names)-1]] = true; len(names) != 3 {
+		rotations[names[len(names)-1]] = true
+		if len(names) != 3 {
 			t.Errorf("%s: the site has %d keys of tokens", now.Format(time.DateOnly), len(names))
 		}
 	}

@@ -128,7 +128,8 @@ func (c *configurator) networks(ctx context.Context) (map[string]networkIDs, err
 	list = openstack.OwnedBy(c.Project(), list, func(n network) string { return n.ProjectID })
 	ids := map[string]networkIDs{}
 	for _, name := range slices.Sorted(maps.Keys(c.plan.Spec.Networks)) {
-		desired, id := c.plan.Spec.Networks[name], ""
+		desired := c.plan.Spec.Networks[name]
+		id := ""
 		for _, n := range list {
 			if n.Name != name || !n.Shared {
 				continue
@@ -193,7 +194,8 @@ func (c *configurator) networkOpts(name string, n spec.CloudNetwork) networks.Cr
 	if n.Physical != "" {
 		segment := provider.Segment{NetworkType: "flat", PhysicalNetwork: n.Physical}
 		if n.VLAN > 0 {
-			segment.NetworkType, segment.SegmentationID = "vlan", n.VLAN
+			segment.NetworkType = "vlan"
+			segment.SegmentationID = n.VLAN
 		}
 		opts = provider.CreateOptsExt{CreateOptsBuilder: opts, Segments: []provider.Segment{segment}}
 		// A link with jumbo frames may have them for only some of its VLANs.

@@ -40,7 +40,8 @@ func (r *reconciler) script(ctx context.Context, unit string, args ...string) er
 				databaseConf)),
 	}
 	if r.Volume {
-		u.Conditions, u.Writes = moveUnit().Conditions, []string{deployment.VolumeDir}
+		u.Conditions = moveUnit().Conditions
+		u.Writes = []string{deployment.VolumeDir}
 		u.Lines = append(u.Lines, "Slice="+groupSlice)
 	}
 	// A previous daemon may have left another verb running.
@@ -99,7 +100,8 @@ func (a *Agent) Dump(ctx context.Context, c *spec.Config) (io.ReadCloser, error)
 
 // restoreStep returns the step that carries out the site's order to restore the databases.
 func (r *reconciler) restoreStep() component.Step {
-	h, order := r.controller, r.CurrentPlacement().Databases.Restore
+	h := r.controller
+	order := r.CurrentPlacement().Databases.Restore
 	check := func(context.Context) error {
 		m, err := r.marks()
 		if err == nil && order.Pending() && m.restored != order.ID && h.failedRestore().ID != order.ID {
@@ -122,7 +124,8 @@ func (r *reconciler) restoreStep() component.Step {
 		if final := (failedRestore{}); errors.As(err, &final) && ctx.Err() == nil {
 			h.mu.Lock()
 			defer h.mu.Unlock()
-			h.failed, h.failed.Error = order, api.Sanitize(err.Error(), 300)
+			h.failed = order
+			h.failed.Error = api.Sanitize(err.Error(), 300)
 			return nil
 		}
 		return err
@@ -185,8 +188,10 @@ func (a *Agent) reportDatabases(c *spec.Config) (out api.CloudDatabases) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.marks.boot == "" {
-		out.Series, out.Snapshot = a.marks.series, a.marks.snapshot
+		out.Series = a.marks.series
+		out.Snapshot = a.marks.snapshot
 	}
-	out.Restored, out.Restore = a.marks.restored, a.failed
+	out.Restored = a.marks.restored
+	out.Restore = a.failed
 	return out
 }

@@ -38,7 +38,8 @@ func (c *configurator) rotatePasswords(ctx context.Context) error {
 	if c.plan.Generation == 0 {
 		return nil
 	}
-	identity, want := c.Service("identity"), strconv.Itoa(c.plan.Generation)
+	identity := c.Service("identity")
+	want := strconv.Itoa(c.plan.Generation)
 	all, err := listAll(ctx, users.List(identity, users.ListOpts{DomainID: "default"}), users.ExtractUsers)
 	if err != nil {
 		return fmt.Errorf("cannot list users: %w", err)

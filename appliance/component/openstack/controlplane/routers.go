@@ -88,7 +88,8 @@ func (c *configurator) attach(
 		}
 	}
 	for _, network := range slices.Sorted(maps.Keys(ids)) {
-		subnet, want := ids[network].subnet, slices.Contains(wanted, network)
+		subnet := ids[network].subnet
+		want := slices.Contains(wanted, network)
 		if attached[subnet] == want {
 			continue
 		}

@@ -51,7 +51,8 @@ func (n *neutron) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 		fmt.Fprintf(w, `{"routers": [%s]}`, router())
 	case "POST routers":
-		n.router, n.gateway = body.Router.Name, body.Router.Gateway.Network
+		n.router = body.Router.Name
+		n.gateway = body.Router.Gateway.Network
 		w.WriteHeader(http.StatusCreated)
 		fmt.Fprintf(w, `{"router": %s}`, router())
 	case "PUT routers/r":

@@ -110,7 +110,8 @@ func (m marks) needs(own images.Version, boot string) preparation {
 
 // seriesStep returns the step that prepares the databases for the running release.
 func (r *reconciler) seriesStep() component.Step {
-	h, own := r.controller, r.controller.series()
+	h := r.controller
+	own := r.controller.series()
 	check := func(context.Context) error {
 		m, err := r.marks()
 		if err != nil {

@@ -20,31 +20,41 @@ func TestMigrationIsAllOrNothing(t *testing.T) {
 	}
 	for seed := range uint64(300) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		now, accepted := data{marks: marks{exists: true, series: "1"}}, 0
+		now := data{marks: marks{exists: true, series: "1"}}
+		accepted := 0
 		var before data
-		own, boot := images.Version("1"), "0"
+		own := images.Version("1")
+		boot := "0"
 		for n := range 60 {
 			if random.IntN(4) == 0 {
-				own, boot = []images.Version{"1", "2"}[random.IntN(2)], strconv.Itoa(n)
+				own = []images.Version{"1", "2"}[random.IntN(2)]
+				boot = strconv.Itoa(n)
 			}
-			switch now.snapshot = before.series; now.needs(own, boot) {
+			now.snapshot = before.series
+			switch now.needs(own, boot) {
 			case needsFinish:
 				now.swapped = false
 			case needsRevert:
-				now, before = before, data{}
+				now = before
+				before = data{}
 				now.swapped = true
 			case needsSnapshot:
-				if before = now; random.IntN(3) > 0 {
-					now.series, now.boot, now.migrator = own, boot, boot
+				before = now
+				if random.IntN(3) > 0 {
+					now.series = own
+					now.boot = boot
+					now.migrator = boot
 				}
 			case prepared:
 				if now.series != own || now.migrator != "" && now.migrator != boot || now.writes != accepted {
 					t.Fatalf("seed %d: series %s starts on %+v after %d writes", seed, own, now, accepted)
 				}
 				if now.boot == "" {
-					now.writes, accepted = now.writes+1, accepted+1
+					now.writes = now.writes + 1
+					accepted = accepted + 1
 				} else if random.IntN(3) == 0 {
-					now.boot, now.migrator = "", ""
+					now.boot = ""
+					now.migrator = ""
 				}
 			}
 		}

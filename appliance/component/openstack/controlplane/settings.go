@@ -187,7 +187,8 @@ func (l layout) guestDNS() (servers []string) {
 	hasIPv4 := false
 	for _, server := range l.DNS {
 		if a, err := netip.ParseAddr(server); err == nil && a.IsGlobalUnicast() && a.Zone() == "" {
-			servers, hasIPv4 = append(servers, server), hasIPv4 || a.Is4()
+			servers = append(servers, server)
+			hasIPv4 = hasIPv4 || a.Is4()
 		}
 	}
 	if !hasIPv4 {

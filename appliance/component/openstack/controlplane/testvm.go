@@ -178,7 +178,8 @@ func (t testVM) removeServers(ctx context.Context) error {
 			if s.Name != t.name {
 				continue
 			}
-			if remain = true; s.Task == "deleting" {
+			remain = true
+			if s.Task == "deleting" {
 				continue
 			}
 			if err := t.Do(ctx, http.MethodDelete, "servers/"+s.ID, nil, nil); err != nil {

@@ -71,7 +71,8 @@ func (l layout) Units() []deployment.Service {
 		list = append(list, tlsproxy.RelayUnit(tlsproxy.UnitRelayServer, deployment.KeyDir))
 	}
 	for i := range list {
-		if list[i].Lines = slices.Concat(list[i].Lines, stopLines(list[i])); l.Volume {
+		list[i].Lines = slices.Concat(list[i].Lines, stopLines(list[i]))
+		if l.Volume {
 			list[i] = inGroup(list[i])
 		}
 	}
@@ -159,7 +160,8 @@ func (l layout) stores() []deployment.Service {
 // durable, so a power cut may leave that empty. The files are synchronous, because neutron does not ask for durable
 // commits, and would not notice a lost one.
 func (l layout) ovsdb(name, which string) deployment.Service {
-	file, schema := "/var/lib/ovn/"+which+".db", "/usr/share/ovn/ovn-"+which+".ovsschema"
+	file := "/var/lib/ovn/" + which + ".db"
+	schema := "/usr/share/ovn/ovn-" + which + ".ovsschema"
 	u := deployment.Service{
 		Name: name, Description: "OVN, database " + which, User: "neutron", Writes: []string{"/var/lib/ovn"},
 		Before: [][]string{{"-/usr/bin/find", file, "-empty", "-delete"}, {"-/usr/bin/ovsdb-tool", "create", file,
@@ -173,7 +175,9 @@ func (l layout) ovsdb(name, which string) deployment.Service {
 			"StateDirectory=ovn", "UMask=0007"},
 	}
 	if l.Volume {
-		u.Before, u.Lines = u.Before[2:], slices.Delete(u.Lines, 2, 3) // it creates neither file nor directory
+		// It creates neither file nor directory.
+		u.Before = u.Before[2:]
+		u.Lines = slices.Delete(u.Lines, 2, 3)
 	}
 	return u
 }
@@ -196,7 +200,8 @@ func (l layout) api(x deployment.Project) deployment.Service {
 	if !strings.HasPrefix(script, "/") {
 		script = "/usr/bin/" + script
 	}
-	dir, processes := path.Dir(socketOf(x.Name)), []string{"--processes", "1", "--threads", "4"}
+	dir := path.Dir(socketOf(x.Name))
+	processes := []string{"--processes", "1", "--threads", "4"}
 	if x.User == "nova" {
 		processes[3] = "1" // eventlet's green threads hang when woken from another Python thread
 	}
@@ -227,7 +232,8 @@ func (l layout) api(x deployment.Project) deployment.Service {
 			"Environment=OS_CORS__ALLOW_HEADERS=X-Auth-Token,X-Requested-With")
 	}
 	if x.Name == "keystone" {
-		u.Before, u.Lines = installFernet(), append(u.Lines, "RuntimeDirectoryPreserve=yes")
+		u.Before = installFernet()
+		u.Lines = append(u.Lines, "RuntimeDirectoryPreserve=yes")
 	}
 	return u
 }
@@ -310,7 +316,8 @@ func (l layout) oneshots() []deployment.Service {
 	}
 	// The data directory is renamed into place once it is complete and durable.
 	database := oneshot(unitMakeDatabase, "mysql", "/usr/bin/sync", "-f", "/var/lib/mysql")
-	database.Conditions, database.Keys = []string{"ConditionPathExists=!" + databaseDir}, nil
+	database.Conditions = []string{"ConditionPathExists=!" + databaseDir}
+	database.Keys = nil
 	database.Before = [][]string{
 		{"/usr/bin/rm", "-rf", databaseNew},
 		{"/usr/bin/mariadb-install-db", "--defaults-file=/" + databaseConf, "--datadir=" + databaseNew,

@@ -143,10 +143,13 @@ func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
 	if status.OpenStack == nil {
 		status.OpenStack = &api.OpenStackStatus{}
 	}
-	out, cloud := status.OpenStack, a.CurrentPlacement().Cloud
-	out.Ceph, out.Databases = a.HasPart(deployment.CephPart), a.reportDatabases(c)
+	out := status.OpenStack
+	cloud := a.CurrentPlacement().Cloud
+	out.Ceph = a.HasPart(deployment.CephPart)
+	out.Databases = a.reportDatabases(c)
 	if cloud != nil && !cloud.FailsOver() && a.Placed() {
-		out.Moved, out.Movable = a.moved(), !cloud.HasVolume() && a.localBytes() <= maxLocal
+		out.Moved = a.moved()
+		out.Movable = !cloud.HasVolume() && a.localBytes() <= maxLocal
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -14,7 +14,9 @@ import (
 
 // TestVolumeNeverBecomesAnEmptyCloud follows the move, with a restart of the host at each stage.
 func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
-	n, mounted, c := novatest.New(), false, openstacktest.Controller().Config
+	n := novatest.New()
+	mounted := false
+	c := openstacktest.Controller().Config
 	h := &Agent{Placed: openstacktest.Placed, HasGroup: func() bool { return mounted }}
 	n.Attach(t, &h.Part, "controller-0")
 	n.Placement.Cloud.Volume = api.Moving
@@ -39,7 +41,8 @@ func TestVolumeNeverBecomesAnEmptyCloud(t *testing.T) {
 	expect := func(without, with string) {
 		t.Helper()
 		for group, want := range map[bool]string{false: without, true: with} {
-			if mounted = group; state() != want {
+			mounted = group
+			if state() != want {
 				t.Errorf("%s, mounted: %v: it is %s, want %s", n.Placement.Cloud.Volume, group, state(), want)
 			}
 		}
@@ -60,7 +63,8 @@ func TestFullVolume(t *testing.T) {
 		99: "critical openstack-volume-full openstack: 99 % of the volume with OpenStack's databases is used\n",
 	} {
 		f := openstacktest.NewFaults()
-		if reportVolume(f, used, 100-used); componenttest.Lines(t, f.Conditions()) != want {
+		reportVolume(f, used, 100-used)
+		if componenttest.Lines(t, f.Conditions()) != want {
 			t.Errorf("got %v, want %s", f.Conditions(), want)
 		}
 	}

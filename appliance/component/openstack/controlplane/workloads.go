@@ -63,7 +63,8 @@ func (a *Agent) Workloads(ctx context.Context, c *spec.Config) (list []api.Workl
 
 func (r workloadRow) workload() api.Workload {
 	w := r.Workload
-	w.Kind, w.Entity = api.WorkloadVM, api.VMEntity+r.ID
+	w.Kind = api.WorkloadVM
+	w.Entity = api.VMEntity + r.ID
 	if r.Migration.Status != "" {
 		w.Migration = &r.Migration
 	}

@@ -68,9 +68,11 @@ func (r *Reconciler) isHypervisor() bool { return r.User == "nova" }
 
 // CephFlags returns the flags with which Ceph's programs use the pool of a user.
 func (r *Reconciler) CephFlags(user string) []string {
-	conf, keyring := CephConf, CephKeyring(user)
+	conf := CephConf
+	keyring := CephKeyring(user)
 	if r.isHypervisor() {
-		conf, keyring = HypervisorConf, HypervisorKeyring
+		conf = HypervisorConf
+		keyring = HypervisorKeyring
 	}
 	id := component.CephUser(user, component.CephGeneration(r.CurrentPlacement().Secrets)) // some callers have no plan
 	return []string{"--conf", r.Path(conf), "--id", id, "--keyring", r.Path(keyring), "--pool", user}

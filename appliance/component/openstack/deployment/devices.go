@@ -36,9 +36,11 @@ func (p Plan) PCI(functions []Function) (s oslo.Section) {
 		add("alias", map[string]string{"name": name, deviceTag: name})
 	}
 	for _, f := range functions {
-		tag, value := deviceTag, f.Device.Name
+		tag := deviceTag
+		value := f.Device.Name
 		if f.Device.Physical != "" {
-			tag, value = "physical_network", f.Device.Physical
+			tag = "physical_network"
+			value = f.Device.Physical
 		}
 		add("device_spec", map[string]string{"address": f.Address, "managed": "no", tag: value})
 	}

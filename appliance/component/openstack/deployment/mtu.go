@@ -18,7 +18,8 @@ type MTUs struct {
 
 // MTUsOf returns the MTUs of a host. Its tunnels are on the link with the address that it advertises.
 func MTUsOf(c *spec.Config) MTUs {
-	m, links := MTUs{Physical: map[string]int{}}, c.AllLinks()
+	m := MTUs{Physical: map[string]int{}}
+	links := c.AllLinks()
 	for name, uplink := range c.OpenStack.Physical {
 		for _, l := range links {
 			if uplink != "" && (l.Name == uplink || strings.EqualFold(l.Match.MAC, uplink)) {
@@ -45,9 +46,11 @@ func (m MTUs) Of(physical string) int { return cmp.Or(m.Physical[physical], spec
 // Settings returns neutron's options for the largest MTU of all, and those of its core plugin for each link.
 func (m MTUs) Settings(physical map[string]string) (general, ml2 []string) {
 	tunnels := cmp.Or(m.tunnels, spec.EthernetMTU)
-	largest, list := tunnels, []string{}
+	largest := tunnels
+	list := []string{}
 	for _, name := range slices.Sorted(maps.Keys(physical)) {
-		largest, list = max(largest, m.Of(name)), append(list, fmt.Sprint(name, ":", m.Of(name)))
+		largest = max(largest, m.Of(name))
+		list = append(list, fmt.Sprint(name, ":", m.Of(name)))
 	}
 	return []string{"global_physnet_mtu", fmt.Sprint(largest)},
 		[]string{"path_mtu", fmt.Sprint(tunnels), "physical_network_mtus", strings.Join(list, ",")}

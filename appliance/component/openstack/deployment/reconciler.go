@@ -30,7 +30,8 @@ type Reconciler struct {
 
 // Deploy sets the layout whose units and files the steps install.
 func (r *Reconciler) Deploy(l Layout) {
-	r.layout, r.deployed = l, sync.OnceValue(l.Units)
+	r.layout = l
+	r.deployed = sync.OnceValue(l.Units)
 }
 
 // Path returns the path of a file below the host's root.
@@ -104,7 +105,8 @@ func (r *Reconciler) AllFiles() ([]component.File, error) {
 func (r *Reconciler) Start(name string) component.Step {
 	i := slices.IndexFunc(r.deployed(), func(u Service) bool { return u.Name == name })
 	step := component.Start(r.Machine, r.Root, r.deployed()[i].Unit(), "active")
-	step.Name, step.Limit = strings.Replace(step.Name, "openstack-", "", 1), 3*time.Minute
+	step.Name = strings.Replace(step.Name, "openstack-", "", 1)
+	step.Limit = 3 * time.Minute
 	return step
 }
 
@@ -176,7 +178,8 @@ func (r *Reconciler) Throttled(step component.Step) component.Step {
 	if err != nil {
 		return component.Impossible(step.Name, err)
 	}
-	key, check := r.Address+" "+r.Endpoint()+" "+string(desired), step.Check
+	key := r.Address + " " + r.Endpoint() + " " + string(desired)
+	check := step.Check
 	step.Check = func(ctx context.Context) error {
 		return r.Throttle.Check(step.Name, key, r.Now, func() error {
 			ctx, cancel := context.WithTimeout(ctx, time.Minute)

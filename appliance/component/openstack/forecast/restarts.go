@@ -21,7 +21,8 @@ func Restarts(
 	if !owner && (placement.Cloud == nil || !h.Cloud().Hypervisor) {
 		return nil
 	}
-	old, next := predict(h, owner, before, storage), predict(h, owner, after, storage)
+	old := predict(h, owner, before, storage)
+	next := predict(h, owner, after, storage)
 	if component.AddsSiteAddress(before, after) {
 		next.Files = append(next.Files,
 			component.File{Path: deployment.KeyDir + "/" + openstack.CertServer + ".crt", Text: "new"})

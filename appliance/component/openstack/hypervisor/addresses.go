@@ -58,7 +58,9 @@ func (a *Agent) PublishAddresses(ctx context.Context, config func() *spec.Config
 		files, _ := filepath.Glob(filepath.Join("/", a.Root, guestsDir, "*.xml")) // the pattern is well-formed
 		maps.DeleteFunc(watched, func(file string, _ *watchedGuest) bool { return !slices.Contains(files, file) })
 		for _, file := range files {
-			g, c, now := cmp.Or(watched[file], &watchedGuest{started: a.Now()}), config(), a.Now()
+			g := cmp.Or(watched[file], &watchedGuest{started: a.Now()})
+			c := config()
+			now := a.Now()
 			watched[file] = g
 			waiting := len(g.published) < len(g.ports) && now.Sub(g.started) < 10*time.Minute
 			if c == nil || c.OpenStack == nil || !waiting && now.Sub(g.checked).Abs() < addressRefresh {
@@ -100,7 +102,8 @@ func (a *Agent) publishAddresses(
 		found = a.readAddresses(ctx, &source)
 	}
 	unknown := func(mac string, _ []string) bool { return macs == g.macs && g.ports[mac] == "" }
-	if maps.DeleteFunc(found, unknown); macs == g.macs && (len(found) == 0 || reflect.DeepEqual(found, g.published)) {
+	maps.DeleteFunc(found, unknown)
+	if macs == g.macs && (len(found) == 0 || reflect.DeepEqual(found, g.published)) {
 		return nil
 	}
 	c, err := logIn(ctx)
@@ -109,7 +112,9 @@ func (a *Agent) publishAddresses(
 	}
 	ports, err := tagPorts(ctx, c, source.ID, found)
 	if err == nil {
-		g.macs, g.ports, g.published = macs, ports, found
+		g.macs = macs
+		g.ports = ports
+		g.published = found
 		maps.DeleteFunc(g.published, unknown)
 	}
 	return err
@@ -127,13 +132,15 @@ func tagPorts(
 			Tags  []string
 		}
 	}
-	client, ports := c.Service("network"), map[string]string{}
+	client := c.Service("network")
+	ports := map[string]string{}
 	_, err := client.Get(ctx, client.ServiceURL("ports")+"?device_id="+vm, &page, nil)
 	for _, p := range page.Ports {
 		if len(p.Fixed) > 0 {
 			continue
 		}
-		if ports[p.MAC] = p.ID; len(addresses[p.MAC]) == 0 ||
+		ports[p.MAC] = p.ID
+		if len(addresses[p.MAC]) == 0 ||
 			slices.Equal(addresses[p.MAC], openstack.GuestAddresses(p.Tags)) {
 			continue
 		}
@@ -166,7 +173,8 @@ func (a *Agent) readAddresses(ctx context.Context, source *addressSource) map[st
 		found = parseAddresses(text[max(0, strings.LastIndex(text, "Net device info")):], "ci-info: ")
 	}
 	for mac, texts := range found {
-		if found[mac] = openstack.UsableAddresses(texts); len(found[mac]) == 0 {
+		found[mac] = openstack.UsableAddresses(texts)
+		if len(found[mac]) == 0 {
 			delete(found, mac)
 		}
 	}

@@ -35,7 +35,9 @@ func TestPublishAddresses(t *testing.T) {
 	logIn := func(context.Context) (*nova.Client, error) {
 		return &nova.Client{Session: client}, nil
 	}
-	h, g, log := &Agent{Part: deployment.Part{Root: t.TempDir()}}, &watchedGuest{}, ""
+	h := &Agent{Part: deployment.Part{Root: t.TempDir()}}
+	g := &watchedGuest{}
+	log := ""
 	dir := filepath.Join(h.Root, instancesDir, "id")
 	for _, test := range []struct {
 		address string // address from another boot
@@ -47,7 +49,8 @@ func TestPublishAddresses(t *testing.T) {
 		{"192.0.2.7", nil},
 		{"192.0.2.8", []string{"/v2.0/ports", `/v2.0/ports/a/tags{"tags":["x","roost:address=192.0.2.8"]}`}},
 	} {
-		if requests = nil; test.address != "" {
+		requests = nil
+		if test.address != "" {
 			log += fmt.Sprintf(table, test.address)
 		}
 		err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/console.log", []byte(log), 0o600),

@@ -74,7 +74,8 @@ func (a *Agent) Wanted(c *spec.Config) bool {
 // Steps returns the steps that install the compute services on this host, or remove them.
 func (a *Agent) Steps(c *spec.Config) []component.Step {
 	a.config.Store(c)
-	if a.supervise(c); !a.Wanted(c) {
+	a.supervise(c)
+	if !a.Wanted(c) {
 		return a.UninstallSteps(fullLayout())
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -88,7 +89,8 @@ func (a *Agent) Steps(c *spec.Config) []component.Step {
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
-	if r.dpdk, err = r.dpdkOfBoot(c); err != nil {
+	r.dpdk, err = r.dpdkOfBoot(c)
+	if err != nil {
 		return []component.Step{component.Impossible("DPDK", err)}
 	}
 	p, err := r.hypervisor(c)
@@ -167,7 +169,8 @@ func (a *Agent) serviceLanes(
 	}
 	libvirt = append(libvirt, a.reconnectStep(r))
 	if !running {
-		if awaited = r.controlPlaneSteps(); r.Ceph != nil {
+		awaited = r.controlPlaneSteps()
+		if r.Ceph != nil {
 			awaited = append(awaited, r.PoolStep("cinder")) // needed by the VMs that nova-compute resumes
 		}
 	}
@@ -205,7 +208,8 @@ func (a *Agent) workerLanes(r *reconciler, p *layout) [][]component.Step {
 func (r *reconciler) registered(step component.Step) component.Step {
 	step = r.Throttled(step)
 	check := step.Check
-	step.Limit, step.Check = 3*time.Minute, func(ctx context.Context) error {
+	step.Limit = 3 * time.Minute
+	step.Check = func(ctx context.Context) error {
 		wasUp := r.agent.wasUp.Load()
 		if wasUp { // a request to a lost host must not delay the other steps
 			var cancel context.CancelFunc

@@ -83,8 +83,10 @@ func TestFacts(t *testing.T) {
 		}
 		return out
 	}
-	poor, rich := someHypervisor(), someHypervisor()
-	rich.kvm, rich.kernelDatapath = true, true
+	poor := someHypervisor()
+	rich := someHypervisor()
+	rich.kvm = true
+	rich.kernelDatapath = true
 	for _, test := range []struct {
 		plan layout
 		has  []string
@@ -141,8 +143,9 @@ func TestShares(t *testing.T) {
 		{&spec.Kubernetes{}, 99999, "", "", 3072, ""},
 	} {
 		c := openstacktest.Controller().Config
-		c.Kubernetes, c.Memory.Machines, c.CPU = test.kubernetes, test.machines,
-			spec.CPUAllocation{Platform: test.platform, Machines: test.own}
+		c.Kubernetes = test.kubernetes
+		c.Memory.Machines = test.machines
+		c.CPU = spec.CPUAllocation{Platform: test.platform, Machines: test.own}
 		if reserved, cpus, err := r.allocate(c); reserved != test.reserved || cpus != test.cpus || err != nil {
 			t.Errorf("%+v: got %d, %q, %v", test, reserved, cpus, err)
 		}
@@ -187,7 +190,8 @@ func TestWanted(t *testing.T) {
 
 // TestComputeKeys keeps of the site's secrets what such a host needs, then writes its settings, and takes them away.
 func TestComputeKeys(t *testing.T) {
-	a, have := openstack.Authority{Signer: componenttest.NewSigner(t)}, component.Secrets{}
+	a := openstack.Authority{Signer: componenttest.NewSigner(t)}
+	have := component.Secrets{}
 	if _, err := a.EnsureSecrets(have, openstacktest.Site(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
@@ -340,10 +344,14 @@ func TestStart(t *testing.T) {
 
 // TestGrowthKeepsGuests: a restart of this unit would shut all VMs down.
 func TestGrowthKeepsGuests(t *testing.T) {
-	alone, spread := someHypervisor(), someHypervisor()
-	spread.Cloud, spread.Ceph, spread.Owner, spread.sharedDisks = &api.Cloud{}, &deployment.CephAccess{}, "10.0.0.9",
-		true
-	before, after := alone.libvirtUnits()[2], spread.libvirtUnits()[2]
+	alone := someHypervisor()
+	spread := someHypervisor()
+	spread.Cloud = &api.Cloud{}
+	spread.Ceph = &deployment.CephAccess{}
+	spread.Owner = "10.0.0.9"
+	spread.sharedDisks = true
+	before := alone.libvirtUnits()[2]
+	after := spread.libvirtUnits()[2]
 	if before.Name != unitGuests || before.Unit().File() != after.Unit().File() {
 		t.Errorf("%s became %s", before.Unit().File().Text, after.Unit().File().Text)
 	}

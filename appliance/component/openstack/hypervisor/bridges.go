@@ -23,7 +23,8 @@ const switchPortPrefix = "vms-"
 // shareBridge adds the missing commands for the veth pair between a bridge and a physical network. It returns the end
 // for the switch.
 func (r *reconciler) shareBridge(w *wiring, network string, bridge *nic) (port string) {
-	hostEnd, port := spec.GuestPortPrefix+network, switchPortPrefix+network
+	hostEnd := spec.GuestPortPrefix + network
+	port = switchPortPrefix + network
 	mtu := 0 // the bridge's own may be that of the pair, because it follows its smallest port
 	for _, c := range w.nics {
 		if c.Master == bridge.Name && c.Name != hostEnd {
@@ -66,7 +67,8 @@ func (r *reconciler) filterVLANs(ctx context.Context, w *wiring, network, port s
 	if t := r.Spec.Tunnel; t != nil && t.Physical == network {
 		ids = append(ids, 0)
 	}
-	if slices.Sort(ids); len(ids) == 0 {
+	slices.Sort(ids)
+	if len(ids) == 0 {
 		ids = []int{4095} // reserved; an empty list would allow all
 	}
 	var list []string

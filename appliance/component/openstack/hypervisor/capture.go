@@ -48,14 +48,16 @@ func (a *Agent) Capture(ctx context.Context, order openstack.CaptureOrder) (*ope
 	i := slices.IndexFunc(running, func(g guest) bool { return g.id == order.VM })
 	switch {
 	case i < 0:
-		out.Consistency, err = api.ConsistencyStopped, a.snapshot(ctx, order)
+		out.Consistency = api.ConsistencyStopped
+		err = a.snapshot(ctx, order)
 		if err == nil && a.runs(order.VM) {
 			err = errors.New("it has just started")
 		}
 	case running[i].job != "":
 		err = fmt.Errorf("libvirt is busy with its job %q", running[i].job)
 	case running[i].paused:
-		out.Consistency, err = api.ConsistencyPaused, a.snapshot(ctx, order)
+		out.Consistency = api.ConsistencyPaused
+		err = a.snapshot(ctx, order)
 	default:
 		out.Consistency, err = a.snapshotRunning(ctx, d, len(order.Images) == 1,
 			func(ctx context.Context) error { return a.snapshot(ctx, order) })
@@ -103,7 +105,8 @@ var frozeSome = regexp.MustCompile(`\b[1-9]\d*\b`)
 func (a *Agent) snapshotRunning(
 	ctx context.Context, d *definition, atomic bool, take func(context.Context) error,
 ) (consistency string, err error) {
-	consistency, takeAtOnce := api.ConsistencyCrash, take
+	consistency = api.ConsistencyCrash
+	takeAtOnce := take
 	if !atomic {
 		consistency = api.ConsistencyPaused
 		takeAtOnce = func(ctx context.Context) error {

@@ -30,7 +30,8 @@ type capturingMachine struct {
 func (m *capturingMachine) Run(ctx context.Context, _ []byte, program string, args ...string) ([]byte, error) {
 	word := map[string]string{"systemd-run": "arm", "systemctl": "disarm", "rbd": "snap"}[program]
 	if word == "" {
-		if word = args[len(args)-2]; word == "dumpxml" {
+		word = args[len(args)-2]
+		if word == "dumpxml" {
 			return []byte(m.xml), nil
 		}
 	}

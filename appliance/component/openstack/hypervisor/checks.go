@@ -107,7 +107,8 @@ func (a *Agent) findUplinks(ctx context.Context, c *spec.Config, f *component.Fa
 
 // cutUplinks returns the physical networks whose uplink is down, each with the cause.
 func (a *Agent) cutUplinks(ctx context.Context, c *spec.Config) map[string]string {
-	cut, links := map[string]string{}, a.links()
+	cut := map[string]string{}
+	links := a.links()
 	for network, mac := range c.OpenStack.Physical {
 		i := slices.IndexFunc(links, func(l link) bool {
 			return (l.name == mac || strings.EqualFold(l.mac, mac)) && !strings.HasPrefix(l.name, uplinkPrefix)

@@ -97,7 +97,8 @@ func TestDown(t *testing.T) {
 	if got := run(); got != "major network-agent-down host/1: controller-0: "+UnitChassis+" is inactive\n" {
 		t.Errorf("OVN has ended: %s", got)
 	}
-	if locked = true; run() != "" {
+	locked = true
+	if run() != "" {
 		t.Errorf("a locked host has %s", run())
 	}
 }

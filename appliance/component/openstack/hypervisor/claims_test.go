@@ -89,7 +89,8 @@ func (w *world) end(p process) {
 		w.t.Fatal(err)
 	}
 	if target := w.find(p.vm, "incoming"); state == "running" && target.host != nil {
-		if w.qemu[target] = "running"; w.random.IntN(3) == 0 {
+		w.qemu[target] = "running"
+		if w.random.IntN(3) == 0 {
 			w.end(target)
 		}
 	}
@@ -98,7 +99,8 @@ func (w *world) end(p process) {
 func (w *world) cutPower(h *Agent) {
 	w.end(process{h, "db"})
 	w.end(process{h, "web"})
-	h.BootID, h.vms.serial = h.BootID+"'", 0
+	h.BootID = h.BootID + "'"
+	h.vms.serial = 0
 }
 
 func (w *world) heartbeat(h *Agent) {
@@ -147,7 +149,8 @@ func (w *world) step() {
 			w.cutPower(h)
 		}
 	case event == "fence" && !w.down:
-		boot, all := w.site.Host(h.Node).BootID, &w.site.Placement.Isolations
+		boot := w.site.Host(h.Node).BootID
+		all := &w.site.Placement.Isolations
 		if boot == h.BootID {
 			w.cutPower(h)
 		}
@@ -173,12 +176,16 @@ func TestNoVMRunsTwice(t *testing.T) {
 				for p, state := range w.qemu {
 					if state == "incoming" {
 						migrating++
-					} else if copies[p.vm]++; copies[p.vm] > 1 {
-						t.Fatalf("%s runs twice after:\n%s", p.vm, strings.Join(w.history, "\n"))
+					} else {
+						copies[p.vm]++
+						if copies[p.vm] > 1 {
+							t.Fatalf("%s runs twice after:\n%s", p.vm, strings.Join(w.history, "\n"))
+						}
 					}
 				}
 			}
-			w.down, w.lossy = false, false
+			w.down = false
+			w.lossy = false
 			for range 2 { // the end of a source can leave its target running
 				for _, h := range w.hosts {
 					w.end(process{h, "web"})

@@ -56,7 +56,8 @@ func parseCPUModels(text string, kvm bool) (*cpuModels, error) {
 		if m.Usable == "" {
 			continue
 		}
-		if out.known = append(out.known, m.Name); m.Usable != "no" || !kvm {
+		out.known = append(out.known, m.Name)
+		if m.Usable != "no" || !kvm {
 			out.usable = append(out.usable, m.Name)
 		}
 	}
@@ -69,7 +70,8 @@ func parseCPUModels(text string, kvm bool) (*cpuModels, error) {
 // was set before, and does not exist, fails here instead of in a restart loop of nova-compute.
 func (a *Agent) cpuModelStep(r *reconciler) component.Step {
 	check := func(ctx context.Context) error {
-		models, want := a.readCPUModels(ctx), r.Spec.CPUModel
+		models := a.readCPUModels(ctx)
+		want := r.Spec.CPUModel
 		if want == "" || models == nil || len(models.known) == 0 ||
 			slices.ContainsFunc(models.known, func(name string) bool { return strings.EqualFold(name, want) }) {
 			return nil
@@ -88,7 +90,8 @@ func (a *Agent) readCPUModels(ctx context.Context) *cpuModels {
 	if models != nil {
 		return models
 	}
-	kind, kvm := "qemu", a.HasFile(kvmDevice)
+	kind := "qemu"
+	kvm := a.HasFile(kvmDevice)
 	if kvm {
 		kind = "kvm"
 	}

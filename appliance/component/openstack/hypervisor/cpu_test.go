@@ -49,7 +49,8 @@ func TestCPUModels(t *testing.T) {
 	_, h, c := drainedHost(t)
 	for kvm, want := range map[bool]string{true: "[Nehalem]", false: "[EPYC Nehalem]"} {
 		var err error
-		if h.cpuModels, err = parseCPUModels(capabilities, kvm); err != nil || fmt.Sprint(h.cpuModels.usable) != want {
+		h.cpuModels, err = parseCPUModels(capabilities, kvm)
+		if err != nil || fmt.Sprint(h.cpuModels.usable) != want {
 			t.Fatalf("with KVM: %v, got %+v, %v", kvm, h.cpuModels, err)
 		}
 		for model, starts := range map[string]bool{"": true, "nehalem": true, "EPYC": true, "Nehalen": false} {

@@ -21,8 +21,9 @@ import (
 
 // deviceHost returns a hypervisor with a GPU and two SR-IOV ports, whose devices are bound.
 func deviceHost(t *testing.T) (*novatest.Cloud, *Agent, *spec.Config) {
-	n, h, c := novatest.New(0), &Agent{RunsWorkloads: true, Placed: openstacktest.Placed},
-		openstacktest.Controller().Config
+	n := novatest.New(0)
+	h := &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "a")
 	n.Placement.Cloud = nil
 	*c.OpenStack = openstacktest.ParseCloud(t, openstacktest.CloudWithDevices)
@@ -130,9 +131,11 @@ func TestSRIOVAgentRunsWhileConfigured(t *testing.T) {
 func TestRestartNamesVMsWithDevices(t *testing.T) {
 	for _, device := range []string{"<hostdev type='pci'/>", "<interface type='hostdev'/>"} {
 		for _, ceph := range []bool{true, false} {
-			n, h := novatest.New(0, 5), &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
+			n := novatest.New(0, 5)
+			h := &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
 			n.Attach(t, &h.Part, "a")
-			n.Servers, n.Placement.Cloud.Ceph = []nova.Server{novatest.VM("db", 1)}, ceph
+			n.Servers = []nova.Server{novatest.VM("db", 1)}
+			n.Placement.Cloud.Ceph = ceph
 			openstacktest.WriteFile(t, h.Root, guestsDir+"/db.xml",
 				"<domstatus><domain><name>db</name><uuid>db</uuid><devices>"+
 					"<disk type='file'/>"+device+"</devices></domain></domstatus>")

@@ -82,10 +82,12 @@ func (a *Agent) reportLocalDisks() (out api.LocalDisks) {
 		return out
 	}
 	for _, file := range a.localDisks() {
-		out.Count, out.Bytes = out.Count+1, out.Bytes+a.dataOf(file)
+		out.Count = out.Count + 1
+		out.Bytes = out.Bytes + a.dataOf(file)
 	}
 	if out.Count > 0 {
-		out.Bytes, out.Blocker = (out.Bytes+1<<30-1)>>30<<30, a.diskBlocker()
+		out.Bytes = (out.Bytes + 1<<30 - 1) >> 30 << 30
+		out.Blocker = a.diskBlocker()
 	}
 	return out
 }
@@ -212,7 +214,8 @@ func (r *reconciler) partialDisksStep() component.Step {
 		return nil
 	}, Apply: func(ctx context.Context) error {
 		u := convertUnit()
-		u.Name, u.Description = unitDiscard, "OpenStack, once: delete partial copies of disks"
+		u.Name = unitDiscard
+		u.Description = "OpenStack, once: delete partial copies of disks"
 		u.Exec = append(u.Exec, "--discard")
 		if err := u.Unit().File().Write(r.Root); err != nil {
 			return err

@@ -18,7 +18,9 @@ import (
 )
 
 func hostWithLocalDisk(t *testing.T) (*novatest.Cloud, *Agent, *spec.Config) {
-	n, h, c := novatest.New(), &Agent{RunsWorkloads: true}, openstacktest.Controller().Config
+	n := novatest.New()
+	h := &Agent{RunsWorkloads: true}
+	c := openstacktest.Controller().Config
 	c.Ceph = &spec.Ceph{}
 	n.Attach(t, &h.Part, "a")
 	openstacktest.WriteFile(t, h.Root, instancesDir+"/old/disk", "data")
@@ -30,7 +32,8 @@ func TestLocalDisksStay(t *testing.T) {
 	n, h, c := hostWithLocalDisk(t)
 	expect := func(shared bool, alarm string) {
 		t.Helper()
-		steps, f := openstacktest.StepNames(openstacktest.Flatten(h.Steps(c))), openstacktest.NewFaults()
+		steps := openstacktest.StepNames(openstacktest.Flatten(h.Steps(c)))
+		f := openstacktest.NewFaults()
 		if h.findLocalDisks(t.Context(), c, f) != nil || slices.Contains(steps, "disks in Ceph") != shared ||
 			!strings.HasPrefix(componenttest.Lines(t, f.Conditions())+"none", alarm) {
 			t.Errorf("%q, %v", steps, f.Conditions())
@@ -54,7 +57,8 @@ func TestDisksMoveOnRequest(t *testing.T) {
 		{}, {requested: true, trial: true}, {requested: true, suspended: true}, {requested: true, moves: true},
 	} {
 		n, h, c := hostWithLocalDisk(t)
-		h.MovesDisks, h.OnTrial = func() bool { return test.requested }, func() bool { return test.trial }
+		h.MovesDisks = func() bool { return test.requested }
+		h.OnTrial = func() bool { return test.trial }
 		if test.suspended {
 			openstacktest.WriteFile(t, h.Root, "var/lib/libvirt/qemu/save/old.save", "")
 		}
@@ -94,7 +98,8 @@ name=${9#rbd:cinder/}; cp "$8" "$POOL/${name%%:*}"; [ "${name%%_*}" != "$FAIL" ]
 
 // TestConvertScript interrupts a move while it copies, cancels it, and interrupts the next while it renames.
 func TestConvertScript(t *testing.T) {
-	h, pool := &Agent{Part: deployment.Part{Root: t.TempDir(), Keys: openstacktest.Keys{}}}, t.TempDir()
+	h := &Agent{Part: deployment.Part{Root: t.TempDir(), Keys: openstacktest.Keys{}}}
+	pool := t.TempDir()
 	for name, text := range map[string]string{"rbd": rbdOfPool, "qemu-img": qemuImgOfPool} {
 		if err := os.WriteFile(filepath.Join(h.Root, name), []byte(text), 0o700); err != nil {
 			t.Fatal(err)

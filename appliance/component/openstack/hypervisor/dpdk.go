@@ -47,7 +47,8 @@ func (r *reconciler) dpdkOfBoot(c *spec.Config) (*dpdk, error) {
 		return nil, errors.New("cannot use DPDK: the release does not have it; add roost:parts/openstack-dpdk.yaml " +
 			"to its recipe, or remove openstack.dpdk")
 	}
-	d.CPUs, d.Pages = r.Spec.DPDK.CPUs, r.switchPages()
+	d.CPUs = r.Spec.DPDK.CPUs
+	d.Pages = r.switchPages()
 	if len(d.Pages) == 0 {
 		return nil, fmt.Errorf("cannot use DPDK: no NUMA node has 1 GiB of huge pages; reserve them in hugePages, "+
 			"and run roost host restart %s", r.NodeName)

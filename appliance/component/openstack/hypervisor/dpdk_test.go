@@ -63,7 +63,8 @@ func TestDPDKWaitsForTheNextBoot(t *testing.T) {
 	before := units()
 	openstacktest.WriteFile(t, h.Root, switchDir+"/conf.db", "")
 	enableDPDK(c)
-	if render(t, h, c); units() != before {
+	render(t, h, c)
+	if units() != before {
 		t.Errorf("the running switch changes to\n%s", units())
 	}
 }
@@ -89,7 +90,8 @@ func (s *dpdkSwitch) Run(ctx context.Context, input []byte, program string, args
 func TestDPDKUplink(t *testing.T) {
 	_, h, c := deviceHost(t)
 	s := &dpdkSwitch{switches: switches{bridges: map[string][]string{"phy-plant": {"eth1"}}}}
-	h.Machine, c.OpenStack.Physical["plant"] = s, "eth1"
+	h.Machine = s
+	c.OpenStack.Physical["plant"] = "eth1"
 	provideDPDK(t, &h.Part)
 	enableDPDK(c)
 	if err := applySteps(t.Context(), h.Steps(c), "devices", "settings", "physical networks"); err != nil {

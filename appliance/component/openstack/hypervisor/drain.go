@@ -60,7 +60,8 @@ func departures(
 	host string, running []guest, servers []nova.Server, nodes []nova.Node, sameCPU bool,
 ) (list []departure) {
 	nova.LargestFirst(servers)
-	free, anyCPU := nova.RoomFor(host, nodes, sameCPU), nova.RoomFor(host, nodes, false)
+	free := nova.RoomFor(host, nodes, sameCPU)
+	anyCPU := nova.RoomFor(host, nodes, false)
 	for _, s := range servers {
 		d := departure{Server: s}
 		switch i := slices.IndexFunc(running, func(g guest) bool { return g.id == s.ID }); {
@@ -115,8 +116,11 @@ func (a *Agent) Stop(ctx context.Context, c *spec.Config) (out api.RestartImpact
 			}
 			stops = append(stops, g.name)
 		}
-	} else if moves, stops = a.predict(ctx, c, running, &out); len(moves) > 0 {
-		out.Moves = []string{"virtual machines " + nova.Listed(moves)}
+	} else {
+		moves, stops = a.predict(ctx, c, running, &out)
+		if len(moves) > 0 {
+			out.Moves = []string{"virtual machines " + nova.Listed(moves)}
+		}
 	}
 	if len(stops) > 0 {
 		out.Stops = []string{
@@ -144,7 +148,8 @@ func (a *Agent) predict(
 		out.Wait = []string{"OpenStack's APIs do not respond, so VMs cannot migrate"}
 		// That wait counts from the request of the restart, so it may be over. Until the outage itself is that long,
 		// each VM that is not pinned still counts as one to migrate.
-		list, nodes = nil, nil
+		list = nil
+		nodes = nil
 		for _, g := range running {
 			d := departure{Server: nova.Server{ID: g.id, Name: g.name}, stays: g.pinned}
 			if outage >= outageLimit {
@@ -204,7 +209,8 @@ func (a *Agent) Move(ctx context.Context, c *spec.Config) []string {
 // those that remain.
 func (a *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []string, err error) {
 	if !force && a.CurrentPlacement().Cloud != nil && !a.drained() && (a.runsCompute(ctx) || a.hasGuests()) {
-		if left = a.migrate(ctx, c, cordonLock); len(left) > 0 {
+		left = a.migrate(ctx, c, cordonLock)
+		if len(left) > 0 {
 			return left, nil
 		}
 	}
@@ -220,7 +226,8 @@ func (a *Agent) Drain(ctx context.Context, c *spec.Config, force bool) (left []s
 func (a *Agent) Uncordon(context.Context, *spec.Config) error {
 	stopped := a.drained()
 	a.mu.Lock()
-	a.drain, a.resuming = nil, true
+	a.drain = nil
+	a.resuming = true
 	a.mu.Unlock()
 	a.Throttle.Forget(stepScheduling)
 	a.Throttle.Forget(stepCordon)
@@ -266,7 +273,11 @@ func (a *Agent) migrate(ctx context.Context, c *spec.Config, reason string) (lef
 	if err != nil && (a.hasGuests() || last.reached) {
 		left = []string{"waiting for OpenStack's APIs"}
 	}
-	a.update(func(d *drain) { d.polled, d.reached, d.left = a.Now(), d.reached || err == nil, left })
+	a.update(func(d *drain) {
+		d.polled = a.Now()
+		d.reached = d.reached || err == nil
+		d.left = left
+	})
 	return left
 }
 
@@ -284,7 +295,10 @@ func (a *Agent) round(ctx context.Context, c *spec.Config, reason string) (left 
 	for _, d := range list {
 		var attempts int
 		var started time.Time
-		a.update(func(state *drain) { attempts, started = state.attempts[d.ID], state.started[d.ID] })
+		a.update(func(state *drain) {
+			attempts = state.attempts[d.ID]
+			started = state.started[d.ID]
+		})
 		switch {
 		case d.Task == "migrating":
 			left = append(left, fmt.Sprintf("virtual machine %s is migrating (%d %%)", d.Name, d.Progress))
@@ -304,8 +318,12 @@ func (a *Agent) round(ctx context.Context, c *spec.Config, reason string) (left 
 			if err != nil {
 				return nil, err
 			}
-			a.update(func(state *drain) { state.attempts[d.ID], state.started[d.ID] = attempts+1, a.Now() })
-			left, busy = append(left, "virtual machine "+d.Name+" is migrating (0 %)"), true
+			a.update(func(state *drain) {
+				state.attempts[d.ID] = attempts + 1
+				state.started[d.ID] = a.Now()
+			})
+			left = append(left, "virtual machine "+d.Name+" is migrating (0 %)")
+			busy = true
 		}
 	}
 	if err != nil || len(left) > 0 {
@@ -412,10 +430,12 @@ func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
 	}
 	out := cmp.Or(status.OpenStack, &api.OpenStackStatus{})
 	running, _ := a.guests() // Stop reports the error
-	out.Hypervisor, out.Guests = true, len(running) > 0
+	out.Hypervisor = true
+	out.Guests = len(running) > 0
 	out.Migrates = slices.ContainsFunc(running, func(g guest) bool { return g.pinned == "" })
 	out.ChecksPeers = true
-	out.KVM, out.LocalDisks = a.HasFile(kvmDevice), a.reportLocalDisks()
+	out.KVM = a.HasFile(kvmDevice)
+	out.LocalDisks = a.reportLocalDisks()
 	out.Load = a.load.Load()
 	wanted := a.Wanted(c)
 	a.mu.Lock()

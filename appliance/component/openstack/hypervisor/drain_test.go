@@ -47,7 +47,8 @@ func TestDeparturesFit(t *testing.T) {
 
 func TestOtherCPUModel(t *testing.T) {
 	nodes := novatest.NodesWith(0, 4)
-	nodes[0].CPU.Features, nodes[1].CPU.Features = []string{"avx2", "avx512f"}, []string{"avx2"}
+	nodes[0].CPU.Features = []string{"avx2", "avx512f"}
+	nodes[1].CPU.Features = []string{"avx2"}
 	for sameCPU, want := range map[bool]bool{true: true, false: false} {
 		d := departures("a", []guest{{id: "web"}}, []nova.Server{novatest.VM("web", 1)}, nodes, sameCPU)[0]
 		if strings.Contains(d.stays, "openstack.cpuModel") != want {
@@ -57,7 +58,8 @@ func TestOtherCPUModel(t *testing.T) {
 }
 
 func drainedHost(t *testing.T) (*novatest.Cloud, *Agent, *spec.Config) {
-	n, h := novatest.New(0, 5), &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
+	n := novatest.New(0, 5)
+	h := &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
 	n.Attach(t, &h.Part, "a")
 	n.Servers = []nova.Server{novatest.VM("db", 3), novatest.VM("web", 2), novatest.VM("huge", 9),
 		novatest.VM("local", 1), novatest.VM("off", 1)}
@@ -70,7 +72,8 @@ func drainedHost(t *testing.T) (*novatest.Cloud, *Agent, *spec.Config) {
 func TestRestartNamesWhatCannotMove(t *testing.T) {
 	n, h, c := drainedHost(t)
 	n.Nodes = append(n.Nodes, nova.Node{})
-	n.Nodes[2].Service.Host, n.Nodes[2].Service.Reason = "c", cordonRestart
+	n.Nodes[2].Service.Host = "c"
+	n.Nodes[2].Service.Reason = cordonRestart
 	impact, err := h.Stop(t.Context(), c)
 	want := `["virtual machines db, web"] ["virtual machines huge (no other hypervisor has room ` +
 		`for it), local (it has a local disk)"] ["VMs need the memory of c, which is restarting"]`
@@ -95,7 +98,8 @@ func TestDrain(t *testing.T) {
 		return strings.Join(left, "; ")
 	}
 	round()
-	n.Servers[0].Task, n.Servers[0].Progress = "migrating", 40
+	n.Servers[0].Task = "migrating"
+	n.Servers[0].Progress = 40
 	want := "virtual machine db is migrating (40 %); virtual machine web waits for its live migration"
 	if got := round(); got != want || len(n.Actions) != 1 || n.Service.Reason != cordonLock {
 		t.Errorf("%s; requested %v of %+v", got, n.Actions, n.Service)
@@ -110,7 +114,8 @@ func TestDrain(t *testing.T) {
 	if len(h.Move(t.Context(), c)) == 0 {
 		t.Error("a restart proceeds before the next round")
 	}
-	n.Down, n.Servers[0].Host = false, "b"
+	n.Down = false
+	n.Servers[0].Host = "b"
 	if err := os.Remove(filepath.Join(h.Root, guestsDir, "db.xml")); err != nil {
 		t.Fatal(err)
 	}
@@ -119,17 +124,20 @@ func TestDrain(t *testing.T) {
 	}
 	var status api.ServiceStatus
 	impact, _ := h.Stop(t.Context(), c)
-	if h.Report(c, &status); len(n.Actions) != 1+maxAttempts || round() != failedMigration(n.Servers[1]) ||
+	h.Report(c, &status)
+	if len(n.Actions) != 1+maxAttempts || round() != failedMigration(n.Servers[1]) ||
 		len(impact.Blockers) != 1 || !status.OpenStack.Migrates {
 		t.Fatalf("after %v: %s, %+v, %+v", n.Actions, round(), impact, status.OpenStack)
 	}
-	n.Servers[1].Host, n.Migrated = "b", nova.Ago(0)
+	n.Servers[1].Host = "b"
+	n.Migrated = nova.Ago(0)
 	if got := round(); got != "nova is finishing a live migration" || h.drained() {
 		t.Errorf("before the source has released the VM: %s", got)
 	}
 	n.Migrated = nova.Ago(time.Hour)
 	round()
-	if h.Report(c, &status); status.OpenStack.Migrates || h.Steps(c)[0].Name != "lock" {
+	h.Report(c, &status)
+	if status.OpenStack.Migrates || h.Steps(c)[0].Name != "lock" {
 		t.Errorf("it reports %+v, and continues with %s", status.OpenStack, h.Steps(c)[0].Name)
 	}
 	if err := h.Steps(c)[0].Apply(t.Context()); err != nil || !strings.Contains(fmt.Sprint(n.Ran), "destroy local") {
@@ -142,7 +150,8 @@ func TestOutageDuringDrain(t *testing.T) {
 	n, h, c := drainedHost(t)
 	expect := func(after time.Duration, down bool, moves, blockers int) {
 		t.Helper()
-		n.Now, n.Down = n.Now.Add(after), down
+		n.Now = n.Now.Add(after)
+		n.Down = down
 		impact, err := h.Stop(t.Context(), c)
 		if err != nil || len(impact.Moves) != moves || len(impact.Blockers) != blockers {
 			t.Fatalf("got %+v, %v", impact, err)
@@ -174,12 +183,15 @@ func TestResumesAfterUnlock(t *testing.T) {
 		t.Error("it is cordoned before the lock")
 	}
 	h.update(func(d *drain) { d.done = true })
-	n.Service.Status, n.Service.Reason = "disabled", cordonLock
-	n.Running[unitCompute], n.Disconnected = n.Now.Add(time.Second), []string{"compute.a"}
+	n.Service.Status = "disabled"
+	n.Service.Reason = cordonLock
+	n.Running[unitCompute] = n.Now.Add(time.Second)
+	n.Disconnected = []string{"compute.a"}
 	if err := h.Uncordon(t.Context(), c); err != nil || restarts != 1 || !cordoned() || n.Service.Status == "enabled" {
 		t.Errorf("while nova-compute starts: %+v after %d restarts, %v", n.Service, restarts, err)
 	}
-	if n.Disconnected = nil; cordoned() || n.Service.Status != "enabled" {
+	n.Disconnected = nil
+	if cordoned() || n.Service.Status != "enabled" {
 		t.Errorf("it does not resume: %+v", n.Service)
 	}
 }
@@ -192,7 +204,9 @@ func TestSchedulingKeepsTheAdminsDecision(t *testing.T) {
 		"AUTO: Failed to connect to libvirt: Failed to connect socket": "enabled",
 	} {
 		n, h, c := drainedHost(t)
-		n.Service.Status, n.Service.Reason, n.Service.ForcedDown = "disabled", reason, true
+		n.Service.Status = "disabled"
+		n.Service.Reason = reason
+		n.Service.ForcedDown = true
 		r, _, err := h.logIn(t.Context(), c)
 		if err == nil {
 			err = h.schedulingStep(r, false).Check(t.Context())
@@ -241,7 +255,8 @@ func TestHookReplacesUserspacePorts(t *testing.T) {
 // TestCordonOutlastsReconnection replaces a reason for which nova would enable the service of a locked host.
 func TestCordonOutlastsReconnection(t *testing.T) {
 	n, h, c := drainedHost(t)
-	n.Service.Status, n.Service.Reason = "disabled", "AUTO: Failed to connect to libvirt: Failed to connect socket"
+	n.Service.Status = "disabled"
+	n.Service.Reason = "AUTO: Failed to connect to libvirt: Failed to connect socket"
 	r, client, err := h.logIn(t.Context(), c)
 	if err == nil {
 		err = r.cordon(t.Context(), client, cordonLock)

@@ -14,7 +14,9 @@ import (
 
 // TestPublishGateway has a host that loses its carrier, or is locked.
 func TestPublishGateway(t *testing.T) {
-	m, cordoned, published := &openstacktest.Machine{}, false, ""
+	m := &openstacktest.Machine{}
+	cordoned := false
+	published := ""
 	placement := func() *api.Placement { return &api.Placement{Cloud: &api.Cloud{}} }
 	h := &Agent{Part: deployment.Part{Root: t.TempDir(), Machine: m, Placement: placement}, RunsWorkloads: true,
 		Cordoned: func() bool { return cordoned }}
@@ -32,7 +34,8 @@ func TestPublishGateway(t *testing.T) {
 		{"1", false, "enable-chassis-as-gw"},
 	} {
 		plugBridge(t, h.Root, step.carrier)
-		m.Ran, cordoned = nil, step.cordoned
+		m.Ran = nil
+		cordoned = step.cordoned
 		published = h.publishGateway(t.Context(), published)
 		_, options, _ := strings.Cut(strings.Join(m.Ran, ""), "ovn-cms-options=")
 		if strings.Trim(options, `"`) != step.options {

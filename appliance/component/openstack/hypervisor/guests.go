@@ -86,7 +86,8 @@ func parseGuest(text []byte) guest {
 	}
 	d := status.Domain
 	g := guest{id: d.ID, name: cmp.Or(d.Nova, d.Name), paused: status.State == "paused", firmware: d.firmware}
-	if g.disks = d.Disks; status.Job.Async != "none" {
+	g.disks = d.Disks
+	if status.Job.Async != "none" {
 		g.job = status.Job.Async
 	}
 	switch {

@@ -172,7 +172,8 @@ func (a *Agent) hook(ctx context.Context, operation, domain string) (files map[s
 		if err = a.take(ctx, d, incoming); err != nil || incoming { // a migration includes the files
 			return err
 		}
-		if files, err = a.loadNVRAM(ctx, d); err != nil {
+		files, err = a.loadNVRAM(ctx, d)
+		if err != nil {
 			return err
 		}
 		return a.reconnectTaps(ctx, d)
@@ -191,7 +192,8 @@ func (a *Agent) noteArrival(id string, arriving bool) (before bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	since, found := a.vms.arriving[id]
-	if delete(a.vms.arriving, id); arriving {
+	delete(a.vms.arriving, id)
+	if arriving {
 		if a.vms.arriving == nil {
 			a.vms.arriving = map[string]time.Time{}
 		}
@@ -262,8 +264,12 @@ func (a *Agent) sendClaim(ctx context.Context, c api.Claim) (own []string, err e
 	}
 	a.vms.serial = max(a.vms.serial+1, now.Nano()/1000)
 	restored, _ := a.Keys.Read(restoredFile) // it is missing until the first restore
-	c.BootID, c.Serial, c.Restored, c.Resume = a.BootID, a.vms.serial, string(restored), a.roster().resumable()
-	if c.Held, err = a.held(); err != nil {
+	c.BootID = a.BootID
+	c.Serial = a.vms.serial
+	c.Restored = string(restored)
+	c.Resume = a.roster().resumable()
+	c.Held, err = a.held()
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, claimTimeout)

@@ -77,7 +77,8 @@ func TestHookWaits(t *testing.T) {
 		}, "it runs on b"},
 		"no quorum": {func(f *fakeHypervisor, _ *Agent) { f.site = nil }, "roost site status"},
 		"the quorum returns": {func(_ *fakeHypervisor, h *Agent) {
-			claim, end := h.Claim, time.Now().Add(time.Minute)
+			claim := h.Claim
+			end := time.Now().Add(time.Minute)
 			h.Claim = func(ctx context.Context, c api.Claim) (*api.ClaimResult, error) {
 				if time.Now().Before(end) {
 					return nil, errors.New("no quorum")
@@ -85,7 +86,10 @@ func TestHookWaits(t *testing.T) {
 				return claim(ctx, c)
 			}
 		}, ""},
-		"single host":         {func(f *fakeHypervisor, _ *Agent) { f.site, f.Placement.Cloud = nil, nil }, ""},
+		"single host": {func(f *fakeHypervisor, _ *Agent) {
+			f.site = nil
+			f.Placement.Cloud = nil
+		}, ""},
 		"it has no record":    {func(f *fakeHypervisor, _ *Agent) { f.watcher = "10.0.0.3:0/7" }, "its disk open"},
 		"it has just crashed": {func(f *fakeHypervisor, _ *Agent) { f.watcher = "10.0.0.2:0/7" }, ""},
 	} {

@@ -23,7 +23,8 @@ const libvirtWait = 15 * time.Minute
 // because the later steps must keep running.
 func (a *Agent) libvirtStep(r *reconciler) component.Step {
 	step := r.Start(unitLibvirt)
-	runs, start := step.Check, step.Apply
+	runs := step.Check
+	start := step.Apply
 	step.Apply = func(ctx context.Context) error {
 		defer r.Throttle.Reset() // nova disables the compute service, and the step "scheduling" enables it
 		a.libvirtStarted.Store(true)

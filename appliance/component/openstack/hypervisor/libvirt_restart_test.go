@@ -33,7 +33,8 @@ func domainWithJob(job string) component.File {
 
 // staleHypervisor returns a host with an outdated libvirtd, and the VM "web".
 func staleHypervisor(t *testing.T, state string, guest component.File) (*novatest.Cloud, *Agent, *reconciler) {
-	n, h := novatest.New(), &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
+	n := novatest.New()
+	h := &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
 	n.Attach(t, &h.Part, "a")
 	n.Servers = []nova.Server{novatest.VM("web", 1)}
 	r, _, err := h.logIn(t.Context(), openstacktest.Controller().Config)

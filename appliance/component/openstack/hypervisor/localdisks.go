@@ -78,8 +78,11 @@ func (l LocalDisks) Read(ctx context.Context, id string, to *sparse.Writer) erro
 	end := sparse.Trailer{Consistency: api.ConsistencyStopped}
 	if i := slices.IndexFunc(running, func(g guest) bool { return g.id == d.ID }); i >= 0 {
 		end, err = l.readRunning(ctx, running[i], files, to)
-	} else if end.Files, err = l.Agent.packNVRAM(d, nil); err == nil {
-		err = l.readStopped(ctx, dir, files, to)
+	} else {
+		end.Files, err = l.Agent.packNVRAM(d, nil)
+		if err == nil {
+			err = l.readStopped(ctx, dir, files, to)
+		}
 	}
 	if err != nil {
 		return err
@@ -95,7 +98,8 @@ func statDisks(dir string) (files []fs.FileInfo, err error) {
 	entries, err := os.ReadDir(dir)
 	for _, e := range entries {
 		if info, failure := e.Info(); diskFile.MatchString(e.Name()) {
-			files, err = append(files, info), cmp.Or(err, failure)
+			files = append(files, info)
+			err = cmp.Or(err, failure)
 		}
 	}
 	if err == nil && (len(files) == 0 || files[0].Name() != deployment.RootDisk) {
@@ -189,7 +193,8 @@ func (l LocalDisks) send(ctx context.Context, socket, export, file string, to *s
 func (l LocalDisks) readRunning(
 	ctx context.Context, g guest, files []fs.FileInfo, to *sparse.Writer,
 ) (end sparse.Trailer, err error) {
-	h, socket := l.Agent, backupPrefix+"socket"
+	h := l.Agent
+	socket := backupPrefix + "socket"
 	if g.job != "" {
 		return end, fmt.Errorf("libvirt is busy with its job %q", g.job)
 	}
@@ -205,7 +210,8 @@ func (l LocalDisks) readRunning(
 		return err
 	}
 	if err = sparse.CheckRoom(h.scratchDir(), 0); err == nil && g.paused {
-		end.Consistency, err = api.ConsistencyPaused, begin(ctx)
+		end.Consistency = api.ConsistencyPaused
+		err = begin(ctx)
 	} else if err == nil {
 		end.Consistency, err = h.snapshotRunning(ctx, d, true, begin)
 	}

@@ -67,7 +67,8 @@ func TestVolumesBecomeEphemeralDisks(t *testing.T) {
 func TestScratchDisksAreReplaced(t *testing.T) {
 	l, dir := newLocalDisks(t)
 	s := nova.Server{ID: localVM, Image: ""}
-	s.Flavor.Swap, s.Flavor.Ephemeral = 8, 1
+	s.Flavor.Swap = 8
+	s.Flavor.Ephemeral = 1
 	if err := l.Agent.replaceScratchDisks(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}

@@ -82,7 +82,8 @@ func (l LocalDisks) receive(
 		} else if err != nil {
 			return nil, nil, err
 		}
-		if name = nextDiskFile(names, name); name == deployment.RootDisk {
+		name = nextDiskFile(names, name)
+		if name == deployment.RootDisk {
 			size = max(size, rootSize)
 		}
 		path := filepath.Join(dir, name)
@@ -95,7 +96,8 @@ func (l LocalDisks) receive(
 				return cmp.Or(stream.WriteDisk(deployment.ThinWriter{Disk: disk, Dir: dir}), disk.Flush())
 			})
 		})
-		if names = append(names, name); err != nil {
+		names = append(names, name)
+		if err != nil {
 			return nil, nil, err
 		}
 	}

@@ -42,7 +42,8 @@ func (a *Agent) findOvercommitted(ctx context.Context, c *spec.Config, f *compon
 		return err
 	}
 	servers, err := client.Servers(ctx, a.Node)
-	used, share := 0, int(total>>20)-reserved
+	used := 0
+	share := int(total>>20) - reserved
 	for _, s := range slices.DeleteFunc(servers, func(s nova.Server) bool { return s.State == "stopped" }) {
 		used += s.Flavor.RAM
 	}

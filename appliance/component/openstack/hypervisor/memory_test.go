@@ -43,7 +43,9 @@ func TestMemoryOverhead(t *testing.T) {
 
 // TestFullHost has 16 GiB, all of whose share an older site has given to VMs.
 func TestFullHost(t *testing.T) {
-	n, h, c := novatest.New(), &Agent{RunsWorkloads: true, RunsControlPlane: true}, openstacktest.Controller().Config
+	n := novatest.New()
+	h := &Agent{RunsWorkloads: true, RunsControlPlane: true}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "a")
 	n.Servers = []nova.Server{novatest.VM("db", 10240), novatest.VM("web", 3072)}
 	runGuest(t, &h.Part, "db", "network")
@@ -72,7 +74,9 @@ func TestFullHost(t *testing.T) {
 }
 
 func TestLoadIsReportedWhileReserveWaits(t *testing.T) {
-	n, h, c := novatest.New(), &Agent{RunsWorkloads: true}, openstacktest.Controller().Config
+	n := novatest.New()
+	h := &Agent{RunsWorkloads: true}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &h.Part, "a")
 	n.Servers = []nova.Server{novatest.VM("web", 3072), novatest.VM("db", 10240)}
 	n.Servers[1].State = "stopped"

@@ -49,7 +49,8 @@ func (a *Agent) loadRestoredNVRAM(ctx context.Context, d *definition, files map[
 				continue
 			}
 			packed, _ := base64.StdEncoding.DecodeString(text) // the checksum reveals an error
-			if files[n.file], _, err = unpackNVRAM(packed); err != nil {
+			files[n.file], _, err = unpackNVRAM(packed)
+			if err != nil {
 				return fmt.Errorf("cannot read its restored %s; restore it again: %w", n.what, err)
 			}
 			a.vms.current.Delete(d.ID)

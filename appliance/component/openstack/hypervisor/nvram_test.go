@@ -61,7 +61,8 @@ func (p *fakePool) Run(ctx context.Context, input []byte, program string, args .
 		if p.images[words[2]] != nil {
 			return nil, errors.New("file exists")
 		}
-		if p.images[words[2]] = input; words[0] == "rename" {
+		p.images[words[2]] = input
+		if words[0] == "rename" {
 			p.images[words[2]] = p.images[words[1]]
 			delete(p.images, words[1])
 		}
@@ -96,7 +97,8 @@ type uefiHost struct {
 func newUEFIHost(t *testing.T, name string, images map[string][]byte) uefiHost {
 	f, h := newFakeHypervisor(t, claimtest.NewLedger("a"))
 	pool := &fakePool{fakeHypervisor: f, images: images}
-	h.Node, h.Machine = name, pool
+	h.Node = name
+	h.Machine = pool
 	return uefiHost{h, t, pool}
 }
 
@@ -140,7 +142,8 @@ func (h uefiHost) startsWith(want, event string) {
 
 func TestNVRAMFollowsTheVM(t *testing.T) {
 	images := map[string][]byte{}
-	a, b := newUEFIHost(t, "a", images), newUEFIHost(t, "b", images)
+	a := newUEFIHost(t, "a", images)
+	b := newUEFIHost(t, "b", images)
 	a.startsWith("", "first start")
 	a.set("1")
 	noError(t, a.poll("running", "none"))
@@ -167,7 +170,8 @@ func TestNVRAMFollowsTheVM(t *testing.T) {
 	}
 
 	b.set("5")
-	if b.pool.fails = "rename"; b.poll("running", "none") == nil {
+	b.pool.fails = "rename"
+	if b.poll("running", "none") == nil {
 		t.Error("a failed copy has no error")
 	}
 	a.startsWith("5", "failure before the rename")

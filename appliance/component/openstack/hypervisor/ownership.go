@@ -25,7 +25,8 @@ const identityFile = deployment.RunDir + "/compute_id"
 
 // admitted returns the steps that start nova-compute only with an admission.
 func (r *reconciler) admitted(start component.Step) []component.Step {
-	wait, apply := component.Step{Name: "admission", Limit: 10 * time.Minute}, start.Apply
+	wait := component.Step{Name: "admission", Limit: 10 * time.Minute}
+	apply := start.Apply
 	wait.Check = func(ctx context.Context) error {
 		if start.Check(ctx) == nil {
 			return nil
@@ -131,7 +132,8 @@ func (a *Agent) compareWithNova(ctx context.Context, config *spec.Config) error 
 	if err != nil {
 		return errUnsettled
 	}
-	misplaced, settled := map[string]nova.Server{}, true
+	misplaced := map[string]nova.Server{}
+	settled := true
 	for _, g := range running {
 		i := slices.IndexFunc(servers, func(s nova.Server) bool { return s.ID == g.id })
 		if i >= 0 {

@@ -15,11 +15,16 @@ import (
 
 // TestSourceFailsAtTheEndOfAMigration leaves the VM on the target, while nova has it on the source.
 func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
-	n, source, target, c := novatest.New(), &Agent{}, &Agent{}, openstacktest.Controller().Config
+	n := novatest.New()
+	source := &Agent{}
+	target := &Agent{}
+	c := openstacktest.Controller().Config
 	n.Attach(t, &source.Part, "a")
 	n.Attach(t, &target.Part, "b")
 	source.Join = func(context.Context, api.CredentialRequest) (*api.Credentials, error) { return nil, nil }
-	c.Ceph, n.Servers, n.Disks["web_disk"] = &spec.Ceph{}, []nova.Server{novatest.VM("web", 1)}, 1
+	c.Ceph = &spec.Ceph{}
+	n.Servers = []nova.Server{novatest.VM("web", 1)}
+	n.Disks["web_disk"] = 1
 	n.Servers[0].Task = "migrating"
 	runGuest(t, &target.Part, "web", "network")
 	from, _, _ := source.logIn(t.Context(), c)
@@ -28,8 +33,11 @@ func TestSourceFailsAtTheEndOfAMigration(t *testing.T) {
 		t.Error("the source starts the VM a second time")
 	}
 	for _, stage := range []string{"up", "evacuating", "down"} {
-		if n.Service.State, n.Evacuating = stage, nil; stage == "evacuating" {
-			n.Service.State, n.Evacuating = "down", []string{"web"}
+		n.Service.State = stage
+		n.Evacuating = nil
+		if stage == "evacuating" {
+			n.Service.State = "down"
+			n.Evacuating = []string{"web"}
 		}
 		ran := len(n.Ran)
 		err := target.compareWithNova(t.Context(), c)

@@ -13,7 +13,8 @@ import (
 // TestAllowedNames checks the names that libvirt accepts before, during and after an update from release 0.4.
 func TestAllowedNames(t *testing.T) {
 	type peers = []api.CloudPeer
-	a, reused := api.CloudPeer{Name: "a", Key: "sha256:1"}, api.CloudPeer{Name: "b", Key: "sha256:2", Reused: true}
+	a := api.CloudPeer{Name: "a", Key: "sha256:1"}
+	reused := api.CloudPeer{Name: "b", Key: "sha256:2", Reused: true}
 	earlier := api.CloudPeer{Name: "c", Key: "sha256:3", Earlier: true, Reused: true}
 	for name, test := range map[string]struct {
 		peers peers

@@ -15,10 +15,12 @@ func TestHypervisorAwaitsData(t *testing.T) {
 	f, h := newFakeHypervisor(t, site)
 	r := reconcilerOf(h, deployment.Plan{})
 	noError(t, f.boot("web", "running", ""))
-	if noError(t, h.checkData(t.Context())); r.restoring() || !h.runs("web") {
+	noError(t, h.checkData(t.Context()))
+	if r.restoring() || !h.runs("web") {
 		t.Fatal("the host waits although Ceph has its data")
 	}
-	f.Placement.Emptied, site.AwaitsData = 7, true
+	f.Placement.Emptied = 7
+	site.AwaitsData = true
 	if err := h.checkData(t.Context()); !strings.Contains(fmt.Sprint(err), "restore --all") || h.runs("web") {
 		t.Errorf("without the data: %v, after %v", err, f.commands)
 	}
@@ -28,7 +30,8 @@ func TestHypervisorAwaitsData(t *testing.T) {
 	}
 	f.site = claimtest.NewLedger("a")
 	noError(t, h.checkData(t.Context()))
-	if noError(t, h.Keys.Write(recoveredFile, []byte("7"))); r.restoring() {
+	noError(t, h.Keys.Write(recoveredFile, []byte("7")))
+	if r.restoring() {
 		t.Error("the host still waits")
 	}
 }

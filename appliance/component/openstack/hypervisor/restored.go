@@ -54,7 +54,8 @@ func (r *reconciler) restoreSteps(h *Agent) []component.Step {
 			if !r.restoring() {
 				return nil
 			}
-			d, emptied := r.CurrentPlacement().Databases, r.CurrentPlacement().Emptied
+			d := r.CurrentPlacement().Databases
+			emptied := r.CurrentPlacement().Emptied
 			if d.Restore.Pending() {
 				return errors.New("OpenStack's databases are being restored")
 			}

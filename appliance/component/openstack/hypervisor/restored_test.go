@@ -26,7 +26,8 @@ func (l *fakeLibvirt) Run(ctx context.Context, input []byte, program string, arg
 	if program != "virsh" {
 		return l.Cloud.Run(ctx, input, program, args...)
 	}
-	id, out := args[len(args)-1], ""
+	id := args[len(args)-1]
+	out := ""
 	switch args[3] {
 	case "list":
 		for id := range l.domains {
@@ -46,11 +47,13 @@ func (l *fakeLibvirt) Run(ctx context.Context, input []byte, program string, arg
 }
 
 func TestHypervisorFollowsRestore(t *testing.T) {
-	n, h := novatest.New(4, 4), &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
+	n := novatest.New(4, 4)
+	h := &Agent{RunsWorkloads: true, Placed: openstacktest.Placed}
 	n.Attach(t, &h.Part, "a")
 	n.Servers = []nova.Server{novatest.VM("same", 1), novatest.VM("arrived", 1), novatest.VM("attached", 1),
 		novatest.VM("left", 1), novatest.VM("deleted", 1)}
-	n.Servers[1].Host, n.Disks["left_disk"] = "b", 1
+	n.Servers[1].Host = "b"
+	n.Disks["left_disk"] = 1
 	l := &fakeLibvirt{Cloud: n, root: h.Root,
 		domains: map[string]string{"same": "", "arrived": "", "attached": "<serial>v</serial>", "created": ""}}
 	for name := range l.domains {

@@ -130,7 +130,8 @@ func returnAllocations(ctx context.Context, c *nova.Client, m liveMigration, hel
 			next = own
 		}
 	}
-	next.Generation, held.Providers = own.Generation, map[string]any{}
+	next.Generation = own.Generation
+	held.Providers = map[string]any{}
 	client := placementAPI(c)
 	if _, err := client.Post(ctx, client.ServiceURL("allocations"), nova.Object{m.ID: held, m.Server: next}, nil,
 		&gophercloud.RequestOpts{OkCodes: []int{http.StatusNoContent}}); err != nil {

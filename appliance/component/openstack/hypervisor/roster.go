@@ -36,7 +36,10 @@ type resident struct {
 // follow takes over nova's record of the VM on this host, unless an operation is changing that.
 func (r roster) follow(s nova.Server) {
 	if vm, found := r[s.ID]; found && s.Task == "" {
-		vm.Name, vm.Order, vm.Active, vm.Unverified = s.Name, s.Metadata[startOrderKey], s.State == "active", false
+		vm.Name = s.Name
+		vm.Order = s.Metadata[startOrderKey]
+		vm.Active = s.State == "active"
+		vm.Unverified = false
 		r[s.ID] = vm
 	}
 }
@@ -78,7 +81,8 @@ func (a *Agent) editRoster(change func(roster)) error {
 	defer a.vms.editing.Unlock()
 	r := a.roster()
 	before := maps.Clone(r)
-	if change(r); maps.Equal(r, before) {
+	change(r)
+	if maps.Equal(r, before) {
 		return nil
 	}
 	text, _ := json.Marshal(r) // only strings and booleans
@@ -90,7 +94,9 @@ func (a *Agent) enroll(running []guest) error {
 	return a.editRoster(func(r roster) {
 		for _, g := range running {
 			vm := r[g.id]
-			vm.Name, vm.Crashed, vm.GivenUp = cmp.Or(vm.Name, g.name), false, false
+			vm.Name = cmp.Or(vm.Name, g.name)
+			vm.Crashed = false
+			vm.GivenUp = false
 			r[g.id] = vm
 		}
 	})

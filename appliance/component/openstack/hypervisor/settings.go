@@ -105,7 +105,9 @@ func (l layout) transportURL() string {
 
 // compute returns nova-compute's configuration.
 func (l layout) compute() component.File {
-	listen, console, reserved := consoleAddress(l.Plan), consoleAddress(l.Plan), l.space
+	listen := consoleAddress(l.Plan)
+	console := consoleAddress(l.Plan)
+	reserved := l.space
 	if l.sharedDisks {
 		reserved = 0
 	}

@@ -50,7 +50,8 @@ func (a *Agent) shutDown(ctx context.Context, grace time.Duration, selected func
 			return a.powerOff(ctx, left)
 		}
 		if time.Since(asked) >= shutdownRepeat {
-			if asked = time.Now(); time.Until(end) > powerOffGrace && a.isPoweringOff(ctx) {
+			asked = time.Now()
+			if time.Until(end) > powerOffGrace && a.isPoweringOff(ctx) {
 				end = asked.Add(powerOffGrace)
 			}
 			_ = a.forEach(ctx, left, shutdownRepeat, "shutdown") // the next round repeats it

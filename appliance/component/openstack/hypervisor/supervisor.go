@@ -92,10 +92,13 @@ func (a *Agent) watch(ctx context.Context, log *slog.Logger, w watcher) {
 			continue
 		}
 		within, cancel := context.WithTimeout(ctx, 5*time.Minute)
-		seen, last, err = now, time.Now(), w.round(within, config)
+		seen = now
+		last = time.Now()
+		err = w.round(within, config)
 		cancel()
 		if text := fmt.Sprint(err); text != logged && ctx.Err() == nil {
-			if logged = text; err != nil && err != errUnsettled {
+			logged = text
+			if err != nil && err != errUnsettled {
 				log.Warn("cannot supervise VMs; retrying", "task", w.task, "error", err)
 			}
 		}

@@ -42,7 +42,9 @@ func newFakeHypervisor(t *testing.T, site *openstack.Ledger) (*fakeHypervisor, *
 	f := &fakeHypervisor{Cloud: novatest.New(), site: site, stopped: map[string]string{}, ignores: map[string]int{}}
 	h := &Agent{RunsWorkloads: true, Placed: openstacktest.Placed, BootID: "1"}
 	f.Attach(t, &h.Part, "a")
-	f.root, h.Machine, f.Running[unitGuests] = h.Root, f, f.Now
+	h.Machine = f
+	f.root = h.Root
+	f.Running[unitGuests] = f.Now
 	h.Claim = func(_ context.Context, c api.Claim) (*api.ClaimResult, error) {
 		if f.site == nil {
 			return nil, errors.New("no quorum")
@@ -96,7 +98,8 @@ func (f *fakeHypervisor) Run(ctx context.Context, input []byte, program string, 
 	case "destroy":
 		return nil, f.stop(name, "destroyed")
 	case "shutdown":
-		if f.ignores[name]--; f.ignores[name] < 0 {
+		f.ignores[name]--
+		if f.ignores[name] < 0 {
 			return nil, f.stop(name, "shutdown")
 		}
 	}
@@ -146,7 +149,8 @@ func TestCrashedVMRestarts(t *testing.T) {
 	f.launch(t, h, "web", "off")
 	noError(t, errors.Join(f.stop("web", "crashed"), f.stop("off", "shutdown")))
 	f.settle(t, h)
-	if f.settle(t, h); !slices.Equal(f.Actions, []string{"reboot web"}) || len(h.roster()) != 1 {
+	f.settle(t, h)
+	if !slices.Equal(f.Actions, []string{"reboot web"}) || len(h.roster()) != 1 {
 		t.Fatalf("nova got %v, and the roster is %v", f.Actions, h.roster())
 	}
 	noError(t, f.boot("web", "running", ""))
@@ -155,7 +159,8 @@ func TestCrashedVMRestarts(t *testing.T) {
 	}
 
 	site := f.site
-	f.Down, f.site = true, nil
+	f.Down = true
+	f.site = nil
 	noError(t, f.stop("web", "crashed"))
 	for range 2 * maxRestarts {
 		f.Now = f.Now.Add(restartPause)
@@ -181,7 +186,8 @@ func TestCrashedVMRestarts(t *testing.T) {
 		!strings.Contains(got, "restart 3 of 3 of virtual machine web") || !strings.Contains(got, "is not restarted") {
 		t.Errorf("the events are:\n%s", got)
 	}
-	if delete(f.stopped, "web"); f.settle(t, h) != "" {
+	delete(f.stopped, "web")
+	if f.settle(t, h) != "" {
 		t.Error("a deleted VM has an alarm")
 	}
 }
@@ -194,7 +200,8 @@ func TestLostReboot(t *testing.T) {
 		noError(t, f.stop("web", "crashed"))
 		for range 4 {
 			f.settle(t, h)
-			f.Servers[0].Task, f.Now = task, f.Now.Add(rebootTimeout/2)
+			f.Servers[0].Task = task
+			f.Now = f.Now.Add(rebootTimeout / 2)
 		}
 		if len(f.Actions) != want {
 			t.Errorf("%s: nova got %v", task, f.Actions)
@@ -218,7 +225,9 @@ func TestPausedVM(t *testing.T) {
 func TestMisplacedVM(t *testing.T) {
 	f, h := newFakeHypervisor(t, claimtest.NewLedger("a"))
 	f.launch(t, h, "web")
-	f.Servers[0].Host, f.Servers[0].State, f.Service.State = "b", "error", "up"
+	f.Servers[0].Host = "b"
+	f.Servers[0].State = "error"
+	f.Service.State = "up"
 	const want = "major machine-misplaced openstack/machine/web: virtual machine web runs on controller-0, but Nova has it on b\n"
 	if got := f.settle(t, h); got != want || len(f.commands) > 0 || len(h.roster().resumable()) > 0 {
 		t.Errorf("it ran %v, and has %v: %s", f.commands, h.roster(), got)
@@ -260,7 +269,8 @@ func TestShutdownOfManyVMs(t *testing.T) {
 				f.ignores[fmt.Sprint(i)] = 2
 				noError(t, f.boot(fmt.Sprint(i), "running", ""))
 			}
-			f.ignores["deaf"], f.powerOff = 1000, test.powerOff
+			f.ignores["deaf"] = 1000
+			f.powerOff = test.powerOff
 			noError(t, f.boot("deaf", "running", ""))
 			openstacktest.WriteFile(t, h.Root, graceFile, test.grace)
 			began := time.Now()
@@ -289,7 +299,10 @@ func TestResume(t *testing.T) {
 	for id := range h.roster() {
 		noError(t, f.stop(id, "unknown"))
 	}
-	h.BootID, site.Host("a").BootID, f.Down, f.Broken = "2", "2", true, "rados"
+	h.BootID = "2"
+	site.Host("a").BootID = "2"
+	f.Down = true
+	f.Broken = "rados"
 	f.Running = map[string]time.Time{unitGuests: f.Now.Add(time.Hour)}
 	claimtest.Commit(site, "b", api.Claim{BootID: "1", Serial: 1, Start: "moved"})
 
@@ -297,10 +310,13 @@ func TestResume(t *testing.T) {
 	r, err := h.newReconciler(c)
 	noError(t, err)
 	step := h.resumeStep(r, &layout{Plan: &r.Plan}, c, false)
-	if f.settle(t, h); step.Check(t.Context()) == nil || len(f.commands) > 0 {
+	f.settle(t, h)
+	if step.Check(t.Context()) == nil || len(f.commands) > 0 {
 		t.Errorf("without Ceph it ran %v", f.commands)
 	}
-	if f.site, f.Broken = nil, ""; step.Check(t.Context()) == nil || len(f.commands) > 0 {
+	f.site = nil
+	f.Broken = ""
+	if step.Check(t.Context()) == nil || len(f.commands) > 0 {
 		t.Errorf("without a quorum it ran %v", f.commands)
 	}
 	f.site = site
@@ -315,8 +331,12 @@ func TestResume(t *testing.T) {
 		t.Errorf("it has not connected a VM: %q", f.Ran)
 	}
 
-	f.Servers, f.Down, f.commands = slices.Delete(f.Servers, 1, 2), false, nil // while the host was off
-	if f.settle(t, h); !slices.Equal(f.commands, []string{"destroy db"}) {
+	// While the host was off.
+	f.Servers = slices.Delete(f.Servers, 1, 2)
+	f.Down = false
+	f.commands = nil
+	f.settle(t, h)
+	if !slices.Equal(f.commands, []string{"destroy db"}) {
 		t.Errorf("for a deleted VM it ran %v", f.commands)
 	}
 }

@@ -16,7 +16,8 @@ import (
 // userspace datapath would not read from a new device.
 func (r *reconciler) connectTaps(ctx context.Context, d *definition, kernelDatapath bool) error {
 	for _, i := range d.Interfaces {
-		tap, port := i.Target.Device, d.port(i)
+		tap := i.Target.Device
+		port := d.port(i)
 		if port == "" {
 			continue
 		}

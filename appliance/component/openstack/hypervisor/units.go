@@ -234,7 +234,8 @@ func (l layout) libvirtUnits() []deployment.Service {
 // withTLS makes libvirtd accept migrations, and gives QEMU its certificate under the names that it expects.
 func withTLS(u deployment.Service) deployment.Service {
 	files := openstack.PeerPaths(computeKeys, openstack.CertQEMU)
-	u.Exec, u.Wants = append(u.Exec, "--listen"), append(u.Wants, guestSlice)
+	u.Exec = append(u.Exec, "--listen")
+	u.Wants = append(u.Wants, guestSlice)
 	u.Uses = slices.Concat(u.Uses, files, openstack.PeerPaths(computeKeys, openstack.CertLibvirt))
 	for _, pair := range [][2]string{{files[0], "server-cert"}, {files[0], "client-cert"}, {files[1], "server-key"},
 		{files[1], "client-key"}, {files[2], "ca-cert"}} {

@@ -68,7 +68,8 @@ func (r *reconciler) uplinks(ctx context.Context) ([][]string, error) {
 		return nil, err
 	}
 	w := &wiring{}
-	if w.nics, err = r.nics(ctx); err != nil {
+	w.nics, err = r.nics(ctx)
+	if err != nil {
 		return nil, err
 	}
 	r.removeVeths(w)
@@ -108,7 +109,8 @@ func (r *reconciler) tunnelCommands(all []nic) [][]string {
 	if t == nil {
 		return nil
 	}
-	bridge, address := uplinkPrefix+t.Physical, netip.MustParsePrefix(t.Address).Addr().String() // validated
+	bridge := uplinkPrefix + t.Physical
+	address := netip.MustParsePrefix(t.Address).Addr().String() // the prefix was validated
 	for _, c := range all {
 		for _, a := range c.Addresses {
 			if c.Name == bridge && a.Local == address && slices.Contains(c.Flags, "UP") {
@@ -142,7 +144,9 @@ func (w *wiring) run(command ...string) { w.commands = append(w.commands, comman
 
 // uplink adds the missing changes for one physical network. exists is whether its bridge exists.
 func (r *reconciler) uplink(ctx context.Context, w *wiring, name string, exists bool) error {
-	bridge, port, shared := uplinkPrefix+name, "", false
+	bridge := uplinkPrefix + name
+	port := ""
+	shared := false
 	var options []string
 	if d := r.devices.Uplink(name); d != nil {
 		if r.dpdk == nil && exists {
@@ -154,7 +158,9 @@ func (r *reconciler) uplink(ctx context.Context, w *wiring, name string, exists 
 		if err != nil {
 			return err
 		}
-		if port, shared = c.Name, c.isBridge(); shared {
+		port = c.Name
+		shared = c.isBridge()
+		if shared {
 			port = r.shareBridge(w, name, c)
 		} else if !slices.Contains(c.Flags, "UP") {
 			w.run("ip", "link", "set", "dev", port, "up")

@@ -23,13 +23,15 @@ type domainStats map[string]float64
 func (a *Agent) MeasureGuests(ctx context.Context, report func(map[string]api.Usage)) error {
 	var before map[string]domainStats
 	for then := time.Now(); sleep.Aligned(ctx, usageInterval); {
-		stats, now := a.readStats(ctx), time.Now()
+		stats := a.readStats(ctx)
+		now := time.Now()
 		all := map[string]api.Usage{}
 		for id, s := range stats {
 			all[id] = s.since(before[id], now.Sub(then))
 		}
 		report(all)
-		before, then = stats, now
+		before = stats
+		then = now
 	}
 	return nil
 }
@@ -56,7 +58,8 @@ var deviceIndex = regexp.MustCompile(`^(net|block)\.\d+`)
 
 // parseStats returns the statistics by the name of their domain.
 func parseStats(text string) map[string]domainStats {
-	all, current := map[string]domainStats{}, domainStats{}
+	all := map[string]domainStats{}
+	current := domainStats{}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		key, value, _ := strings.Cut(line, "=")

@@ -70,8 +70,11 @@ func (c *Client) RemoveUnusedAttachments(ctx context.Context, s Server) error {
 	var all struct {
 		Attachments []struct{ ID, Instance string }
 	}
-	compute, storage := c.Service("compute"), c.Service("volumev3")
-	compute.Microversion, storage.Microversion, storage.Type = "2.89", "3.27", "volume"
+	compute := c.Service("compute")
+	storage := c.Service("volumev3")
+	compute.Microversion = "2.89"
+	storage.Microversion = "3.27"
+	storage.Type = "volume"
 	_, err := compute.Get(ctx, compute.ServiceURL("servers", s.ID, "os-volume_attachments"), &used, nil)
 	if err == nil {
 		_, err = storage.Get(ctx, storage.ServiceURL("attachments")+"?all_tenants=1&instance_id="+s.ID, &all, nil)

@@ -36,7 +36,8 @@ type QEMUMachine struct{ Machine }
 
 func (*QEMUMachine) Run(ctx context.Context, input []byte, program string, args ...string) ([]byte, error) {
 	if program == "systemd-run" {
-		program, args = "sh", slices.Clone(args[slices.Index(args, "/bin/sh")+1:])
+		program = "sh"
+		args = slices.Clone(args[slices.Index(args, "/bin/sh")+1:])
 		for i := 2; i < len(args); i += 3 {
 			args[i] = "root"
 		}

@@ -82,7 +82,8 @@ func Controller() component.Requester {
 func HypervisorAt(address string) component.Requester {
 	by := Controller()
 	by.Host = &api.Host{ID: "w0", Name: "worker-0", Personality: "worker"}
-	by.Config.Interfaces[0].Addresses, by.Placement.Cloud = []string{address + "/8"}, &api.Cloud{}
+	by.Config.Interfaces[0].Addresses = []string{address + "/8"}
+	by.Placement.Cloud = &api.Cloud{}
 	return by
 }
 

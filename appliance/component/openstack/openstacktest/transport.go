@@ -26,7 +26,8 @@ func (a *CannedAPIs) RoundTrip(r *http.Request) (*http.Response, error) {
 			body, _ := io.ReadAll(r.Body) // it is in memory
 			change += " " + string(body)
 		}
-		if a.Changes = append(a.Changes, change); r.Method != http.MethodPut && r.URL.Port() != "8776" {
+		a.Changes = append(a.Changes, change)
+		if r.Method != http.MethodPut && r.URL.Port() != "8776" {
 			w.WriteHeader(http.StatusNoContent)
 			return w.Result(), nil
 		}

@@ -59,8 +59,9 @@ func OpenFront(path string, log *slog.Logger) (*Front, error) {
 		return nil, fmt.Errorf("cannot read routes: %w", err)
 	}
 	dir := os.Getenv("CREDENTIALS_DIRECTORY")
-	if f.Certificate, err = tls.LoadX509KeyPair(filepath.Join(dir, "server.crt"),
-		filepath.Join(dir, "server.key")); err != nil {
+	f.Certificate, err = tls.LoadX509KeyPair(filepath.Join(dir, "server.crt"),
+		filepath.Join(dir, "server.key"))
+	if err != nil {
 		return nil, fmt.Errorf("cannot read certificate: %w", err)
 	}
 	return f, nil

@@ -77,7 +77,8 @@ func TestReadOnlyFront(t *testing.T) {
 	passes := func(request string) bool {
 		words := strings.Fields(request)
 		port, _ := strconv.Atoi(words[0])
-		r, w := httptest.NewRequest(words[1], words[2], nil), httptest.NewRecorder()
+		r := httptest.NewRequest(words[1], words[2], nil)
+		w := httptest.NewRecorder()
 		r.Header.Set("User-Agent", words[3]+" gophercloud")
 		f.guard(Route{Port: port}, http.NotFoundHandler()).ServeHTTP(w, r)
 		return w.Code == http.StatusNotFound

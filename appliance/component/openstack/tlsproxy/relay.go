@@ -149,7 +149,8 @@ func (r *Relay) forward(ctx context.Context, client net.Conn, to string) error {
 			awaitRemoval(ctx, r.Peers, secured.ConnectionState())
 			disconnect()
 		})
-		client, dial = secured, new(net.Dialer).DialContext
+		client = secured
+		dial = new(net.Dialer).DialContext
 	}
 	target, err := dial(start, networkOf(to), to)
 	if err != nil {

@@ -29,7 +29,8 @@ func TestRelay(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		dir, files := t.TempDir(), openstack.PeerFiles(openstack.CertRelay)
+		dir := t.TempDir()
+		files := openstack.PeerFiles(openstack.CertRelay)
 		for name, text := range map[string]string{files[0]: out.Certificates[cert], files[1]: string(key),
 			files[2]: out.Authorities[openstack.CertRelay], "routes": RelayFile("", r).Text} {
 			openstacktest.WriteFile(t, dir, name, text)
@@ -59,7 +60,8 @@ func TestRelay(t *testing.T) {
 		return listener.Addr().String()
 	}
 	queue := listen(func(conn net.Conn) { _, _ = io.WriteString(conn, "AMQP"); conn.Close() })
-	root, host := t.TempDir(), openstacktest.HypervisorAt("127.0.0.1").Host
+	root := t.TempDir()
+	host := openstacktest.HypervisorAt("127.0.0.1").Host
 	server := open(openstack.CertRelay, Relay{Server: true, Peers: root + "/" + PeersFile})
 	owner := listen(func(conn net.Conn) { _ = server.forward(ctx, conn, queue) })
 	present := []api.CloudPeer{{Name: host.Name, Key: host.Fingerprint}}

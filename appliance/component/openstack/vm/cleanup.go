@@ -33,12 +33,14 @@ func isMark(tag string) bool { return strings.HasPrefix(tag, markPrefix) }
 func (c *client) cleanUp(ctx context.Context, op *api.VMOperation) (complete string, err error) {
 	switch op.Action {
 	case ActionCreate:
-		if complete, err = c.sweepServers(ctx, op); err == nil {
+		complete, err = c.sweepServers(ctx, op)
+		if err == nil {
 			err = cmp.Or(c.sweepImages(ctx), c.sweepGroups(ctx))
 		}
 	case ActionDelete, ActionAddDisk, ActionRemoveDisk, ActionAddNIC, ActionRemoveNIC:
 		var s *server
-		if s, err = c.server(ctx, op.VM); s.Task == "deleting" {
+		s, err = c.server(ctx, op.VM)
+		if s.Task == "deleting" {
 			err = c.deleteServer(ctx, s)
 		} else if err == nil {
 			_, err = c.awaitIdle(ctx, op.VM)
@@ -171,7 +173,8 @@ func (c *client) sweepVolumes(ctx context.Context) error {
 	polls := map[string]int{} // by volume
 	return c.await(ctx, func() (done bool, err error) {
 		var page struct{ Volumes []volume }
-		done, err = true, c.get(ctx, cinder, "volumes/detail?metadata="+filter, &page)
+		done = true
+		err = c.get(ctx, cinder, "volumes/detail?metadata="+filter, &page)
 		for _, v := range page.Volumes {
 			if v.Metadata[markKey] != c.operation {
 				continue
@@ -215,7 +218,8 @@ func (c *client) releaseVolume(ctx context.Context, id string) (released bool, e
 		}
 		deleted, err := c.isDeleted(ctx, a.Instance)
 		if deleted {
-			released, err = true, c.remove(ctx, cinder, "attachments/"+a.ID)
+			released = true
+			err = c.remove(ctx, cinder, "attachments/"+a.ID)
 		}
 		if err != nil {
 			return false, fmt.Errorf("cannot detach volume %s: %w", id, err)

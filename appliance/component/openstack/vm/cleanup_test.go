@@ -14,14 +14,16 @@ func TestUnreleasedDevices(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t, true)
 			s.releasesNothing = true
-			empty, failed := s.inventory(), false
+			empty := s.inventory()
+			failed := false
 			s.onChange(func(int) bool {
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				if failed || len(s.resources["servers"]) < 2 {
 					return false
 				}
-				if failed = true; deletesPort {
+				failed = true
+				if deletesPort {
 					s.drop("ports", func(p object) bool { return p["name"] == "web" })
 					s.resources["floatingips"][1]["port_id"] = nil
 				}
@@ -66,7 +68,8 @@ func TestWaitAfterOutage(t *testing.T) {
 	}{{true, true, errLost}, {true, false, nil}, {false, true, nil}} {
 		polls := 0
 		err := (&client{undoable: c.undoable}).await(t.Context(), func() (bool, error) {
-			if polls++; polls == 2 && c.outage {
+			polls++
+			if polls == 2 && c.outage {
 				return false, outage{context.DeadlineExceeded}
 			}
 			return polls == 10*stalledPolls, nil

@@ -126,7 +126,9 @@ func (c *client) request(
 func explanation(refused gophercloud.ErrUnexpectedResponseCode) string {
 	var top struct{ Message string }
 	var nested map[string]struct{ Message string }
-	_, _ = json.Unmarshal(refused.Body, &top), json.Unmarshal(refused.Body, &nested) // at most one fits
+	// At most one fits.
+	_ = json.Unmarshal(refused.Body, &top)
+	_ = json.Unmarshal(refused.Body, &nested)
 	for _, problem := range nested {
 		top.Message = cmp.Or(top.Message, problem.Message)
 	}
@@ -143,18 +145,21 @@ var errLost = errors.New("OpenStack has not completed it since an outage of its 
 
 // await polls until done returns true or an error.
 func (c *client) await(ctx context.Context, done func() (bool, error)) error {
-	interrupted, polls := false, 0 // since the last outage
+	interrupted := false
+	polls := 0 // polls since the last outage
 	for reached := time.Now(); ; {
 		ok, err := done()
 		switch {
 		case errors.As(err, &outage{}) && time.Since(reached) < outageTimeout:
-			interrupted, polls = true, 0
+			interrupted = true
+			polls = 0
 		case ok || err != nil:
 			return err
 		case c.undoable && interrupted && polls == 2*stalledPolls:
 			return errLost
 		default:
-			reached, polls = time.Now(), polls+1
+			reached = time.Now()
+			polls = polls + 1
 		}
 		if c.canceled != nil {
 			if err := c.canceled(ctx); err != nil {

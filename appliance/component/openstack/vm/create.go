@@ -81,10 +81,12 @@ func (n *creation) check(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if n.size, err = sizeFor(in, n.sources[0], least); err != nil {
+	n.size, err = sizeFor(in, n.sources[0], least)
+	if err != nil {
 		return err
 	}
-	if n.network, err = n.findNetwork(ctx, &in.NIC); err != nil {
+	n.network, err = n.findNetwork(ctx, &in.NIC)
+	if err != nil {
 		return err
 	}
 	n.hardware = hardwareFor(in, n.sources[0])
@@ -127,7 +129,8 @@ func (c *client) leastDisk(ctx context.Context, source *image) (int, error) {
 func sizeFor(in *api.VMRequest, source *image, least int) (size, error) {
 	out := size{CPUs: cmp.Or(in.CPUs, 2), Memory: 2048, Disk: 20}
 	if in.IsWindows() {
-		out.Memory, out.Disk = 4096, 64
+		out.Memory = 4096
+		out.Disk = 64
 	}
 	out.Memory = cmp.Or(int(in.Memory>>20), max(out.Memory, source.MinMemory))
 	out.Disk = cmp.Or(int(in.Disk>>30), max(out.Disk, least))
@@ -217,10 +220,14 @@ func (n *creation) addDevice(volume, kind, bus string) object {
 }
 
 func (n *creation) createServer(ctx context.Context) (err error) {
-	in, s, wanted := n.request, n.server, n.size
+	in := n.request
+	s := n.server
+	wanted := n.size
 	metadata := map[string]string{keyOS: cmp.Or(in.OS, "linux")}
 	if in.Image != "" {
-		metadata[keyImage], s["config_drive"] = n.sources[0].Name, true // it needs no route to the metadata service
+		// It needs no route to the metadata service.
+		metadata[keyImage] = n.sources[0].Name
+		s["config_drive"] = true
 	} else if len(in.ISOs) > 0 {
 		metadata[keyISO] = n.sources[0].Name
 	}
@@ -238,11 +245,13 @@ func (n *creation) createServer(ctx context.Context) (err error) {
 	}
 	s["metadata"] = metadata
 	if in.SSHKey != "" {
-		if s["key_name"], err = n.ensureKeyPair(ctx, strings.TrimSpace(in.SSHKey)); err != nil {
+		s["key_name"], err = n.ensureKeyPair(ctx, strings.TrimSpace(in.SSHKey))
+		if err != nil {
 			return err
 		}
 	}
-	if s["flavorRef"], err = n.ensureFlavor(ctx, flavor{size: wanted}); err != nil {
+	s["flavorRef"], err = n.ensureFlavor(ctx, flavor{size: wanted})
+	if err != nil {
 		return err
 	}
 	return n.boot(ctx, nil)
@@ -251,7 +260,9 @@ func (n *creation) createServer(ctx context.Context) (err error) {
 // boot requests the server, marked and with further tags, and waits until it runs.
 func (n *creation) boot(ctx context.Context, tags []string) error {
 	s := n.server
-	s["name"], s["description"], s["tags"] = n.request.Name, incomplete, append(tags, n.mark())
+	s["name"] = n.request.Name
+	s["description"] = incomplete
+	s["tags"] = append(tags, n.mark())
 	if len(n.devices) > 0 {
 		s["block_device_mapping_v2"] = n.devices
 	}

@@ -47,7 +47,8 @@ func TestInterruptedCreation(t *testing.T) {
 // interrupt creates a VM in an empty cloud, with a fault after the nth change.
 func (s *site) interrupt(in *api.VMRequest, fault string, n int) *api.VMOperation {
 	s.reset()
-	reached, resume := make(chan struct{}), make(chan struct{})
+	reached := make(chan struct{})
+	resume := make(chan struct{})
 	s.onChange(func(change int) bool {
 		if change == n {
 			close(reached)
@@ -59,7 +60,8 @@ func (s *site) interrupt(in *api.VMRequest, fault string, n int) *api.VMOperatio
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	switch <-reached; fault {
+	<-reached
+	switch fault {
 	case "cancel":
 		_, err = s.Cancel(s.t.Context(), alice, op.ID)
 	case "failover":
@@ -71,17 +73,20 @@ func (s *site) interrupt(in *api.VMRequest, fault string, n int) *api.VMOperatio
 }
 
 func TestCompleteVM(t *testing.T) {
-	s, ctx := newSite(t, true), t.Context()
+	s := newSite(t, true)
+	ctx := t.Context()
 	empty := s.inventory()
 	op := s.await(s.Create(ctx, alice, &api.VMRequest{Name: "web", Image: "debian", StartOrder: new(0)}))
 	complete := s.inventory()
 
 	// A backup from the time of the creation is restored.
 	s.stop()
-	op.State, op.VM = api.Running, ""
+	op.State = api.Running
+	op.VM = ""
 	_, err := s.config.Store.Update(ctx, func(tx *store.Tx) error { records().PutAs(tx, op.ID, op); return nil })
 	_, busy := s.Stop(ctx, alice, "web")
-	if s.start(); s.await(op, err).State != api.Done || s.inventory() != complete || !api.Conflict.In(busy) {
+	s.start()
+	if s.await(op, err).State != api.Done || s.inventory() != complete || !api.Conflict.In(busy) {
 		t.Errorf("after a restore: %s; meanwhile: %v", s.inventory(), busy)
 	}
 
@@ -97,9 +102,11 @@ func TestCompleteVM(t *testing.T) {
 
 // TestHungOperation has nova lose the message for a stop.
 func TestHungOperation(t *testing.T) {
-	s, ctx := newSite(t, true), t.Context()
+	s := newSite(t, true)
+	ctx := t.Context()
 	s.await(s.Create(ctx, alice, &api.VMRequest{Name: "web", Image: "debian"}))
-	requested, changes := make(chan struct{}), s.changes
+	requested := make(chan struct{})
+	changes := s.changes
 	s.onChange(func(n int) bool {
 		if n == changes+1 {
 			close(requested)
@@ -118,7 +125,8 @@ func TestHungOperation(t *testing.T) {
 	if reset.State != api.Done {
 		t.Fatalf("%+v", reset)
 	}
-	if stop = s.await(stop, nil); !strings.HasPrefix(stop.Error, "it is running") {
+	stop = s.await(stop, nil)
+	if !strings.HasPrefix(stop.Error, "it is running") {
 		t.Errorf("%+v", stop)
 	}
 }
@@ -180,7 +188,8 @@ func TestRefusedCreation(t *testing.T) {
 		"no network has VLAN 20; the site has priva": {NIC: api.VMNICRequest{VLAN: 20}},
 		"must be one public key":                     {SSHKey: "-----BEGIN OPENSSH PRIVATE KEY-----"},
 	} {
-		in.Name, in.Image = cmp.Or(in.Name, "web"), cmp.Or(in.Image, "debian")
+		in.Name = cmp.Or(in.Name, "web")
+		in.Image = cmp.Or(in.Image, "debian")
 		_, err := s.Create(t.Context(), alice, &in)
 		if err == nil || !strings.HasPrefix(err.Error(), "cannot create VM ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %s", err, want)
@@ -192,9 +201,11 @@ func TestRefusedCreation(t *testing.T) {
 }
 
 func TestChooseNetwork(t *testing.T) {
-	lan, tagged := &network{Name: "lan", Type: "flat"}, &network{Name: "shop", Type: "vlan", Segment: 20}
+	lan := &network{Name: "lan", Type: "flat"}
+	tagged := &network{Name: "shop", Type: "vlan", Segment: 20}
 	private := &network{Name: "private", Type: "geneve", Segment: 20, Subnets: []string{"s"}}
-	public, bare := &network{Name: "public", External: true, Subnets: []string{"s"}}, &network{Name: "bare"}
+	public := &network{Name: "public", External: true, Subnets: []string{"s"}}
+	bare := &network{Name: "bare"}
 	for _, test := range []struct {
 		all  []*network
 		vlan int

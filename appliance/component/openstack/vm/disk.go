@@ -58,9 +58,11 @@ func (c *client) volumeFailure(ctx context.Context, v *volume) error {
 
 // createVolume creates a marked volume of a size in GiB. source may be nil.
 func (c *client) createVolume(ctx context.Context, name string, size int, source *image) (id string, err error) {
-	request, metadata := object{"name": name, "size": size}, map[string]string{}
+	request := object{"name": name, "size": size}
+	metadata := map[string]string{}
 	if source != nil {
-		if request["imageRef"] = source.ID; source.Format == "iso" {
+		request["imageRef"] = source.ID
+		if source.Format == "iso" {
 			metadata[isoKey] = source.Name
 		}
 	}
@@ -209,7 +211,8 @@ func (m *Manager) RemoveDisk(ctx context.Context, by store.Actor, ref, name stri
 		if err != nil {
 			return err
 		}
-		switch j.detail = strings.TrimSpace(disk.Name + " " + disk.Volume); {
+		j.detail = strings.TrimSpace(disk.Name + " " + disk.Volume)
+		switch {
 		case disk.Root:
 			return conflict("", "%s is its root disk", disk.Name)
 		case disk.Volume == "":

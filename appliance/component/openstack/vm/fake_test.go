@@ -93,7 +93,8 @@ func newSite(t *testing.T, ceph bool) *site {
 	})
 	if _, err := records.Update(t.Context(), func(tx *store.Tx) error {
 		c := &spec.Config{}
-		c.OpenStack, c.Ceph = &spec.OpenStack{}, &spec.Ceph{}
+		c.OpenStack = &spec.OpenStack{}
+		c.Ceph = &spec.Ceph{}
 		store.Configs().PutAs(tx, "c1", c)
 		p := &api.Placement{OpenStack: api.Instances{{Host: "c1"}}, Cloud: &api.Cloud{Ceph: ceph}}
 		store.Placements().Put(tx, p)
@@ -117,7 +118,11 @@ func (s *site) start() {
 func (s *site) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.resources, s.requests, s.changes, s.afterChange, s.ceph = nil, nil, 0, nil, map[string][]byte{}
+	s.resources = nil
+	s.requests = nil
+	s.changes = 0
+	s.afterChange = nil
+	s.ceph = map[string][]byte{}
 	if err := json.Unmarshal([]byte(seed), &s.resources); err != nil {
 		s.t.Fatal(err)
 	}
@@ -164,7 +169,8 @@ func (s *site) await(op *api.VMOperation, err error) *api.VMOperation {
 	defer cancel()
 	if err == nil {
 		s.config.Store.Follow(ctx, []string{kind}, 0, time.Minute, func(context.Context) {
-			if op, err = s.Operation(s.t.Context(), op.ID); err != nil || hasEnded(op) {
+			op, err = s.Operation(s.t.Context(), op.ID)
+			if err != nil || hasEnded(op) {
 				cancel()
 			}
 		})
@@ -179,7 +185,9 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var body object
 	var patch []struct{ Path, Value string }
 	content, _ := io.ReadAll(r.Body)
-	_, _ = json.Unmarshal(content, &body), json.Unmarshal(content, &patch) // at most one fits
+	// At most one fits.
+	_ = json.Unmarshal(content, &body)
+	_ = json.Unmarshal(content, &patch)
 	s.mu.Lock()
 	for _, p := range patch {
 		s.find("images", strings.TrimPrefix(r.URL.Path, "/images/"))[p.Path[1:]] = p.Value
@@ -189,14 +197,16 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	status, out := s.serve(r, body)
 	text, _ := json.Marshal(out)
-	n, hook := s.changes+1, s.afterChange
+	n := s.changes + 1
+	hook := s.afterChange
 	if r.Method != http.MethodGet {
 		s.changes++
 		s.requests = append(s.requests, fmt.Sprintf("%s %s %.4000s", r.Method, r.URL.Path, content))
 	}
 	s.mu.Unlock()
 	if r.Method != http.MethodGet && hook != nil && hook(n) {
-		status, text = http.StatusInternalServerError, []byte(`{"computeFault": {"message": "It broke."}}`)
+		status = http.StatusInternalServerError
+		text = []byte(`{"computeFault": {"message": "It broke."}}`)
 	}
 	w.WriteHeader(status)
 	w.Write(text)
@@ -232,8 +242,11 @@ func (s *site) serve(r *http.Request, body object) (status int, out any) {
 	path := strings.NewReplacer("/detail", "", "os-hyp", "hyp", "scheduler-stats/get_", "", "y-groups", "y_groups").
 		Replace(r.URL.Path)
 	parts := append(strings.Split(path, "/")[1:], "", "")
-	kind, id, part := parts[0], parts[1], parts[2]
-	one, item := strings.TrimSuffix(kind, "s"), s.find(kind, id)
+	kind := parts[0]
+	id := parts[1]
+	part := parts[2]
+	one := strings.TrimSuffix(kind, "s")
+	item := s.find(kind, id)
 	fields, _ := body[one].(map[string]any)
 	if part == "file" {
 		s.transfers = append(s.transfers, r.Method)
@@ -293,13 +306,15 @@ func (s *site) release(id string) {
 	s.drop("volumes", func(v object) bool { return v["server"] == id })
 	for _, p := range s.resources["ports"] {
 		if p["device_id"] == id {
-			p["device_id"], p["device_owner"] = "", ""
+			p["device_id"] = ""
+			p["device_owner"] = ""
 		}
 	}
 }
 
 func (s *site) create(kind string, item object) object {
-	item["id"], item["status"] = fmt.Sprint(kind, s.changes), "available"
+	item["id"] = fmt.Sprint(kind, s.changes)
+	item["status"] = "available"
 	switch kind {
 	case "ports":
 		if item["fixed_ips"] == nil {

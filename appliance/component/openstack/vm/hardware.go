@@ -18,7 +18,8 @@ func hardwareFor(in *api.VMRequest, source *image) map[string]string {
 	if in.IsWindows() {
 		maps.Copy(out, map[string]string{"hw_firmware_type": "uefi", "hw_cdrom_bus": "sata", "hw_video_model": "vga"})
 		if len(in.ISOs) < 2 { // there is no ISO with the virtio drivers
-			out["hw_disk_bus"], out["hw_vif_model"] = "sata", "e1000e"
+			out["hw_disk_bus"] = "sata"
+			out["hw_vif_model"] = "e1000e"
 			delete(out, "hw_scsi_model")
 		}
 	}

@@ -56,7 +56,8 @@ func (c *client) imagesOfAllProjects(ctx context.Context, query string) (list []
 	for _, text := range page.Images {
 		i := &image{}
 		if json.Unmarshal(text, i) == nil && json.Unmarshal(text, &i.properties) == nil {
-			i.Name, list = api.Sanitize(i.Name, maxName), append(list, i)
+			list = append(list, i)
+			i.Name = api.Sanitize(i.Name, maxName)
 		}
 	}
 	return list, nil
@@ -117,14 +118,16 @@ func (c *client) imageWith(ctx context.Context, hardware map[string]string, sour
 			return "", err
 		}
 		defer body.Close()
-		content, request["disk_format"] = body, source.Format
+		content = body
+		request["disk_format"] = source.Format
 		for key, value := range source.properties {
 			if isGuestProperty(key) {
 				request[key] = value
 			}
 		}
 	}
-	if id, err = c.createImage(ctx, request, hardware); err != nil {
+	id, err = c.createImage(ctx, request, hardware)
+	if err != nil {
 		return "", err
 	}
 	return id, c.uploadImage(ctx, id, content)
@@ -135,7 +138,9 @@ func (c *client) createImage(ctx context.Context, request object, hardware map[s
 	for key, value := range hardware {
 		request[key] = value
 	}
-	request["name"], request["tags"], request["os_hidden"] = "roost-"+c.operation, []string{c.mark()}, true
+	request["name"] = "roost-" + c.operation
+	request["tags"] = []string{c.mark()}
+	request["os_hidden"] = true
 	var created struct{ ID string }
 	err = c.post(ctx, glance, "images", request, &created)
 	return created.ID, err

@@ -88,7 +88,8 @@ func (m *Manager) findImport(ctx context.Context, by store.Actor, in *api.VMImpo
 			continue
 		}
 		n := found.(*importation)
-		if count++; n.by == by.Name && op.Error == "" && reflect.DeepEqual(n.in, in) {
+		count++
+		if n.by == by.Name && op.Error == "" && reflect.DeepEqual(n.in, in) {
 			return n.view(op), nil
 		}
 	}
@@ -105,7 +106,8 @@ func (m *Manager) newImportation(c *client, by store.Actor, in *api.VMImportRequ
 		creation: &creation{job: newJob(c), request: request, server: object{}},
 		config:   &m.config, by: by.Name, in: in, transfer: newTransfer(),
 	}
-	n.size, n.hardware = size{CPUs: in.CPUs, Memory: int(in.Memory >> 20)}, importedHardware(request, in)
+	n.size = size{CPUs: in.CPUs, Memory: int(in.Memory >> 20)}
+	n.hardware = importedHardware(request, in)
 	for _, d := range in.Disks {
 		n.disks = append(n.disks, &importedDisk{VMImportDisk: d})
 	}
@@ -132,7 +134,8 @@ func importedHardware(request *api.VMRequest, in *api.VMImportRequest) map[strin
 	if !slices.ContainsFunc(in.Disks, func(d api.VMImportDisk) bool { return d.Bus == "scsi" }) {
 		delete(out, "hw_scsi_model")
 	}
-	if delete(out, "os_secure_boot"); in.SecureBoot {
+	delete(out, "os_secure_boot")
+	if in.SecureBoot {
 		out["os_secure_boot"] = "required"
 	}
 	return out
@@ -160,7 +163,8 @@ func (n *importation) check(ctx context.Context) error {
 	}
 	staged := int64(0)
 	for _, d := range n.disks {
-		if n.size.Disk += gibibytes(cmp.Or(d.Capacity, d.Size)); n.isStaged(d) {
+		n.size.Disk += gibibytes(cmp.Or(d.Capacity, d.Size))
+		if n.isStaged(d) {
 			staged += d.Size
 		}
 	}
@@ -293,7 +297,8 @@ func (n *importation) storeFile(ctx context.Context, d *importedDisk) error {
 			if err := freeRoom(n.checkPool(ctx, size)); err != nil {
 				return err
 			}
-			if d.volume, err = n.createVolume(ctx, n.in.Name+"-"+d.Name, size, nil); err != nil {
+			d.volume, err = n.createVolume(ctx, n.in.Name+"-"+d.Name, size, nil)
+			if err != nil {
 				return err
 			}
 			return n.fillVolume(copying, d.volume, disk)
@@ -303,7 +308,8 @@ func (n *importation) storeFile(ctx context.Context, d *importedDisk) error {
 			return err
 		}
 		id, err := n.createImage(ctx, object{"disk_format": "raw", "container_format": "bare"}, n.hardware)
-		if n.server["imageRef"] = id; err != nil {
+		n.server["imageRef"] = id
+		if err != nil {
 			return err
 		}
 		return n.uploadImage(copying, id, bufio.NewReaderSize(disk, api.VMChunkSize))
@@ -350,7 +356,8 @@ func (n *importation) createPorts(ctx context.Context) error {
 		}
 		ports = append(ports, object{"port": id})
 	}
-	if n.server["networks"] = ports; len(ports) == 0 {
+	n.server["networks"] = ports
+	if len(ports) == 0 {
 		n.server["networks"] = "none"
 	}
 	return nil

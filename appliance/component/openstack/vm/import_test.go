@@ -70,7 +70,8 @@ func (s *site) send(op *api.VMOperation, disks ...[]byte) (err error) {
 		for chunk := range slices.Chunk(content, api.VMChunkSize) {
 			_, failure := s.WriteChunk(s.t.Context(), Chunk{op.ID, string(rune('a' + i)), len(digests)},
 				bytes.NewReader(chunk))
-			err, digests = cmp.Or(err, failure), append(digests, api.VMChunkDigest(chunk))
+			err = cmp.Or(err, failure)
+			digests = append(digests, api.VMChunkDigest(chunk))
 		}
 		commit.Digests = append(commit.Digests, api.VMDiskDigest(digests))
 	}
@@ -85,9 +86,13 @@ func (s *site) remains() string {
 }
 
 func TestImport(t *testing.T) {
-	s, ctx, qcow2 := newSite(t, true), t.Context(), build(t, "qemu-img convert -O qcow2 raw out")
-	empty, in := s.remains(), importOf(rawDisk(), qcow2)
-	in.Disks[1].Bus, in.NICs = "virtio", append(in.NICs, api.VMImportNIC{Address: "10.0.0.7"})
+	s := newSite(t, true)
+	ctx := t.Context()
+	qcow2 := build(t, "qemu-img convert -O qcow2 raw out")
+	empty := s.remains()
+	in := importOf(rawDisk(), qcow2)
+	in.Disks[1].Bus = "virtio"
+	in.NICs = append(in.NICs, api.VMImportNIC{Address: "10.0.0.7"})
 	op := s.beginImport(in)
 	first := Chunk{op.ID, "a", 0}
 	if _, err := s.WriteChunk(ctx, first, bytes.NewReader(bytes.Repeat([]byte{1}, api.VMChunkSize))); err != nil {
@@ -105,7 +110,8 @@ func TestImport(t *testing.T) {
 		chunks.Digests[1] != api.VMChunkDigest(make([]byte, 512)) || !strings.Contains(s.inventory(), "2 ports") {
 		t.Errorf("during the transfer: %v, %s, %v", chunks, s.inventory(), err)
 	}
-	if op = s.await(op, s.send(op, rawDisk(), qcow2)); op.State != api.Done {
+	op = s.await(op, s.send(op, rawDisk(), qcow2))
+	if op.State != api.Done {
 		t.Fatalf("%+v", op)
 	}
 	if _, err := s.Commit(ctx, alice, op.ID, &api.VMImportCommit{}); err != nil {
@@ -126,7 +132,8 @@ func TestImport(t *testing.T) {
 	if _, err := s.Import(ctx, alice, in); !strings.Contains(fmt.Sprint(err), "is in use by the") {
 		t.Errorf("a second import: %v", err)
 	}
-	if s.await(s.Delete(ctx, alice, "web")); s.remains() != empty {
+	s.await(s.Delete(ctx, alice, "web"))
+	if s.remains() != empty {
 		t.Errorf("its deletion leaves %s", s.remains())
 	}
 }
@@ -151,7 +158,8 @@ func TestImportWithoutCeph(t *testing.T) {
 func TestFailedImport(t *testing.T) {
 	backed := build(t, "qemu-img create -f qcow2 -F raw -b $PWD/raw out")
 	truncated := build(t, "qemu-img convert -O qcow2 raw out; truncate -s -64K out")
-	large, small := build(t, "qemu-img create -f qcow2 out 200G"), []byte("disk")
+	large := build(t, "qemu-img create -f qcow2 out 200G")
+	small := []byte("disk")
 	for _, ceph := range []bool{true, false} {
 		s := newSite(t, ceph)
 		empty := s.remains()
@@ -177,7 +185,8 @@ func TestFailedImport(t *testing.T) {
 				test.fault(op)
 			}
 			_ = s.send(op, test.disk) // the operation has the result
-			if op = s.await(op, nil); !strings.Contains(op.Error, test.want) || s.remains() != empty {
+			op = s.await(op, nil)
+			if !strings.Contains(op.Error, test.want) || s.remains() != empty {
 				t.Errorf("Ceph %t: got %q, want %s; it leaves %s", ceph, op.Error, test.want, s.remains())
 			}
 		}
@@ -189,7 +198,8 @@ func TestLostWriteFailsImport(t *testing.T) {
 	empty := s.remains()
 	s.cephError = errors.New("no space left")
 	op := s.beginImport(importOf(rawDisk()))
-	if op = s.await(op, s.send(op, rawDisk())); op.Error != "no space left" || s.remains() != empty {
+	op = s.await(op, s.send(op, rawDisk()))
+	if op.Error != "no space left" || s.remains() != empty {
 		t.Errorf("%+v leaves %s", op, s.remains())
 	}
 }
@@ -205,7 +215,8 @@ func TestAbandonedImport(t *testing.T) {
 }
 
 func TestRefusedImport(t *testing.T) {
-	withCeph, without := newSite(t, true), newSite(t, false)
+	withCeph := newSite(t, true)
+	without := newSite(t, false)
 	type request = api.VMImportRequest
 	for _, test := range []struct {
 		site *site
@@ -237,7 +248,10 @@ func TestRefusedImport(t *testing.T) {
 
 func TestImportedHardware(t *testing.T) {
 	in := importOf(nil, nil)
-	in.OS, in.Firmware, in.Machine, in.Disks[1].Bus = "windows", "uefi", "q35", "scsi"
+	in.OS = "windows"
+	in.Firmware = "uefi"
+	in.Machine = "q35"
+	in.Disks[1].Bus = "scsi"
 	h := importedHardware(&api.VMRequest{OS: in.OS, Firmware: in.Firmware}, in)
 	if h["hw_disk_bus"] != "sata" || h["hw_scsi_model"] != "virtio-scsi" || h["hw_vif_model"] != "e1000" ||
 		h["hw_firmware_type"] != "uefi" || h["os_type"] != "windows" || h["os_secure_boot"] != "" {

@@ -62,7 +62,8 @@ func (m *Manager) connect(ctx context.Context) (*client, error) {
 		p := store.Placement(tx)
 		for _, in := range p.OpenStack {
 			if config := store.Configs().Get(tx, in.Host); config != nil && config.OpenStack != nil {
-				address, c.shared = p.CloudAddress(), p.Cloud.HasCeph()
+				address = p.CloudAddress()
+				c.shared = p.Cloud.HasCeph()
 				hasDrivers := store.Hosts().Get(tx, in.Host).Cloud().Ceph
 				c.volumes = config.Ceph != nil && (c.shared || p.Cloud == nil && hasDrivers)
 				return nil
@@ -73,7 +74,8 @@ func (m *Manager) connect(ctx context.Context) (*client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.site, err = m.config.SignIn(ctx, address); err != nil {
+	c.site, err = m.config.SignIn(ctx, address)
+	if err != nil {
 		return nil, outage{err}
 	}
 	return c, nil

@@ -113,9 +113,11 @@ func (c *client) createPort(ctx context.Context, name string, n *network, addres
 	request := object{"name": name, "network_id": n.ID, "description": c.mark()}
 	maps.Copy(request, addresses)
 	if len(n.Subnets) == 0 { // port security would drop the packets from an address that neutron has not assigned
-		request["fixed_ips"], request["port_security_enabled"] = []object{}, false
+		request["fixed_ips"] = []object{}
+		request["port_security_enabled"] = false
 	} else if n.Secured {
-		if request["security_groups"], err = c.securityGroups(ctx); err != nil {
+		request["security_groups"], err = c.securityGroups(ctx)
+		if err != nil {
 			return "", err
 		}
 	}
@@ -202,7 +204,8 @@ func (c *client) admitSSH(ctx context.Context, group string) error {
 			object{"ethertype": family, "protocol": "tcp", "port_range_min": 22, "port_range_max": 22})
 	}
 	for _, rule := range rules {
-		rule["security_group_id"], rule["direction"] = group, "ingress"
+		rule["security_group_id"] = group
+		rule["direction"] = "ingress"
 	}
 	return ignore(http.StatusConflict, c.post(ctx, neutron, "security-group-rules",
 		object{"security_group_rules": rules}, nil))

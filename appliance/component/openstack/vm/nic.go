@@ -72,7 +72,9 @@ func (c *client) nics(ctx context.Context, query string) (map[string][]api.VMNIC
 		return nil, err
 	}
 	addresses, err := c.floatingIPs(ctx, "project_id="+c.site.Project())
-	names, floating, out := map[string]string{}, map[string]string{}, map[string][]api.VMNIC{}
+	names := map[string]string{}
+	floating := map[string]string{}
+	out := map[string][]api.VMNIC{}
 	for _, n := range networks {
 		names[n.ID] = n.Name
 	}

@@ -74,7 +74,8 @@ func (m *Manager) Restart(
 	return m.change(ctx, by, ActionRestart, ref, func(_ context.Context, j *job, s *server) error {
 		switch {
 		case in.Force && s.State != "rescued":
-			if j.detail = "forced"; blocksReset(s.Task) {
+			j.detail = "forced"
+			if blocksReset(s.Task) {
 				j.add("canceling the task", func(ctx context.Context) error {
 					return j.post(ctx, nova, s.path("action"), object{"os-resetState": object{"state": "active"}}, nil)
 				})

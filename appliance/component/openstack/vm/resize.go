@@ -102,7 +102,8 @@ func (c *client) confirm(ctx context.Context, id string) error {
 		return err
 	}
 	return c.await(ctx, func() (bool, error) { // this action has no task
-		if s, err = c.server(ctx, id); err == nil && s.State == "error" {
+		s, err = c.server(ctx, id)
+		if err == nil && s.State == "error" {
 			err = c.failure(ctx, s, "it has failed")
 		}
 		return s.State != "resized", err
@@ -125,8 +126,10 @@ func (m *Manager) Migrate(
 			return conflict("run roost vm stop "+s.name()+" first", "it has a PCI device")
 		}
 		var target any // null lets nova choose
-		if j.detail = "from " + s.Host; in.Host != "" {
-			target, j.detail = in.Host, j.detail+" to "+in.Host
+		j.detail = "from " + s.Host
+		if in.Host != "" {
+			target = in.Host
+			j.detail = j.detail + " to " + in.Host
 		}
 		j.add("migrating", func(ctx context.Context) error { return j.migrate(ctx, s, target) })
 		return j.checkRoom(ctx, s.Flavor.withoutDisk(), func(host string) bool {

@@ -175,7 +175,8 @@ func (m *Manager) planRestore(ctx context.Context, in *Restoration) (*api.VMOper
 	c.undoable = true
 	r := &restoration{in: in}
 	r.creation = &creation{job: newJob(c), request: &api.VMRequest{Name: in.Name}, server: object{}}
-	r.detail, r.timeout = "restored from backup "+in.Backup.ID, importTimeout
+	r.detail = "restored from backup " + in.Backup.ID
+	r.timeout = importTimeout
 	op := &api.VMOperation{Name: in.Name}
 	if in.Replaced != nil {
 		return op, r.job, r.planReplacement(ctx, op)
@@ -188,13 +189,15 @@ func (r *restoration) planReplacement(ctx context.Context, op *api.VMOperation) 
 	op.Action = ActionRestoreDisks
 	r.addCancelable("restoring the disks", func(ctx context.Context) error { return r.copy(ctx, r.in.Overwrite) })
 	if r.in.Replaced.Kind == KindVolume {
-		if op.Name = KindVolume + "/" + r.in.Replaced.ID; !r.in.Replaced.Idle {
+		op.Name = KindVolume + "/" + r.in.Replaced.ID
+		if !r.in.Replaced.Idle {
 			return conflict("detach it first", "it is attached to a VM")
 		}
 		return nil
 	}
 	s, err := r.client.server(ctx, r.in.Replaced.ID)
-	if op.VM = r.in.Replaced.ID; err != nil {
+	op.VM = r.in.Replaced.ID
+	if err != nil {
 		return err
 	}
 	// A suspended VM has no disk open either, but its memory would not match the new ones.
@@ -212,7 +215,8 @@ func (r *restoration) planCreation(ctx context.Context, op *api.VMOperation) (er
 	if len(in.Backup.Disks) == 0 {
 		return api.NotFound.Errorf("the backup has no disk")
 	}
-	if r.saved, err = parseSaved(in.Definition, in.Files); err != nil {
+	r.saved, err = parseSaved(in.Definition, in.Files)
+	if err != nil {
 		return err
 	}
 	if r.saved.OtherProject {

@@ -72,7 +72,8 @@ func (r *restoration) presentGroups(ctx context.Context, used []string) ([]resou
 // does not take an incomplete one for it.
 func (r *restoration) createGroups(ctx context.Context, missing []string, ids map[string]string) (err error) {
 	for _, id := range missing { // first all of them, because their rules may name each other
-		if ids[id], err = r.createEmptyGroup(ctx, r.saved.Groups[id]); err != nil {
+		ids[id], err = r.createEmptyGroup(ctx, r.saved.Groups[id])
+		if err != nil {
 			return err
 		}
 	}

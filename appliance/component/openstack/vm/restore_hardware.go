@@ -83,7 +83,8 @@ func (s *saved) hardware(root string) (h hardware, inferred bool) {
 
 // inferHardware returns the likely hardware of a VM that release 0.4 has saved after the deletion of its image.
 func (s *saved) inferHardware() hardware {
-	h, profile := hardware{}, s.Server.Metadata[keyOS]
+	h := hardware{}
+	profile := s.Server.Metadata[keyOS]
 	if profile != "" { // Roost has created or imported it
 		h = hardwareFor(&api.VMRequest{OS: profile}, &image{})
 	}
@@ -93,7 +94,8 @@ func (s *saved) inferHardware() hardware {
 	delete(h, keySecureBoot)
 	h[keyFirmware] = "bios"
 	if s.variables != nil { // each VM has run, and UEFI then creates them
-		h[keyFirmware], h[keyMachine] = "uefi", "q35"
+		h[keyFirmware] = "uefi"
+		h[keyMachine] = "q35"
 	}
 	if hasSecureBootKeys(s.variables) {
 		h[keySecureBoot] = "required"
@@ -170,7 +172,8 @@ func (r *restoration) planHardware() error {
 	choice := r.in.Hardware
 	h, inferred := r.saved.hardware(r.in.Backup.Disks[0].Name)
 	h.override(choice)
-	if r.hardware = h; h.firmware() == "uefi" && (choice.Machine == "pc" || choice.DiskBus == "ide") {
+	r.hardware = h
+	if h.firmware() == "uefi" && (choice.Machine == "pc" || choice.DiskBus == "ide") {
 		return conflict("add --firmware bios", "it has the firmware uefi, which needs the machine q35 and excludes IDE")
 	}
 	if inferred {

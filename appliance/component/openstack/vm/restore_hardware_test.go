@@ -84,13 +84,15 @@ func TestOverridesAreConsistent(t *testing.T) {
 		}
 	}
 	for range 2000 {
-		before, choice := hardware{keyCDROMBus: "ide"}, choose()
+		before := hardware{keyCDROMBus: "ide"}
+		choice := choose()
 		before.override(choose())
 		r := &restoration{creation: &creation{}, in: restorationOf("", ""), saved: saved{Image: map[string]any{}}}
 		for key, value := range before {
 			r.saved.Image[key] = value
 		}
-		if r.in.Hardware = choice; r.planHardware() != nil {
+		r.in.Hardware = choice
+		if r.planHardware() != nil {
 			if before.firmware() != "uefi" || choice.Firmware != "" {
 				t.Fatalf("%v refuses %+v", before, choice)
 			}

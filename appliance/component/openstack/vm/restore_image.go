@@ -85,7 +85,8 @@ func (r *restoration) copyImage(ctx context.Context, id string) error {
 	content, writer := io.Pipe()
 	read := make(chan error, 1)
 	go func() {
-		disk, to := r.in.Backup.Disks[0], &sequential{Writer: writer}
+		disk := r.in.Backup.Disks[0]
+		to := &sequential{Writer: writer}
 		err := r.in.Read(ctx, disk.Name, to)
 		if err == nil {
 			_, err = to.WriteAt(nil, disk.Size)

@@ -23,7 +23,8 @@ func (r *restoration) addLocalServer(disks []restoredDisk) {
 	names := append([]string{root.name}, r.addLocalDisks(disks[1:])...)
 	r.addCancelable("preparing the image", func(ctx context.Context) error {
 		id, err := r.imageWith(ctx, r.hardware, nil)
-		if r.server["imageRef"] = id; len(r.devices) > 0 {
+		r.server["imageRef"] = id
+		if len(r.devices) > 0 {
 			r.devices = append([]object{{
 				"uuid": id, "source_type": "image", "destination_type": "local", "boot_index": 0,
 				"delete_on_termination": true,

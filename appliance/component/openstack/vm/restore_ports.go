@@ -111,7 +111,8 @@ func (r *restoration) restorePort(ctx context.Context, p savedPort, groups map[s
 		for _, a := range p.Addresses { // without their subnets, which have other IDs at another site
 			addresses = append(addresses, object{"ip_address": a.Address})
 		}
-		request["mac_address"], request["fixed_ips"] = p.MAC, addresses
+		request["mac_address"] = p.MAC
+		request["fixed_ips"] = addresses
 	case others[i].ID == p.ID && others[i].Device == "" && !r.saved.OtherProject:
 		return p.ID, nil
 	}
@@ -143,14 +144,16 @@ func isUnavailable(err error) bool {
 
 // portRequest returns the saved settings of a port, apart from its addresses.
 func (r *restoration) portRequest(p savedPort, groups map[string]string) object {
-	ids, pairs := []string{}, []object{}
+	ids := []string{}
+	pairs := []object{}
 	for _, saved := range p.Groups {
 		if groups[saved] != "" {
 			ids = append(ids, groups[saved])
 		}
 	}
 	for _, pair := range p.Pairs {
-		if pair = maps.Clone(pair); pair["mac_address"] == p.MAC { // the default, which follows a new address
+		pair = maps.Clone(pair)
+		if pair["mac_address"] == p.MAC { // the default, which follows a new address
 			delete(pair, "mac_address")
 		}
 		pairs = append(pairs, pair)

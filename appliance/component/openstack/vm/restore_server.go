@@ -17,7 +17,8 @@ const swapDisk = "swap" // its name in a backup
 // planServer adds the steps that create a VM.
 func (r *restoration) planServer(ctx context.Context) error {
 	was := &r.saved.Server
-	if r.flavor = was.Flavor; r.in.Hardware.NoExtraSpecs {
+	r.flavor = was.Flavor
+	if r.in.Hardware.NoExtraSpecs {
 		r.flavor.ExtraSpecs = nil
 	}
 	if err := cmp.Or(r.checkName(ctx), r.planHardware()); err != nil {
@@ -112,7 +113,8 @@ func (r *restoration) kindOf(d restoredDisk) string {
 
 // busOf returns the bus for a disk of the new VM.
 func (r *restoration) busOf(d restoredDisk) string {
-	h, known := hardware(r.hardware), r.saved.domain.disk(d.volume.ID).Target.Bus
+	h := hardware(r.hardware)
+	known := r.saved.domain.disk(d.volume.ID).Target.Bus
 	if r.kindOf(d) == "cdrom" {
 		return h.supported(cmp.Or(known, h[keyCDROMBus], "ide"))
 	}
@@ -121,7 +123,8 @@ func (r *restoration) busOf(d restoredDisk) string {
 
 // addVolume adds a volume to the devices of the new VM. It boots from the first disk and the first CD-ROM.
 func (r *restoration) addVolume(id string, d restoredDisk) {
-	kind, index := r.kindOf(d), -1
+	kind := r.kindOf(d)
+	index := -1
 	isFirst := !slices.ContainsFunc(r.devices, func(other object) bool { return other["device_type"] == kind })
 	if r.isRoot(d) {
 		index = 0
@@ -129,7 +132,8 @@ func (r *restoration) addVolume(id string, d restoredDisk) {
 		index = 1
 	}
 	device := r.addDevice(id, kind, r.busOf(d))
-	device["boot_index"], device["delete_on_termination"] = index, !r.saved.Server.keeps(d.volume.ID)
+	device["boot_index"] = index
+	device["delete_on_termination"] = !r.saved.Server.keeps(d.volume.ID)
 	if tag := r.saved.tagOf(d.volume.ID); tag != "" {
 		device["tag"] = tag
 	}
@@ -184,11 +188,13 @@ func (r *restoration) restoreServer(ctx context.Context) (err error) {
 			"openstack.json of roost backup export has it")
 	}
 	if r.saved.KeyPair.Key != "" {
-		if r.server["key_name"], err = r.restoreKeyPair(ctx, r.saved.KeyPair); err != nil {
+		r.server["key_name"], err = r.restoreKeyPair(ctx, r.saved.KeyPair)
+		if err != nil {
 			return err
 		}
 	}
-	if r.server["flavorRef"], err = r.matchFlavor(ctx, r.flavor); err != nil {
+	r.server["flavorRef"], err = r.matchFlavor(ctx, r.flavor)
+	if err != nil {
 		return err
 	}
 	err = r.boot(ctx, slices.DeleteFunc(slices.Clone(was.Tags), isMark))

@@ -78,7 +78,8 @@ func richRestoration() *Restoration {
 }
 
 func TestRestoreKeepsSettings(t *testing.T) {
-	s, in := newSite(t, true), richRestoration()
+	s := newSite(t, true)
+	in := richRestoration()
 	s.resources["ports"][1]["fixed_ips"] = []object{{"subnet_id": ""}} // as the fake returns that address
 	checkReport(t, s.restore(in), "note: the new security group shop is without a rule",
 		"note: the VM has no user data")
@@ -130,8 +131,10 @@ func TestRestoreTakesRemainingPort(t *testing.T) {
 }
 
 func TestVolumesAreRestoredWithoutCeph(t *testing.T) {
-	s, in := newSite(t, false), richRestoration()
-	in.NoNetwork, in.Hardware = true, api.VMHardware{Firmware: "uefi", NoExtraSpecs: true}
+	s := newSite(t, false)
+	in := richRestoration()
+	in.NoNetwork = true
+	in.Hardware = api.VMHardware{Firmware: "uefi", NoExtraSpecs: true}
 	checkReport(t, s.restore(in), "note: the VM is without its CD-ROM sdc", "note: the VM has no user data",
 		"local: [sda sdb]")
 	s.checkRequests(`POST /images … "hw_disk_bus":"scsi" … "hw_firmware_type":"uefi" … "hw_machine_type":"q35"`,
@@ -147,7 +150,8 @@ func TestVolumesOfLocalVM(t *testing.T) {
 	s := newSite(t, true)
 	in := restorationOf(`{"server": {"image": {}, "flavor": {"disk": 1, "ephemeral": 1}},
 		"volumes": {"vdb": {"id": "saved"}, "vdc": {"id": "excluded"}}}`, "")
-	in.Backup.ID, in.Backup.Disks = "vm", in.Backup.Disks[:1]
+	in.Backup.ID = "vm"
+	in.Backup.Disks = in.Backup.Disks[:1]
 	in.VolumeBackup = func(id string) *api.DataBackup {
 		saved := &api.DataBackup{ID: "volume", Disks: []api.DataBackupDisk{{Name: "disk", Size: 1}}}
 		return map[string]*api.DataBackup{"saved": saved}[id]
@@ -185,7 +189,8 @@ func TestVMOfAnotherProject(t *testing.T) {
 		t.Errorf("it has a group of the default project:\n%s", all)
 	}
 	in = restorationOf(fmt.Sprintf(definition, "own"), "")
-	in.Name, in.From = "moved", &api.DataRepository{}
+	in.Name = "moved"
+	in.From = &api.DataRepository{}
 	s.restore(in)
 	if groups := s.resources["security_groups"]; len(groups) != 2 {
 		t.Errorf("a second VM of that project, from another site, leaves the groups %v", groups)

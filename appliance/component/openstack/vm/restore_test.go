@@ -96,7 +96,8 @@ func TestRestore(t *testing.T) {
 	if err := s.tryRestore(restorationOf(savedVM, "")); err != nil {
 		t.Fatal(err)
 	}
-	server, ports := s.resources["servers"][1], s.resources["ports"][2:]
+	server := s.resources["servers"][1]
+	ports := s.resources["ports"][2:]
 	got := fmt.Sprintln(s.inventory(), server["flavorRef"], server["metadata"], s.resources["volumes"][2]["name"],
 		ports[0]["mac_address"], ports[0]["security_groups"], ports[1]["mac_address"])
 	want := "2 servers, 3 volumes, 4 ports, 1 floatingips, 3 images roost.1c.512m.0g " +
@@ -107,7 +108,8 @@ func TestRestore(t *testing.T) {
 }
 
 func TestRestoreAfterFailover(t *testing.T) {
-	s, in := newSite(t, true), restorationOf(savedVM, "")
+	s := newSite(t, true)
+	in := restorationOf(savedVM, "")
 	r := s.newRestores()
 	id := r.begin()
 	ctx, deactivate := context.WithCancel(t.Context())
@@ -142,9 +144,11 @@ func TestRestoreAfterFailover(t *testing.T) {
 // TestCanceledRestore cancels a copy. The restore is one operation, and its lock leads to it.
 func TestCanceledRestore(t *testing.T) {
 	for _, by := range []string{"its ID", "the ID of its lock", "roost vm delete"} {
-		s, in := newSite(t, true), restorationOf(savedVM, "")
+		s := newSite(t, true)
+		in := restorationOf(savedVM, "")
 		r := s.newRestores()
-		empty, id := s.inventory(), r.begin()
+		empty := s.inventory()
+		id := r.begin()
 		var lock *api.VMOperation
 		in.Fill = func(step context.Context, _ *api.DataBackup, _, _ string) error {
 			vm, err := s.Show(step, "web")
@@ -256,7 +260,8 @@ func (s *site) cancelRestore(in *Restoration, n int64) (step string, refusal, er
 }
 
 func TestReplaceDisks(t *testing.T) {
-	s, in := newSite(t, true), restorationOf("", "")
+	s := newSite(t, true)
+	in := restorationOf("", "")
 	in.Replaced = &Source{Kind: KindVM, ID: "other"}
 	in.Overwrite = func(ctx context.Context) error {
 		if _, err := s.Start(ctx, alice, "other"); !strings.Contains(fmt.Sprint(err), ActionRestoreDisks) {

@@ -66,7 +66,8 @@ func (r *restoration) restoreVolume(ctx context.Context, d restoredDisk, name st
 	metadata := maps.Clone(d.volume.Metadata)
 	delete(metadata, "readonly") // cinder shows these two of its own among them
 	delete(metadata, "attached_mode")
-	if id, err = r.requestVolume(ctx, request, metadata); err != nil {
+	id, err = r.requestVolume(ctx, request, metadata)
+	if err != nil {
 		return "", err
 	}
 	err = r.copy(ctx, func(ctx context.Context) error { return r.in.Fill(ctx, d.from, d.data.Name, VolumeImage(id)) })
@@ -103,7 +104,8 @@ func (r *restoration) matchType(ctx context.Context, d restoredDisk, request obj
 
 // volumeSettings returns the options of cinder's actions that complete a volume, by action.
 func (r *restoration) volumeSettings(d restoredDisk) map[string]object {
-	actions, properties := map[string]object{}, map[string]string{}
+	actions := map[string]object{}
+	properties := map[string]string{}
 	maps.Copy(properties, d.volume.Image)
 	if r.isRoot(d) { // nova takes the hardware from them
 		maps.DeleteFunc(properties, func(key, _ string) bool { return isGuestProperty(key) })

@@ -104,7 +104,8 @@ func (c *client) servers(ctx context.Context, query string) (list []*server, err
 		if err := c.get(ctx, nova, "servers/detail?limit=1000&"+query+marker, &page); err != nil {
 			return nil, err
 		}
-		if list = append(list, page.Servers...); len(page.Servers) < pageSize {
+		list = append(list, page.Servers...)
+		if len(page.Servers) < pageSize {
 			return list, nil
 		}
 	}
@@ -204,13 +205,15 @@ func (c *client) deleteServer(ctx context.Context, s *server) error {
 	polls := 0
 	return ignore(http.StatusNotFound, c.await(ctx, func() (bool, error) {
 		now, err := c.server(ctx, s.ID)
-		switch polls++; {
+		polls++
+		switch {
 		case err != nil:
 		case now.State == "error" && now.Task == "":
 			err = c.failure(ctx, now, "it still exists")
 		case polls >= stalledPolls: // nova ignores another deletion while the VM has the task of the first
 			reset := object{"os-resetState": object{"state": "error"}}
-			polls, err = 0, cmp.Or(c.post(ctx, nova, s.path("action"), reset, nil), c.remove(ctx, nova, s.path()))
+			polls = 0
+			err = cmp.Or(c.post(ctx, nova, s.path("action"), reset, nil), c.remove(ctx, nova, s.path()))
 		}
 		return false, err
 	}))

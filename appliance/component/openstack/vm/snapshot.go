@@ -162,7 +162,8 @@ func (m *Manager) Revert(ctx context.Context, by store.Actor, ref, name string) 
 		case s.Locked:
 			return conflict("run openstack server unlock "+s.ID, "it is locked")
 		}
-		if j.detail = "to " + name; !s.bootsFromVolume() {
+		j.detail = "to " + name
+		if !s.bootsFromVolume() {
 			j.add("reverting", func(ctx context.Context) error { return j.rebuild(ctx, s, i) })
 			return nil
 		}

@@ -19,7 +19,8 @@ func (m *Manager) DiskSnapshots(ctx context.Context) (all []DiskSnapshot, err er
 		if err := c.get(ctx, cinder, "snapshots?all_tenants=1&status=available&limit=1000"+marker, &page); err != nil {
 			return nil, err
 		}
-		if all = append(all, page.Snapshots...); len(page.Snapshots) < 1000 {
+		all = append(all, page.Snapshots...)
+		if len(page.Snapshots) < 1000 {
 			return all, nil
 		}
 	}

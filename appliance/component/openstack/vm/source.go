@@ -110,7 +110,8 @@ func (c *client) listAll(ctx context.Context, s service, path, key string) (all 
 		if err != nil {
 			return nil, err
 		}
-		if all = append(all, items...); len(items) < 1000 {
+		all = append(all, items...)
+		if len(items) < 1000 {
 			return all, nil
 		}
 	}
@@ -155,13 +156,15 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		return &out[len(out)-1]
 	}
 	for _, l := range servers {
-		if covered[l.ID] = true; l.Status == "BUILD" || l.Description == incomplete {
+		covered[l.ID] = true
+		if l.Status == "BUILD" || l.Description == incomplete {
 			continue
 		}
 		s := add(KindVM, l)
 		s.OtherProject = l.Project != c.site.Project()
 		if l.Image != "" && isLocal(l.Host) {
-			s.Local, covered[l.ID] = true, false
+			s.Local = true
+			covered[l.ID] = false
 		} else if l.Flavor.Ephemeral > 0 && isLocal(l.Host) {
 			s.Unsaved = "the ephemeral disk"
 		}
@@ -178,8 +181,10 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 			continue
 		}
 		if s, stores := add(KindImage, l), strings.Split(l.Stores, ","); !slices.Contains(stores, "ceph") {
-			if s.Local = slices.Contains(stores, "local"); !s.Local {
-				s.Unsaved, s.Outside = "the content", true
+			s.Local = slices.Contains(stores, "local")
+			if !s.Local {
+				s.Unsaved = "the content"
+				s.Outside = true
 			}
 		}
 	}
@@ -207,9 +212,11 @@ func (m *Manager) Describe(ctx context.Context, s *Source) (exists bool, err err
 		if err = c.describeVolume(ctx, s, d, "disk", s.ID); err == nil {
 			err = json.Unmarshal(d.Volumes["disk"], &v)
 		}
-		s.Idle, d.OtherProject = len(v.Attachments) == 0, v.Project != c.site.Project()
+		s.Idle = len(v.Attachments) == 0
+		d.OtherProject = v.Project != c.site.Project()
 	default:
-		s.Idle, s.Disks = true, []SourceDisk{{Name: "disk", Image: GlanceImage(s.ID), Snapshot: "snap"}}
+		s.Idle = true
+		s.Disks = []SourceDisk{{Name: "disk", Image: GlanceImage(s.ID), Snapshot: "snap"}}
 		var fields object
 		if err = c.get(ctx, glance, "images/"+s.ID, &d.Image); err == nil {
 			err = json.Unmarshal(d.Image, &fields)
@@ -262,7 +269,8 @@ func (c *client) describeServer(ctx context.Context, s *Source, d *definition) e
 		}
 	}
 	d.OtherProject = found.Project != c.site.Project()
-	s.Host, s.Idle = found.Host, found.Task == "" && (found.State == "stopped" || found.Host == "")
+	s.Host = found.Host
+	s.Idle = found.Task == "" && (found.State == "stopped" || found.Host == "")
 	s.Domain = found.Domain
 	s.Scratch = c.shared && found.Flavor.Ephemeral+found.Flavor.Swap > 0
 	disks, err := c.disks(ctx, &found.server)
@@ -334,7 +342,8 @@ func (c *client) describeGroup(ctx context.Context, d *definition, id string) er
 	}
 	var group savedGroup
 	err := json.Unmarshal(response.Group, &group)
-	d.Groups[id], d.Names[id] = response.Group, group.Name
+	d.Groups[id] = response.Group
+	d.Names[id] = group.Name
 	for _, rule := range group.Rules {
 		if remote, ok := rule["remote_group_id"].(string); ok {
 			err = cmp.Or(err, c.describeName(ctx, d, "security-groups/", remote))

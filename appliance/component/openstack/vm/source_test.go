@@ -38,7 +38,8 @@ func TestSourcesOmitImports(t *testing.T) {
 		}
 		return len(all)
 	}
-	before, op := count(), s.beginImport(importOf(rawDisk()))
+	before := count()
+	op := s.beginImport(importOf(rawDisk()))
 	if _, err := s.Chunks(t.Context(), Chunk{op.ID, "a", 0}); err != nil || count() != before {
 		t.Errorf("the incomplete volume is a source: %v", err)
 	}
@@ -46,7 +47,8 @@ func TestSourcesOmitImports(t *testing.T) {
 
 func TestSourcesHaveFailedVolumes(t *testing.T) {
 	s := newSite(t, true)
-	s.resources["servers"], s.resources["images"] = nil, nil
+	s.resources["servers"] = nil
+	s.resources["images"] = nil
 	s.resources["volumes"] = []object{{"id": "a", "status": "error"}, {"id": "b", "status": "available"}}
 	all, err := s.Sources(t.Context())
 	if err != nil || len(all) != 2 || !all[0].Failed || all[1].Failed {

@@ -60,7 +60,8 @@ func (t *transfer) closeVolume() (err error) {
 	if t.volume != nil {
 		err = t.volume.Close()
 	}
-	t.volume, t.volumeID = nil, ""
+	t.volume = nil
+	t.volumeID = ""
 	return err
 }
 
@@ -115,7 +116,8 @@ func (m *Manager) during(ctx context.Context, id string, f func(context.Context,
 		}
 		return api.Conflict.Errorf("%s", cmp.Or(op.Error, "the operation does not wait for disks"))
 	}
-	n, reply := found.(*importation), make(chan error, 1)
+	n := found.(*importation)
+	reply := make(chan error, 1)
 	select {
 	case n.requests <- func(ctx context.Context) { reply <- f(ctx, n) }:
 		return <-reply
@@ -167,8 +169,10 @@ func (m *Manager) WriteChunk(ctx context.Context, at Chunk, body io.Reader) (*ap
 			return api.Invalid.Errorf("its chunk %d must have %d bytes", at.Index, size)
 		}
 		digest := api.VMChunkDigest(chunk)
-		if out.Digests = []string{digest}; digest != d.digests[at.Index] {
-			n.result, d.digests[at.Index] = n.write(ctx, d, chunk, int64(at.Index)*api.VMChunkSize), digest
+		out.Digests = []string{digest}
+		if digest != d.digests[at.Index] {
+			n.result = n.write(ctx, d, chunk, int64(at.Index)*api.VMChunkSize)
+			d.digests[at.Index] = digest
 		}
 		return n.result
 	})
@@ -187,7 +191,8 @@ func (n *importation) write(ctx context.Context, d *importedDisk, chunk []byte, 
 		if err != nil {
 			return err
 		}
-		n.volume, n.volumeID = volume, d.volume
+		n.volume = volume
+		n.volumeID = d.volume
 	}
 	_, err := n.volume.WriteAt(chunk, offset)
 	return err

@@ -39,7 +39,8 @@ func Catalog() []string { return slices.Sorted(maps.Keys(catalog())) }
 // resolve returns the source with the URL of a published image and the checksum that its publisher lists now. A
 // checksum that the source has already takes precedence.
 func (im *Importer) resolve(ctx context.Context, s Source, p published) (Source, error) {
-	if s.Location = p.dir + p.file; s.SHA256 != "" || s.SHA512 != "" {
+	s.Location = p.dir + p.file
+	if s.SHA256 != "" || s.SHA512 != "" {
 		return s, nil
 	}
 	response, err := im.get(ctx, p.dir+p.sums, http.Header{})

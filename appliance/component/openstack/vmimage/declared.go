@@ -36,7 +36,8 @@ func (im *Importer) Import(ctx context.Context, access *session.Session, s Sourc
 	if time.Now().Before(last.until) {
 		return fmt.Errorf("%w; the next attempt is at %s", last.cause, last.until.UTC().Format(time.RFC3339))
 	}
-	shown, transferred := "", false
+	shown := ""
+	transferred := false
 	report := func(state string, done, total int64) {
 		transferred = transferred || state == api.VMImageDownloading || done > 0
 		if text := Describe(state, done, total); text != shown {

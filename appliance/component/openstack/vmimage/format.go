@@ -128,10 +128,12 @@ func (im *Importer) qemuImg(ctx context.Context, path string, into any, args ...
 	defer cancel()
 	command := im.sandbox(within, path, append(append([]string{"qemu-img"}, args...), "--output=json", path)...)
 	var stdout, stderr head
-	command.Stdout, command.Stderr = &stdout, &stderr
+	command.Stdout = &stdout
+	command.Stderr = &stderr
 	err := command.Run()
 	var exit *exec.ExitError
-	switch errors.As(err, &exit); {
+	errors.As(err, &exit)
+	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case within.Err() != nil:

@@ -73,19 +73,22 @@ func describe(i images.Image) api.VMImage {
 		Size: cmp.Or(i.VirtualSize, i.SizeBytes), UEFI: property(firmwareProperty) == "uefi", Created: i.CreatedAt,
 	}
 	if i.Visibility == images.ImageVisibilityPublic && property("instance_uuid") == "" { // snapshots inherit these
-		out.Source, out.Declared = property(sourceProperty), property(DeclaredProperty) != ""
+		out.Source = property(sourceProperty)
+		out.Declared = property(DeclaredProperty) != ""
 		out.SHA256 = strings.ToLower(cmp.Or(property(sha256Property), property(DeclaredProperty)))
 		out.SHA512 = property(sha512Property)
 	}
 	// Images that derive from a snapshot inherit its properties, but not its name.
 	if name := property("roost_snapshot"); name != "" && strings.HasSuffix(i.Name, "@"+name) {
-		out.Snapshot, out.SnapshotOf = name, property("roost_snapshot_of")
+		out.Snapshot = name
+		out.SnapshotOf = property("roost_snapshot_of")
 	}
 	switch i.Status {
 	case images.ImageStatusActive:
 		out.State = api.VMImageReady
 	case images.ImageStatusDeactivated, images.ImageStatusKilled:
-		out.State, out.Error = api.VMImageFailed, "its status in glance is "+string(i.Status)
+		out.State = api.VMImageFailed
+		out.Error = "its status in glance is " + string(i.Status)
 	}
 	return out
 }
@@ -142,7 +145,8 @@ func (g *glance) create(
 	}
 	if err = g.upload(ctx, created.ID, write); err == nil {
 		out := describe(*created)
-		out.State, out.Size = api.VMImageReady, total
+		out.State = api.VMImageReady
+		out.Size = total
 		return &out, nil
 	}
 	if failure := g.delete(context.WithoutCancel(ctx), created.ID); failure != nil {

@@ -42,7 +42,8 @@ func (im *Importer) store(ctx context.Context, g *glance, s Source, report progr
 		return nil, err
 	}
 	defer im.storing.Release(1)
-	path, fileSize := im.path(s), im.staged(s)
+	path := im.path(s)
+	fileSize := im.staged(s)
 	s, err := im.verify(ctx, s)
 	if err != nil {
 		return nil, err
@@ -52,12 +53,16 @@ func (im *Importer) store(ctx context.Context, g *glance, s Source, report progr
 		return nil, err
 	}
 	defer file.Close()
-	if s.Format, err = formatOf(file, s.Format); err != nil {
+	s.Format, err = formatOf(file, s.Format)
+	if err != nil {
 		return nil, err
 	}
-	content, total, data := io.ReaderAt(file), fileSize, fileSize
+	content := io.ReaderAt(file)
+	total := fileSize
+	data := fileSize
 	if s.Format != "raw" && s.Format != "iso" {
-		if total, data, err = im.inspect(ctx, path, s.Format, fileSize); err != nil {
+		total, data, err = im.inspect(ctx, path, s.Format, fileSize)
+		if err != nil {
 			return nil, err
 		}
 		disk, err := im.openDisk(ctx, path, s.Format)
@@ -65,7 +70,8 @@ func (im *Importer) store(ctx context.Context, g *glance, s Source, report progr
 			return nil, err
 		}
 		defer disk.stop()
-		content, s.Format = disk, "raw"
+		content = disk
+		s.Format = "raw"
 	}
 	if err := g.checkSpace(ctx, data, im.CheckSpace); err != nil {
 		return nil, err

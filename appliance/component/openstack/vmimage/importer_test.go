@@ -114,7 +114,8 @@ func TestFormatsBecomeRaw(t *testing.T) {
 }
 
 func TestISO(t *testing.T) {
-	f, iso := newFixture(t), rawDisk()
+	f := newFixture(t)
+	iso := rawDisk()
 	copy(iso[0x8001:], "CD001")
 	if err := f.add(f.serve(iso, nil)); err != nil || f.glance.Images()[0]["disk_format"] != "iso" {
 		t.Errorf("got %v, %v", err, f.glance.Images())
@@ -163,16 +164,19 @@ func TestWrongChecksumIsNotRetried(t *testing.T) {
 	}
 	f.expectClean(0)
 	f.Retain(nil)
-	if f.add(s); requests.Load() != 2 {
+	f.add(s)
+	if requests.Load() != 2 {
 		t.Error("a declaration that was removed and added again is not downloaded")
 	}
 }
 
 func TestDownloadResumes(t *testing.T) {
-	f, file := newFixture(t), rawDisk()
+	f := newFixture(t)
+	file := rawDisk()
 	ranges := make(chan string, 10)
 	s := f.serve(file, func(w http.ResponseWriter, r *http.Request) {
-		switch ranges <- r.Header.Get("Range"); len(ranges) {
+		ranges <- r.Header.Get("Range")
+		switch len(ranges) {
 		case 1:
 			w.Header().Set("Content-Length", fmt.Sprint(len(file)))
 			w.Write(file[:1000])
@@ -226,7 +230,8 @@ func TestAddressIsChecked(t *testing.T) {
 
 func TestPublishedChecksum(t *testing.T) {
 	f := newFixture(t)
-	short, long := fmt.Sprintf("%x", sha256.Sum256(nil)), fmt.Sprintf("%x", sha512.Sum512(nil))
+	short := fmt.Sprintf("%x", sha256.Sum256(nil))
+	long := fmt.Sprintf("%x", sha512.Sum512(nil))
 	list := f.serve([]byte(short+" *a.img\n"+long+"  b.img.json\n"+long+"  c.img\n"), nil)
 	dir, _, _ := strings.Cut(list.Location, "disk")
 	for file, want := range map[string]string{"a.img": short, "b.img": "", "c.img": long} {

@@ -76,7 +76,10 @@ func expectError(t *testing.T, err error, kind api.Kind, want string) {
 }
 
 func TestUploadResumesAfterRestart(t *testing.T) {
-	f, ctx, by, file := newFixture(t), t.Context(), store.Actor{}, rawDisk()
+	f := newFixture(t)
+	ctx := t.Context()
+	by := store.Actor{}
+	file := rawDisk()
 	r := &api.VMImageRequest{Name: "os", Source: "os.raw", Size: int64(len(file)),
 		SHA256: fmt.Sprintf("%X", sha256.Sum256(file)), UEFI: true}
 	m, stop := f.manage(openStore(t))
@@ -91,7 +94,8 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 	m, _ = f.manage(m.config.Store)
 	_, err = m.Write(i.ID, 1000, bytes.NewReader(file[1000:]))
 	expectError(t, err, api.NotFound, "add the image again")
-	if i, err = m.Add(ctx, by, r); err != nil || i.Done != 1000 {
+	i, err = m.Add(ctx, by, r)
+	if err != nil || i.Done != 1000 {
 		t.Fatalf("got %+v, %v", i, err)
 	}
 	_, err = m.Write(i.ID, 0, bytes.NewReader(file))
@@ -106,7 +110,8 @@ func TestUploadResumesAfterRestart(t *testing.T) {
 		!strings.Contains(audit, "import vm image ok 0 from a file") {
 		t.Fatalf("the results are %s, and the audit log has %s", results, audit)
 	}
-	if i, err = m.Add(ctx, by, r); err != nil || i.ID != "0" || i.State != api.VMImageReady || !i.UEFI {
+	i, err = m.Add(ctx, by, r)
+	if err != nil || i.ID != "0" || i.State != api.VMImageReady || !i.UEFI {
 		t.Errorf("the same request returns %+v, %v", i, err)
 	}
 	f.expectClean(1)
@@ -129,7 +134,10 @@ func TestSnapshotsAreMarked(t *testing.T) {
 }
 
 func TestRemoveCancelsDownload(t *testing.T) {
-	f, ctx, by, started := newFixture(t), t.Context(), store.Actor{}, make(chan struct{})
+	f := newFixture(t)
+	ctx := t.Context()
+	by := store.Actor{}
+	started := make(chan struct{})
 	s := f.serve(nil, func(w http.ResponseWriter, r *http.Request) {
 		w.Write(rawDisk())
 		close(started)
@@ -145,7 +153,8 @@ func TestRemoveCancelsDownload(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.expectClean(0)
-	if i, err = m.Get(ctx, i.ID); err != nil || i.ErrorCode != api.CodeCanceled {
+	i, err = m.Get(ctx, i.ID)
+	if err != nil || i.ErrorCode != api.CodeCanceled {
 		t.Errorf("a client that waits gets %+v, %v", i, err)
 	}
 	_, err = m.Get(ctx, "os")
@@ -153,7 +162,8 @@ func TestRemoveCancelsDownload(t *testing.T) {
 }
 
 func TestEndsOfUploads(t *testing.T) {
-	f, file := newFixture(t), rawDisk()
+	f := newFixture(t)
+	file := rawDisk()
 	m, _ := f.manage(openStore(t))
 	r := &api.VMImageRequest{Name: "os", Source: "os.raw", Size: int64(len(file)),
 		SHA256: fmt.Sprintf("%x", sha256.Sum256(file))}
@@ -187,7 +197,8 @@ func TestEndsOfUploads(t *testing.T) {
 }
 
 func TestInterruptedImportIsReplaced(t *testing.T) {
-	f, ctx := newFixture(t), t.Context()
+	f := newFixture(t)
+	ctx := t.Context()
 	err := images.Create(ctx, f.glance.Session.Service("image"), images.CreateOpts{Name: "os",
 		Visibility: new(images.ImageVisibilityPublic), Properties: map[string]string{sourceProperty: "os.raw"}}).Err
 	m, _ := f.manage(openStore(t))

@@ -39,7 +39,8 @@ func (im *Importer) openDisk(ctx context.Context, path, format string) (*disk, e
 	command := im.sandbox(ctx, path, "/bin/sh", "-c", `LISTEN_PID=$$ LISTEN_FDS=1 exec "$@" 3<&0 </dev/null`, "sh",
 		"qemu-nbd", "--read-only", "--format="+format, path)
 	var stderr head
-	command.Stdin, command.Stderr = socket, &stderr
+	command.Stdin = socket
+	command.Stderr = &stderr
 	d := &disk{stop: func() string {
 		conn.Close()
 		cancel()
@@ -53,7 +54,8 @@ func (im *Importer) openDisk(ctx context.Context, path, format string) (*disk, e
 	// Without these copies of the socket, the connection breaks if qemu-nbd fails to start.
 	listener.Close()
 	socket.Close()
-	if d.export, err = nbd.Open(conn, ""); err != nil {
+	d.export, err = nbd.Open(conn, "")
+	if err != nil {
 		return nil, fmt.Errorf("cannot run qemu-nbd: %w: %s", err, d.stop())
 	}
 	return d, nil

@@ -148,7 +148,8 @@ func (im *Importer) verify(ctx context.Context, s Source) (Source, error) {
 // Verify returns the SHA-256 and SHA-512 of r in hexadecimal. It fails if they differ from the expected ones, which may
 // be empty.
 func Verify(ctx context.Context, r io.Reader, want256, want512 string) (got256, got512 string, err error) {
-	short, long := sha256.New(), sha512.New()
+	short := sha256.New()
+	long := sha512.New()
 	for err == nil {
 		if _, err = io.CopyN(io.MultiWriter(short, long), r, chunkSize); err == nil {
 			err = ctx.Err()
@@ -157,7 +158,8 @@ func Verify(ctx context.Context, r io.Reader, want256, want512 string) (got256, 
 	if err != io.EOF {
 		return "", "", err
 	}
-	got256, got512 = hex.EncodeToString(short.Sum(nil)), hex.EncodeToString(long.Sum(nil))
+	got256 = hex.EncodeToString(short.Sum(nil))
+	got512 = hex.EncodeToString(long.Sum(nil))
 	for _, d := range [][3]string{{"SHA-256", got256, want256}, {"SHA-512", got512, want512}} {
 		if d[2] != "" && !strings.EqualFold(d[1], d[2]) {
 			return "", "", refuse("the file has %s %s instead of %s; compare both with the publisher's checksum",

@@ -38,7 +38,8 @@ func OpenVolume(ctx context.Context, monitors, user, key, id string) (*Volume, e
 		return nil, err
 	}
 	// At the end of its input, rbd releases the image. After a kill, cinder could not delete that for 30 seconds.
-	command.Cancel, command.WaitDelay = stream.Close, 10*time.Second
+	command.Cancel = stream.Close
+	command.WaitDelay = 10 * time.Second
 	if err := command.Start(); err != nil {
 		return nil, fmt.Errorf("cannot run rbd: %w", err)
 	}

@@ -75,7 +75,8 @@ func read(file, rename string) (list []*Image, err error) {
 		if text == "" {
 			return nil, errors.New("an image in it has no full name; give the one that pods use with --name")
 		}
-		if i.Name, err = registry.ParseName(text); err != nil {
+		i.Name, err = registry.ParseName(text)
+		if err != nil {
 			return nil, err
 		}
 		if !registry.Serves("/v2/" + i.Name.Path() + "/tags/list") {
@@ -112,13 +113,16 @@ func open(file string) (*archive, error) {
 	if err != nil || info.IsDir() {
 		return &archive{path: file}, errors.Join(err, f.Close())
 	}
-	if f, err = seekable(f, info); err != nil {
+	f, err = seekable(f, info)
+	if err != nil {
 		return nil, err
 	}
-	if info, err = f.Stat(); err != nil {
+	info, err = f.Stat()
+	if err != nil {
 		return nil, err
 	}
-	a, end := &archive{path: file, members: map[string]member{}, links: map[string]string{}}, int64(0)
+	a := &archive{path: file, members: map[string]member{}, links: map[string]string{}}
+	end := int64(0)
 	content := io.NewSectionReader(f, 0, info.Size())
 	for r := tar.NewReader(content); ; {
 		header, err := r.Next()
@@ -136,7 +140,8 @@ func open(file string) (*archive, error) {
 		if err != nil {
 			return nil, err
 		}
-		switch end = offset + header.Size; header.Typeflag {
+		end = offset + header.Size
+		switch header.Typeflag {
 		case tar.TypeReg:
 			a.members[path.Clean(header.Name)] = member{f, "", offset, header.Size}
 		case tar.TypeSymlink: // docker save links a repeated layer

@@ -123,7 +123,8 @@ func TestCompressedArchives(t *testing.T) {
 // TestPartialIndexes reads a multi-platform image as docker with containerd's store, ctr and oras write it.
 func TestPartialIndexes(t *testing.T) {
 	all := layout{}
-	amd64, arm64 := all.image("linux", "amd64", "tar+gzip"), all.image("linux", "arm64", "tar+gzip")
+	amd64 := all.image("linux", "amd64", "tar+gzip")
+	arm64 := all.image("linux", "arm64", "tar+gzip")
 	attestation := all.image("unknown", "unknown", "tar")
 	root := all.put("index.v1+json", indexOf(amd64, arm64, attestation)) + name
 	referrer := all.image("unknown", "signature", "tar") + `,"annotations":{"io.containerd.manifest.subject":"a"}`

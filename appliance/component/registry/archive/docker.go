@@ -67,7 +67,8 @@ func (a *archive) dockerImage(entry tarball.Descriptor) (*Image, error) {
 		if err != nil {
 			return nil, fmt.Errorf("its layer %s is damaged: %w; copy or export it again", name, err)
 		}
-		m.Layers, blobs[d.Digest] = append(m.Layers, *d), open
+		m.Layers = append(m.Layers, *d)
+		blobs[d.Digest] = open
 	}
 	data, err := json.Marshal(m)
 	if err != nil {

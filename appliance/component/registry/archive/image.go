@@ -84,7 +84,8 @@ func (i *Image) addImage(m manifest, find func(gcr.Descriptor) (opener, error)) 
 		if err != nil {
 			return err
 		}
-		i.blobs, i.Size = append(i.blobs, blob{release.Descriptor{Digest: digest, Size: d.Size}, open}), i.Size+d.Size
+		i.blobs = append(i.blobs, blob{release.Descriptor{Digest: digest, Size: d.Size}, open})
+		i.Size = i.Size + d.Size
 		if d.MediaType.IsConfig() {
 			i.addPlatform(open)
 		} else if d.MediaType != types.OCIUncompressedLayer && d.MediaType != types.DockerUncompressedLayer {

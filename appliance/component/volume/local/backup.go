@@ -63,7 +63,8 @@ func (b Backups) Read(ctx context.Context, name string, to *sparse.Writer) error
 	if err != nil {
 		return err
 	}
-	consistency, device := api.ConsistencyStopped, openLoop(v.Path)
+	consistency := api.ConsistencyStopped
+	device := openLoop(v.Path)
 	if device != nil {
 		defer device.Close() // until then, a pod that starts again gets the same device
 		consistency, err = b.readLive(ctx, device, &mirror{volume: file, size: before.Size(), to: to})
@@ -89,7 +90,8 @@ func (b Backups) readLive(ctx context.Context, device *os.File, m *mirror) (cons
 	if err := unix.Fstat(int(device.Fd()), &stat); err != nil {
 		return "", err
 	}
-	if m.staging, err = b.Pool.tempFile(); err != nil {
+	m.staging, err = b.Pool.tempFile()
+	if err != nil {
 		return "", err
 	}
 	defer m.staging.Close()
@@ -98,7 +100,8 @@ func (b Backups) readLive(ctx context.Context, device *os.File, m *mirror) (cons
 		return "", err
 	}
 	defer t.close()
-	m.take, m.checkRoom = t.take, func() error { return sparse.CheckRoom(b.Pool.Dir, segmentSize) }
+	m.take = t.take
+	m.checkRoom = func() error { return sparse.CheckRoom(b.Pool.Dir, segmentSize) }
 	if _, err := os.Stat("/sys/fs/ext4/" + filepath.Base(device.Name())); err == nil {
 		m.freeze = func(ctx context.Context) (func() error, error) { return b.Freeze(ctx, device.Name()) }
 	}
@@ -138,7 +141,8 @@ func (p Pool) tempFile() (*os.File, error) {
 // reserve allocates the file that is to replace a volume, which may be missing.
 func (p Pool) reserve(file *os.File, v Volume, size int64) error {
 	available, err := p.Available()
-	if size = max(size, v.Size); err == nil && size-v.Size > available {
+	size = max(size, v.Size)
+	if err == nil && size-v.Size > available {
 		err = fmt.Errorf("%w: %d MiB are needed, and %d MiB are left for local volumes", ErrNoSpace,
 			(size-v.Size)>>20, available>>20)
 	}

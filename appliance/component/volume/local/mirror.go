@@ -53,7 +53,8 @@ type mirror struct {
 // run sends the volume, and returns its consistency.
 func (m *mirror) run(ctx context.Context) (consistency string, err error) {
 	var free func()
-	if m.buffer, free, err = sparse.Buffer(readers * segmentSize); err != nil {
+	m.buffer, free, err = sparse.Buffer(readers * segmentSize)
+	if err != nil {
 		return "", err
 	}
 	defer free()
@@ -71,7 +72,8 @@ func (m *mirror) run(ctx context.Context) (consistency string, err error) {
 
 // converge runs rounds until one finds no change.
 func (m *mirror) converge(ctx context.Context) (consistency string, err error) {
-	smallest, improved := -1, time.Now()
+	smallest := -1
+	improved := time.Now()
 	for freezes := 0; time.Since(improved) < settleLimit; {
 		start := time.Now()
 		n, err := m.round(ctx)
@@ -79,11 +81,13 @@ func (m *mirror) converge(ctx context.Context) (consistency string, err error) {
 			return "", err
 		}
 		if smallest < 0 || n < smallest*9/10 {
-			smallest, improved = n, time.Now()
+			smallest = n
+			improved = time.Now()
 		}
 		if m.freeze != nil && freezes < maxFreezes && time.Since(start) < shortRound {
 			freezes++
-			if consistency, err = m.finishFrozen(ctx); consistency != "" || err != nil {
+			consistency, err = m.finishFrozen(ctx)
+			if consistency != "" || err != nil {
 				return consistency, err
 			}
 		} else if n == 0 {
@@ -97,12 +101,14 @@ func (m *mirror) converge(ctx context.Context) (consistency string, err error) {
 // finishFrozen returns no consistency if the freeze has failed, or has ended before the copy was complete.
 func (m *mirror) finishFrozen(ctx context.Context) (consistency string, err error) {
 	frozen, expire := context.WithCancel(ctx)
-	started, thawed := make(chan struct{}), error(nil)
+	started := make(chan struct{})
+	thawed := error(nil)
 	var holder sync.WaitGroup
 	holder.Go(func() { // the thaw depends on no disk and no connection
 		defer expire()
 		var thaw func() error
-		if thaw, thawed = m.freeze(ctx); thawed == nil {
+		thaw, thawed = m.freeze(ctx)
+		if thawed == nil {
 			close(started)
 			sleep.For(frozen, frozenLimit)
 			expire()
@@ -117,13 +123,15 @@ func (m *mirror) finishFrozen(ctx context.Context) (consistency string, err erro
 			n, err = m.round(ctx)
 			complete = n == 0 && frozen.Err() == nil
 		default: // the file system is writing its cache
-			if n, err = m.round(ctx); n == 0 {
+			n, err = m.round(ctx)
+			if n == 0 {
 				sleep.For(frozen, 5*time.Millisecond)
 			}
 		}
 	}
 	expire()
-	if holder.Wait(); err != nil || !complete {
+	holder.Wait()
+	if err != nil || !complete {
 		return "", err
 	} else if thawed != nil {
 		return api.ConsistencyCrash, nil
@@ -149,7 +157,8 @@ func (m *mirror) round(ctx context.Context) (n int, err error) {
 			for i := reader; i < len(segments) && err == nil; i += readers {
 				sending.Lock()
 				err = cmp.Or(ctx.Err(), m.to.KeepAlive(), m.checkRoom())
-				if sending.Unlock(); err == nil {
+				sending.Unlock()
+				if err == nil {
 					err = m.copySegment(m.staging, m.volume, segments[i], changed[segments[i]],
 						m.buffer[reader*segmentSize:])
 				}

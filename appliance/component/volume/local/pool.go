@@ -60,7 +60,8 @@ type Volume struct {
 // Find returns a volume, or an error that wraps [fs.ErrNotExist].
 func (p Pool) Find(name string) (Volume, error) {
 	for _, suffix := range []string{unusedSuffix, ""} { // in the order of the rename
-		path, s := filepath.Join(p.Dir, name+suffix), unix.Stat_t{}
+		path := filepath.Join(p.Dir, name+suffix)
+		s := unix.Stat_t{}
 		if !validName.MatchString(name) {
 			break
 		}
@@ -107,7 +108,8 @@ func (p Pool) Available() (int64, error) {
 	room := headroom(int64(s.Blocks-s.Bfree)*s.Frsize, int64(s.Bavail)*s.Frsize)
 	left := p.Limit
 	for _, v := range all {
-		room, left = room-v.Holes, left-v.Size
+		room = room - v.Holes
+		left = left - v.Size
 	}
 	if p.Limit > 0 {
 		room = min(room, left)
@@ -156,7 +158,8 @@ func (p Pool) Grow(name string, size int64) error {
 }
 
 func (p Pool) allocate(v Volume, size int64) error {
-	if size = max(size, v.Size); size > v.Size {
+	size = max(size, v.Size)
+	if size > v.Size {
 		available, err := p.Available()
 		if err != nil {
 			return err

@@ -75,7 +75,8 @@ func TestUsedVolumeIsKept(t *testing.T) {
 	p := newPool(t)
 	must(t, p.Delete("a"))
 	must(t, p.Create("a", mib))
-	formats, interrupted := 0, errors.New("interrupted")
+	formats := 0
+	interrupted := errors.New("interrupted")
 	for _, want := range []error{interrupted, nil, nil} {
 		if _, err := p.Use("a", func(Volume) error { formats++; return want }); !errors.Is(err, want) {
 			t.Fatalf("got %v, want %v", err, want)

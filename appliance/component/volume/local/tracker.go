@@ -43,12 +43,14 @@ type tracker struct {
 }
 
 func track(device uint64) (_ *tracker, err error) {
-	major, minor := unix.Major(device), unix.Minor(device)
+	major := unix.Major(device)
+	minor := unix.Minor(device)
 	t := &tracker{
 		instance: fmt.Sprintf("instances/roost-%d-%d", major, minor), free: -1, pipe: -1, changed: blocks{},
 		stop: make(chan struct{}), pending: make([]byte, 0, 64<<10),
 	}
-	if t.tracefs, err = mountTracefs(); err == nil {
+	t.tracefs, err = mountTracefs()
+	if err == nil {
 		if err = t.start(major<<20 | minor); err != nil {
 			t.close()
 		}
@@ -92,7 +94,8 @@ func (t *tracker) start(device uint32) (err error) {
 	open := func(name string, flags int) (int, error) {
 		return unix.Openat(t.tracefs, t.instance+"/"+name, flags|unix.O_CLOEXEC, 0)
 	}
-	if t.free, err = open("free_buffer", unix.O_WRONLY); err != nil {
+	t.free, err = open("free_buffer", unix.O_WRONLY)
+	if err != nil {
 		return err
 	}
 	const event = "events/block/block_rq_complete/"

@@ -9,7 +9,8 @@ const events = "block_rq_complete: 7,0 WS () 127 + 2 be,0,4 [0]\nblock_rq_comple
 
 func TestEvents(t *testing.T) {
 	got := blocks{}
-	if must(t, got.addEvents([]byte(events))); !maps.Equal(got, blocks{0: 3, segmentSize: 1<<64 - 1}) {
+	must(t, got.addEvents([]byte(events)))
+	if !maps.Equal(got, blocks{0: 3, segmentSize: 1<<64 - 1}) {
 		t.Errorf("got %x", got)
 	}
 	if got.addEvents([]byte("CPU:1 [LOST 52 EVENTS]\n"+events)) == nil {

@@ -39,7 +39,8 @@ func (a *Agent) Run(ctx context.Context) error {
 				a.Files.Clear(f.Volume, f.Kind)
 			}
 		}
-		if wanted.Store(o.Repair); len(changed) == 0 {
+		wanted.Store(o.Repair)
+		if len(changed) == 0 {
 			changed <- struct{}{}
 		}
 	}
@@ -74,11 +75,13 @@ func (a *Agent) repair(ctx context.Context, want api.VolumeRepair) *api.VolumeRe
 		return nil
 	}
 	_ = os.Remove(a.Files.Path(health.KeyringFile)) // only root can read it
-	if have, _ = a.Files.Repair(); have.Is(&want) && have.State != api.Running {
+	have, _ = a.Files.Repair()
+	if have.Is(&want) && have.State != api.Running {
 		return &have.VolumeRepair
 	}
 	err = cmp.Or(err, fmt.Errorf("it was interrupted; see roost host logs %s --unit %s", want.HostName, Unit))
-	want.State, want.Error = api.Failed, err.Error()
+	want.State = api.Failed
+	want.Error = err.Error()
 	return &want
 }
 

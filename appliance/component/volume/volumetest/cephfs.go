@@ -16,7 +16,8 @@ func (s *state) cephFS(words []string, options map[string]string) error {
 	case words[1] == "snapshot":
 		return s.subvolumeSnapshot(words[2], words[4], words[4]+"@"+words[5], words[6:])
 	}
-	verb, name := words[1], words[3]
+	verb := words[1]
+	name := words[3]
 	size, exists := s.Shared[name]
 	switch {
 	case verb == "create":
@@ -58,7 +59,8 @@ func (s *state) subvolumeSnapshot(verb, volume, snapshot string, args []string) 
 	case s.Shared[snapshot] == "":
 		return syscall.ENOENT
 	case verb == "clone":
-		s.Shared[args[0]], s.Clones[args[0]] = s.Shared[snapshot], snapshot
+		s.Shared[args[0]] = s.Shared[snapshot]
+		s.Clones[args[0]] = snapshot
 	case verb == "rm":
 		for _, source := range s.Clones {
 			if source == snapshot {

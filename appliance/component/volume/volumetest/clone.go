@@ -33,7 +33,8 @@ func (r *rbd) clone(s *state, snapshot, to string) error {
 		return syscall.EEXIST
 	}
 	parent, _, _ := strings.Cut(snapshot, "@")
-	s.Parents[to], s.Meta[to] = parent, maps.Clone(s.Meta[parent])
+	s.Parents[to] = parent
+	s.Meta[to] = maps.Clone(s.Meta[parent])
 	return command("cp", r.file(snapshot), r.file(to)).Run()
 }
 
@@ -59,7 +60,8 @@ func (r *rbd) change(s *state, verb, image string, args []string) error {
 				s.Parents[child] = args[0]
 			}
 		}
-		s.Meta[args[0]], s.Parents[args[0]] = s.Meta[image], s.Parents[image]
+		s.Meta[args[0]] = s.Meta[image]
+		s.Parents[args[0]] = s.Parents[image]
 		delete(s.Meta, image)
 		delete(s.Parents, image)
 		return os.Rename(r.file(image), r.file(args[0]))
@@ -148,7 +150,9 @@ func Depth(image string) (n int, err error) {
 // that. It reports whether a call has failed since it was last called.
 func FailAfter(n int) (failed bool, err error) {
 	err = update(os.Getenv(Dir), func(s *state) error {
-		failed, s.Failed, s.Calls = s.Failed, false, nil
+		failed = s.Failed
+		s.Failed = false
+		s.Calls = nil
 		if n >= 0 {
 			s.Calls = &n
 		}
@@ -161,7 +165,8 @@ func FailAfter(n int) (failed bool, err error) {
 func (r *rbd) counted(f func(*state) error) (result error) {
 	err := update(r.dir, func(s *state) error {
 		if s.Calls != nil && *s.Calls == 0 {
-			s.Failed, result = true, syscall.EIO
+			s.Failed = true
+			result = syscall.EIO
 			return nil
 		}
 		if s.Calls != nil {

@@ -50,7 +50,9 @@ func Start(wait func() bool) (url string, stop func(), err error) {
 	}
 	command := func(name string, args ...string) *exec.Cmd {
 		c := exec.Command(filepath.Join(bin, name), args...)
-		c.Dir, c.Env, c.SysProcAttr = dir, env, &syscall.SysProcAttr{}
+		c.Dir = dir
+		c.Env = env
+		c.SysProcAttr = &syscall.SysProcAttr{}
 		if os.Getuid() == 0 { // the server refuses to run as root
 			const unprivileged = 65534
 			c.SysProcAttr.Credential = &syscall.Credential{Uid: unprivileged, Gid: unprivileged}

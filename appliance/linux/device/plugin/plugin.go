@@ -81,11 +81,13 @@ func (p *Plugin) functionsOf(name string) []device.Function {
 func (p *Plugin) serve(ctx context.Context, name string) {
 	lastErr := ""
 	for ctx.Err() == nil && len(p.functionsOf(name)) > 0 {
-		wait, err := pollInterval, p.session(ctx, name)
+		wait := pollInterval
+		err := p.session(ctx, name)
 		if err == nil {
 			lastErr = ""
 		} else if ctx.Err() == nil && !errors.Is(err, errNoKubelet) {
-			if wait = idleInterval; err.Error() != lastErr {
+			wait = idleInterval
+			if err.Error() != lastErr {
 				p.Log.Warn("cannot offer a device to the kubelet", "device", name, "error", err)
 			}
 			lastErr = err.Error()
@@ -98,7 +100,8 @@ var errNoKubelet = errors.New("the kubelet does not run")
 
 // session serves one registration, until the kubelet leaves or the resource has no functions.
 func (p *Plugin) session(ctx context.Context, name string) error {
-	functions, path := p.functionsOf(name), filepath.Join(p.Dir, "roost-"+name+".sock")
+	functions := p.functionsOf(name)
+	path := filepath.Join(p.Dir, "roost-"+name+".sock")
 	probe, err := net.Dial("unix", filepath.Join(p.Dir, kubeletSocket))
 	if err != nil {
 		return errNoKubelet

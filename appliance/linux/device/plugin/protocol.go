@@ -112,7 +112,8 @@ func containerResponse(functions []device.Function, request message) (m message,
 		if n < 0 {
 			return nil, fmt.Errorf("cannot allocate %q: the host does not offer it; see roost alarm list", id)
 		}
-		addresses, nodes = append(addresses, functions[n].Address), append(nodes, functions[n].Nodes...)
+		addresses = append(addresses, functions[n].Address)
+		nodes = append(nodes, functions[n].Nodes...)
 	}
 	slices.Sort(addresses)
 	slices.Sort(nodes)

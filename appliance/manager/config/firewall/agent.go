@@ -133,7 +133,8 @@ func (a *Agent) check(ctx context.Context) {
 
 // ensure loads the desired rules, and reports the conditions.
 func (a *Agent) ensure(ctx context.Context) {
-	if a.err = a.converge(ctx, a.desired); ctx.Err() != nil {
+	a.err = a.converge(ctx, a.desired)
+	if ctx.Err() != nil {
 		return
 	}
 	var conditions []api.Condition
@@ -171,14 +172,16 @@ func (a *Agent) converge(ctx context.Context, next policy) error {
 		a.loaded = policy{}
 		a.Log.Warn("the firewall's rules were altered; restoring them")
 	case unchanged:
-		a.loaded, a.seen = next, now
+		a.loaded = next
+		a.seen = now
 		return nil
 	default:
 		a.seen = now
 	}
 	err := next.load(ctx, a.Machine)
 	if err == nil {
-		a.loaded, a.earlier = next, a.earlier+a.seen.dropped()
+		a.loaded = next
+		a.earlier = a.earlier + a.seen.dropped()
 		a.seen, err = list(ctx, a.Machine, next)
 	}
 	return err
@@ -188,10 +191,12 @@ func (a *Agent) status() (s status) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	s.Mode = cmp.Or(a.loaded.config, &spec.Config{}).Firewall.EffectiveMode()
-	if s.Denied = a.earlier + a.seen.dropped(); a.err != nil {
+	s.Denied = a.earlier + a.seen.dropped()
+	if a.err != nil {
 		s.Error = a.err.Error()
 	}
-	if s.Query = a.query; s.Query != "" && a.loaded.config != nil {
+	s.Query = a.query
+	if s.Query != "" && a.loaded.config != nil {
 		a.seen.describe(a.loaded, &s.FirewallStatus)
 		if s.Mode == spec.FirewallAudit {
 			s.Denials = a.loaded.withConnected(s.Denials, readSockets(a.Root))

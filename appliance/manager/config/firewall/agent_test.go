@@ -30,7 +30,8 @@ func (f siteFunc) Poll(ctx context.Context, _ string, in *api.Poll) (*api.PollRe
 func newAgent(t *testing.T) (a *Agent, host, outside *namespace) {
 	host, outside = newNetwork(t)
 	host.serve(self, 5671, 7443, 7444)
-	p, root := shipped(t, "firewall: {management: [hosts]}"), t.TempDir()
+	p := shipped(t, "firewall: {management: [hosts]}")
+	root := t.TempDir()
 	ports, _ := json.Marshal(p.ports)
 	must(t, os.MkdirAll(filepath.Dir(root+images.PortsPath), 0o700))
 	must(t, os.WriteFile(root+images.PortsPath, ports, 0o600))
@@ -50,7 +51,8 @@ func TestMembership(t *testing.T) {
 	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "one"})
 	must(t, err)
 	defer s.Close()
-	m, applied := New(s, nil), make(chan []string, 99)
+	m := New(s, nil)
+	applied := make(chan []string, 99)
 	a.Site = siteFunc(func(ctx context.Context, in *api.Poll) (*api.PollResponse, error) {
 		return m.Topic().Serve(ctx, "a", in)
 	})
@@ -80,7 +82,8 @@ func TestMembership(t *testing.T) {
 		}
 	}
 	setHosts(self, office)
-	member, former := probe{office, "tcp", 7444, true}, probe{office, "tcp", 7444, false}
+	member := probe{office, "tcp", 7444, true}
+	former := probe{office, "tcp", 7444, false}
 	open, err := outside.dial(self, member)
 	must(t, err)
 	defer open.Close()
@@ -91,7 +94,8 @@ func TestMembership(t *testing.T) {
 	must(t, member.echo(open))
 
 	setHosts(self)
-	if outside.expect("forgotten", self, former); former.echo(open) == nil {
+	outside.expect("forgotten", self, former)
+	if former.echo(open) == nil {
 		t.Error("a forgotten host keeps its connection")
 	}
 	status, err := m.Show(ctx, "a")
@@ -159,11 +163,13 @@ func TestAlarmsAndModes(t *testing.T) {
 	a.Configure(t.Context(), invalid)
 	expect("rules that nft refuses", false, "firewall-failed")
 	a.Configure(t.Context(), shipped(t, "firewall: {mode: audit}").config)
-	if expect("audit", true); len(a.seen.denials) != 1 {
+	expect("audit", true)
+	if len(a.seen.denials) != 1 {
 		t.Errorf("audit: %+v", a.seen.denials)
 	}
 	a.Configure(t.Context(), &spec.Config{})
-	if expect("off", true); host.sh("nft list ruleset") != "" {
+	expect("off", true)
+	if host.sh("nft list ruleset") != "" {
 		t.Error("the table remains")
 	}
 }

@@ -67,7 +67,8 @@ func parseEndpoint(text string) netip.AddrPort {
 
 // clientsOf counts the open connections of other machines to the listening sockets, by source and port.
 func clientsOf(sockets []socket) map[netip.AddrPort]uint64 {
-	own, listens := map[netip.Addr]bool{}, map[netip.AddrPort]bool{}
+	own := map[netip.Addr]bool{}
+	listens := map[netip.AddrPort]bool{}
 	onAll := func(s socket) netip.AddrPort { return netip.AddrPortFrom(netip.Addr{}, s.local.Port()) }
 	for _, s := range sockets {
 		own[s.local.Addr()] = true

@@ -158,7 +158,8 @@ func (n *namespace) rawSocket() (fd int) {
 
 // passes sends a frame and then a marker, and reports whether the frame arrives before the marker.
 func passes(t *testing.T, from, to *namespace, sent []byte) (arrived bool) {
-	sender, receiver := from.rawSocket(), to.rawSocket()
+	sender := from.rawSocket()
+	receiver := to.rawSocket()
 	const marker = "the marker ends here"
 	for _, b := range [][]byte{sent, frame("02:00:00:00:00:08", []byte(marker), 0x88b5)} {
 		_, err := unix.Write(sender, b)

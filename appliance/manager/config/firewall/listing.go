@@ -40,7 +40,8 @@ var counters = regexp.MustCompile(`"(packets|bytes)": *\d+`)
 // parseListing parses the output of nft --json --numeric list table.
 func parseListing(text []byte) (listing, error) {
 	var all struct{ Nftables []json.RawMessage }
-	out, err := listing{packets: map[string]uint64{}}, json.Unmarshal(text, &all)
+	out := listing{packets: map[string]uint64{}}
+	err := json.Unmarshal(text, &all)
 	var elements []element
 	for _, raw := range all.Nftables {
 		var object struct {
@@ -84,7 +85,8 @@ func (l listing) withGuests(guests listing) listing {
 func (l listing) dropped() uint64 { return l.packets[denied] + l.forged + l.reserved }
 
 func denialsOf(elements []element) (list []api.FirewallDenial) {
-	names, packets := map[string]string{}, map[api.FirewallDenial]uint64{}
+	names := map[string]string{}
+	packets := map[api.FirewallDenial]uint64{}
 	for name, number := range protocolNumbers() {
 		names[strconv.Itoa(number)] = name
 	}
@@ -119,7 +121,8 @@ func (l listing) describe(p policy, s *api.FirewallStatus) {
 	s.Denials = denialsOf(l.denials)
 	s.Sources = map[string][]string{}
 	if p.filtersGuests() {
-		vms, origin := []string{"vms"}, "VMs on the hosts' link"
+		vms := []string{"vms"}
+		origin := "VMs on the hosts' link"
 		s.Rules = []api.FirewallEntry{
 			{Action: deny, Match: "forged addresses", From: vms, Origin: origin, Packets: l.forged},
 			{Action: deny, Match: "reserved ports", From: vms, Origin: origin, Packets: l.reserved},

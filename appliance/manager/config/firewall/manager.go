@@ -70,14 +70,17 @@ func (m *Manager) Run(ctx context.Context) error {
 func (m *Manager) publish(members Members, hosts []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	changed, queries := !reflect.DeepEqual(members, m.members), map[string]string{}
+	changed := !reflect.DeepEqual(members, m.members)
+	queries := map[string]string{}
 	for _, host := range hosts {
 		query, sent := m.queries[host]
-		if queries[host] = query; changed || !sent {
+		queries[host] = query
+		if changed || !sent {
 			_ = m.polls.Publish(host, orders{members, query}) // plain structs always marshal
 		}
 	}
-	m.members, m.queries = members, queries
+	m.members = members
+	m.queries = queries
 }
 
 // ask requests the details of a host, and returns the ID of the request.

@@ -56,7 +56,8 @@ func MembersWith(tx *store.Tx, site *spec.SiteConfig, changed map[string]*spec.C
 		if h.Phase == api.Discovered {
 			continue
 		}
-		hosts, nat = append(hosts, h.Addresses...), append(nat, h.NATAddress)
+		hosts = append(hosts, h.Addresses...)
+		nat = append(nat, h.NATAddress)
 		if vote := store.Votes().Peek(tx, h.ID); vote != nil {
 			hosts = append(hosts, vote.Address())
 			voters = append(voters, vote.Address(), h.NATAddress)
@@ -69,7 +70,8 @@ func MembersWith(tx *store.Tx, site *spec.SiteConfig, changed map[string]*spec.C
 			for _, i := range c.Flat().Interfaces {
 				hosts = append(hosts, i.Addresses...)
 			}
-			hosts, m.Subnets = append(hosts, c.SiteAddresses...), append(m.Subnets, subnetsOf(c)...)
+			hosts = append(hosts, c.SiteAddresses...)
+			m.Subnets = append(m.Subnets, subnetsOf(c)...)
 		}
 	}
 	slices.Sort(m.MACs)
@@ -82,7 +84,10 @@ func MembersWith(tx *store.Tx, site *spec.SiteConfig, changed map[string]*spec.C
 			m.Subnets = append(m.Subnets, leasedSubnets(store.Inventories().Peek(tx, h.ID))...)
 		}
 	}
-	m.Hosts, m.NAT, m.Store, m.Subnets = addresses(hosts), addresses(nat), addresses(voters), normalize(m.Subnets)
+	m.Hosts = addresses(hosts)
+	m.NAT = addresses(nat)
+	m.Store = addresses(voters)
+	m.Subnets = normalize(m.Subnets)
 	return m
 }
 
@@ -93,7 +98,8 @@ func subnetsOf(c *spec.Config) (list []netip.Prefix) {
 			list = append(list, s.Prefix())
 		}
 	}
-	flat, declared := c.Flat(), len(list) > 0
+	flat := c.Flat()
+	declared := len(list) > 0
 	for _, i := range flat.Interfaces {
 		if !declared || i.ID() == flat.Provisioning {
 			list = append(list, i.Prefixes()...)

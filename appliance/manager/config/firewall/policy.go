@@ -86,7 +86,8 @@ func (p policy) rules() (list []rule) {
 	}
 	list = append(list, configured(p.config.Firewall, deny)...)
 	for _, port := range p.declared() {
-		action, from := restrict, p.clients(port)
+		action := restrict
+		from := p.clients(port)
 		if slices.Contains(from, images.FromAny) {
 			action = allow
 		}

@@ -35,7 +35,8 @@ func shipped(t *testing.T, config string) policy {
 		must(t, yaml.Unmarshal(text, &part))
 		for _, entry := range part.Ports {
 			port := entry.Rest
-			if port.Number, port.Last = (spec.FirewallRule{Port: entry.Range}).Range(); port.Protocol == "" {
+			port.Number, port.Last = (spec.FirewallRule{Port: entry.Range}).Range()
+			if port.Protocol == "" {
 				port.Protocol = "tcp"
 			}
 			p.ports = append(p.ports, port)
@@ -147,7 +148,8 @@ func TestRandomRules(t *testing.T) {
 				Protocol: pick("", "tcp", "udp", "sctp"), From: sources(),
 			}
 		}
-		p.config.Firewall, p.disconnected = f, random.IntN(2) == 0
+		p.config.Firewall = f
+		p.disconnected = random.IntN(2) == 0
 		must(t, p.config.Validate())
 		must(t, p.load(t.Context(), host))
 		probes := []probe{{neighbor, "tcp", api.Port, true}}
@@ -177,7 +179,8 @@ func FuzzParseListing(f *testing.F) {
 func TestReload(t *testing.T) {
 	host, outside := newNetwork(t)
 	host.serve(self, 6081)
-	p, tunnel := shipped(t, "firewall: {mode: enforce}"), probe{peer, "udp", 6081, true}
+	p := shipped(t, "firewall: {mode: enforce}")
+	tunnel := probe{peer, "udp", 6081, true}
 	for n := range 3000 {
 		p.members.Hosts = append(p.members.Hosts, parse(fmt.Sprintf("10.1.%d.%d", n/100, n%100*2))...)
 	}

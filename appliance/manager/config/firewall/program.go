@@ -55,7 +55,8 @@ func (p policy) hostProgram() string {
 
 // statements returns the lines of the n-th rule.
 func (p policy) statements(n int, r rule) (lines []string) {
-	verdict, sources := "accept", []string{}
+	verdict := "accept"
+	sources := []string{}
 	if r.action == deny {
 		verdict = "goto " + denied
 	}

@@ -93,7 +93,9 @@ func (a *Agent) reconcile(ctx context.Context, c *spec.Config) {
 	defer cancel()
 	if c != a.applied || !a.retryAt.IsZero() && time.Now().After(a.retryAt) {
 		err := errors.Join(a.applyEgress(ctx, c), a.applyZone(c), a.applyKernel(ctx, c), a.applyPTP(ctx, c.PTP))
-		if a.applied, a.retryAt = c, (time.Time{}); err != nil {
+		a.applied = c
+		a.retryAt = (time.Time{})
+		if err != nil {
 			a.retryAt = time.Now().Add(retryInterval)
 		}
 		if a.failure.Swap(oneLine(err)) != oneLine(err) && err != nil {
@@ -147,7 +149,8 @@ func (a *Agent) applyKernel(ctx context.Context, c *spec.Config) error {
 		return err
 	}
 	a.kernel = ""
-	unset, file := len(sysctls(c))+len(c.Modules) == 0, linux.StateDir+"/"+kernelSpecFile
+	unset := len(sysctls(c))+len(c.Modules) == 0
+	file := linux.StateDir + "/" + kernelSpecFile
 	if !unset || a.exists(file) {
 		if err := a.runKernelUnit(ctx, want); err != nil {
 			return err
@@ -157,10 +160,12 @@ func (a *Agent) applyKernel(ctx context.Context, c *spec.Config) error {
 	if err != nil {
 		return err
 	}
-	if a.pending = status.Pending; status.Error != "" {
+	a.pending = status.Pending
+	if status.Error != "" {
 		return errors.New(status.Error)
 	}
-	if a.kernel = string(want); unset && a.exists(file) {
+	a.kernel = string(want)
+	if unset && a.exists(file) {
 		return os.Remove(a.path(file))
 	}
 	return nil

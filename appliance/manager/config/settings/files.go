@@ -56,7 +56,8 @@ func writeEgress(root string, c *spec.Config) error {
 
 // writeZone links /etc/localtime to a zone, or restores that of the release.
 func writeZone(root, zone string) error {
-	link, saved := filepath.Join(root, localtime), filepath.Join(root, releaseZone)
+	link := filepath.Join(root, localtime)
+	saved := filepath.Join(root, releaseZone)
 	_, unsaved := os.Lstat(saved)
 	switch {
 	case zone == "" && unsaved != nil:

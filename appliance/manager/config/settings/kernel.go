@@ -113,7 +113,8 @@ func (k Kernel) modules(ctx context.Context, s *kernelStatus, list []spec.Module
 	wasLoaded := map[string]bool{} // read first: one module may load another, which then gets its options
 	for _, m := range list {
 		name := m.KernelName()
-		if wasLoaded[name] = k.isLoaded(name); !linux.Exists(k.path(bootedFile)) {
+		wasLoaded[name] = k.isLoaded(name)
+		if !linux.Exists(k.path(bootedFile)) {
 			s.Initrd[name] = wasLoaded[name]
 		}
 		if len(m.Options) > 0 {
@@ -138,7 +139,8 @@ func (k Kernel) modules(ctx context.Context, s *kernelStatus, list []spec.Module
 }
 
 func (k Kernel) module(ctx context.Context, s *kernelStatus, m spec.Module, wasLoaded bool) error {
-	name, options := m.KernelName(), strings.Join(m.Options, " ")
+	name := m.KernelName()
+	options := strings.Join(m.Options, " ")
 	if err := k.checkOptions(ctx, m); err != nil {
 		return err
 	}

@@ -168,7 +168,8 @@ func (a *Agent) checkPTP(ctx context.Context, c *spec.Config) []api.Condition {
 	s := parsePMC(string(out))
 	locked := s.port == "SLAVE" || a.Contained && s.port == "UNCALIBRATED" // a free-running clock never locks
 	if locked && s.ingress != 0 && s.ingress != a.ptp.ingress {
-		a.ptp.ptpSample, a.ptp.at = s, time.Now()
+		a.ptp.ptpSample = s
+		a.ptp.at = time.Now()
 	} else if a.ptp.at.IsZero() {
 		a.ptp.at = time.Now()
 	}
@@ -177,7 +178,8 @@ func (a *Agent) checkPTP(ctx context.Context, c *spec.Config) []api.Condition {
 		return a.condition(c, "clock-source-lost", clock, "PTP is not locked to a source on "+c.PTP.Interface)
 	}
 	kind, _ := catalogue.Of(c.Alarms, "clock-offset-high")
-	if a.ptp.severity = kind.Evaluate(math.Abs(float64(a.ptp.offset))/1e3, a.ptp.severity); a.ptp.severity == "" {
+	a.ptp.severity = kind.Evaluate(math.Abs(float64(a.ptp.offset))/1e3, a.ptp.severity)
+	if a.ptp.severity == "" {
 		return nil
 	}
 	return a.condition(c, kind.ID, clock,

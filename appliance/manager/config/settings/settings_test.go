@@ -57,7 +57,8 @@ func (h *host) UnitStarted(_ context.Context, unit string) (time.Time, error) {
 }
 
 func (h *host) StartUnit(_ context.Context, unit string) error {
-	h.running[unit], h.calls = time.Now(), append(h.calls, unit)
+	h.running[unit] = time.Now()
+	h.calls = append(h.calls, unit)
 	return nil
 }
 
@@ -246,12 +247,14 @@ func FuzzParsePMC(f *testing.F) {
 }
 
 func TestSettingsThatCrash(t *testing.T) {
-	k, applied := Kernel{Root: t.TempDir()}, ""
+	k := Kernel{Root: t.TempDir()}
+	applied := ""
 	for _, settings := range []string{"a", "a", "a", "X", "X", "X", "b"} {
 		var boot sync.WaitGroup
 		boot.Go(func() {
 			_ = k.attempt(settings, func() error {
-				if applied += settings; settings == "X" {
+				applied += settings
+				if settings == "X" {
 					runtime.Goexit()
 				}
 				return nil

@@ -130,7 +130,8 @@ func request(root, nic, command string) (string, error) {
 	}
 	defer conn.Close()
 	conn.SetDeadline(time.Now().Add(time.Second))
-	buffer, n := make([]byte, 4096), 0
+	buffer := make([]byte, 4096)
+	n := 0
 	if _, err = conn.Write([]byte(command)); err == nil {
 		n, err = conn.Read(buffer)
 	}

@@ -45,7 +45,8 @@ func (s *systemd) daemon(command string) *exec.Cmd {
 	cmd.Env = strings.Fields(strings.ReplaceAll(
 		"PATH=@/usr/sbin:@/sbin:/usr/sbin LD_LIBRARY_PATH=@/usr/lib/x86_64-linux-gnu:@/lib/x86_64-linux-gnu",
 		"@", s.programs))
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	if err := cmd.Start(); err != nil {
 		s.t.Fatal(err)
 	}
@@ -66,7 +67,8 @@ func (s *systemd) StartUnit(ctx context.Context, unit string) error {
 	for _, c := range s.values(unit, `ExecStartPre=-\+(.*)`) {
 		s.shell(c[1])
 	}
-	s.running[unit], s.started[unit] = s.daemon(s.values(unit, `ExecStart=/usr/sbin/(.*)`)[0][1]), time.Now()
+	s.running[unit] = s.daemon(s.values(unit, `ExecStart=/usr/sbin/(.*)`)[0][1])
+	s.started[unit] = time.Now()
 	return nil
 }
 
@@ -186,8 +188,14 @@ func TestAuthenticate(t *testing.T) {
 	links := map[string]*spec.Link{
 		"peap":   peap(),
 		"member": {Auth: peap().Auth, Master: "br0"},
-		"ttls":   peap(func(a *spec.Auth) { a.Method, a.Phase2 = "ttls", "pap" }),
-		"hash":   peap(func(a *spec.Auth) { a.Identity, a.Password = "hashed", hash }),
+		"ttls": peap(func(a *spec.Auth) {
+			a.Method = "ttls"
+			a.Phase2 = "pap"
+		}),
+		"hash": peap(func(a *spec.Auth) {
+			a.Identity = "hashed"
+			a.Password = hash
+		}),
 		"tls": {Auth: &spec.Auth{
 			Method: "tls", Identity: "tls", Certificate: read("host.crt"), Key: read("host.key"), KeyPassword: password,
 		}},
@@ -219,7 +227,8 @@ func TestAuthenticate(t *testing.T) {
 // authenticate returns an authenticated NIC, eth0, and its switch.
 func (s *systemd) authenticate() (links map[string]*spec.Link, hostapd *exec.Cmd) {
 	s.t.Helper()
-	links, hostapd = map[string]*spec.Link{"eth0": peap()}, s.connect("eth0")
+	links = map[string]*spec.Link{"eth0": peap()}
+	hostapd = s.connect("eth0")
 	s.apply(links)
 	s.await("eth0", api.AuthSucceeded)
 	s.awaitPort("eth0", true)

@@ -26,7 +26,8 @@ const ignoreDates = `phase1="tls_disable_time_checks=1"` + "\n"
 
 // render returns the unit of a NIC, and the files that it reads.
 func render(nic string, link *spec.Link, session string) (u component.Unit, files []component.File) {
-	a, credentials := link.Auth, "/run/credentials/"+Unit(nic)+"/"
+	a := link.Auth
+	credentials := "/run/credentials/" + Unit(nic) + "/"
 	u = component.Unit{
 		Name: Unit(nic), Description: "802.1X supplicant of " + nic,
 		Head:    []string{"Before=network.target", "StartLimitIntervalSec=0"},
@@ -47,7 +48,8 @@ func render(nic string, link *spec.Link, session string) (u component.Unit, file
 	files = append(files, component.File{Path: u.Reads[0], Mode: 0o600, Text: session})
 	config := "ctrl_interface=/run/" + name(nic) + "\nnetwork={\n" + ignoreDates + settings(a)
 	for _, pem := range [][2]string{{"ca_cert", a.CA}, {"client_cert", a.Certificate}, {"private_key", a.Key}} {
-		if add(pem[0], pem[1]); pem[1] != "" {
+		add(pem[0], pem[1])
+		if pem[1] != "" {
 			config += pem[0] + `="` + credentials + pem[0] + "\"\n"
 		}
 	}

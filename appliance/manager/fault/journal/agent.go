@@ -176,7 +176,8 @@ func (a *Agent) last(ctx context.Context, q *api.JournalQuery, filter []string, 
 			return nil
 		}
 		found = append(found, line)
-		if size += len(line.Message); len(found) == q.Lines || size > maxBuffered {
+		size += len(line.Message)
+		if len(found) == q.Lines || size > maxBuffered {
 			return errEnough
 		}
 		return nil
@@ -206,7 +207,8 @@ func (a *Agent) each(ctx context.Context, args []string, f func(line *api.Journa
 	}()
 	for in, previous := bufio.NewReaderSize(out, 64<<10), time.Now().UTC(); ; {
 		entry, err := readLine(in)
-		line, cursor := placeholder(previous), ""
+		line := placeholder(previous)
+		cursor := ""
 		switch {
 		case err == io.EOF:
 			return nil
@@ -252,7 +254,8 @@ func arguments(q *api.JournalQuery) ([]string, error) {
 	case "roost":
 		units = []string{"roost*.service"}
 	default: // openstack-controller and similar names select their family
-		if units = api.Describe(q.Component).Units; units == nil {
+		units = api.Describe(q.Component).Units
+		if units == nil {
 			return nil, fmt.Errorf("component %q is not known: want %s, roost or kernel",
 				q.Component, strings.Join(api.Families(), ", "))
 		}
@@ -268,7 +271,9 @@ func journalctl(ctx context.Context, args ...string) (io.ReadCloser, error) {
 	command := exec.CommandContext(ctx, "journalctl", args...)
 	out, in := io.Pipe()
 	errs := &bytes.Buffer{}
-	command.Stdout, command.Stderr = in, errs // no WaitDelay: it would cut off a slow reader
+	// No WaitDelay: it would cut off a slow reader.
+	command.Stdout = in
+	command.Stderr = errs
 	if err := command.Start(); err != nil {
 		return nil, fmt.Errorf("cannot read the journal: %w", err)
 	}

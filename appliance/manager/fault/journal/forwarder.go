@@ -64,7 +64,8 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	}
 	f.Interval = cmp.Or(f.Interval, retryInterval)
 	cursor, _ := f.State.Read(cursorFile) // missing at first
-	f.delivered, f.saved = string(cursor), string(cursor)
+	f.delivered = string(cursor)
+	f.saved = string(cursor)
 	for ; ctx.Err() == nil; sleep.Aligned(ctx, f.Interval) {
 		switch c := f.Config(); {
 		case c == nil:
@@ -95,7 +96,8 @@ func (f *Forwarder) save() {
 	if f.delivered == f.saved {
 		return
 	}
-	f.saved, f.savedAt = f.delivered, time.Now()
+	f.saved = f.delivered
+	f.savedAt = time.Now()
 	if err := f.State.Write(cursorFile, []byte(f.saved)); err != nil {
 		f.Log.Warn("cannot save the position in the journal; a restart will repeat logs", "error", err)
 	}
@@ -176,7 +178,9 @@ func (f *Forwarder) send(ctx context.Context, to io.Writer, hostname string, sen
 
 // confirm advances the cursor of delivered entries, until the settings differ from those in c.
 func (f *Forwarder) confirm(ctx context.Context, conn *net.TCPConn, c *spec.Config, sent *atomic.Value) error {
-	candidate, end := f.delivered, uint64(0) // a cursor, and a position in the stream that is not before its entry
+	// A cursor, and a position in the stream that is not before its entry.
+	candidate := f.delivered
+	end := uint64(0)
 	for sleep.Aligned(ctx, f.Interval) {
 		latest := sent.Load().(string)
 		acked, queued, err := progress(conn)
@@ -184,7 +188,9 @@ func (f *Forwarder) confirm(ctx context.Context, conn *net.TCPConn, c *spec.Conf
 			return err
 		}
 		if acked >= end || queued == 0 {
-			f.delivered, candidate, end = candidate, latest, acked+queued
+			f.delivered = candidate
+			candidate = latest
+			end = acked + queued
 			f.failure.Store(nil)
 		}
 		if time.Since(f.savedAt) >= saveInterval {
@@ -208,7 +214,8 @@ func progress(conn *net.TCPConn) (acked, queued uint64, err error) {
 		n, queueErr := unix.IoctlGetInt(int(fd), unix.SIOCOUTQ)
 		info, infoErr := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err = cmp.Or(queueErr, infoErr); err == nil {
-			acked, queued = info.Bytes_acked, uint64(n)
+			acked = info.Bytes_acked
+			queued = uint64(n)
 		}
 	})
 	return acked, queued, cmp.Or(closed, err)

@@ -181,13 +181,15 @@ func serve(t *testing.T, m *Manager, start func(context.Context, ...string) (io.
 
 // TestRead takes lines from a host's journal to an operator.
 func TestRead(t *testing.T) {
-	m, host := site(t, Limits{Bytes: 4000}), &machine{entries: 1000}
+	m := site(t, Limits{Bytes: 4000})
+	host := &machine{entries: 1000}
 	serve(t, m, host.start)
 	read := func(q api.JournalQuery, enough int) (text string, err error) {
 		n := 0
 		err = m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", &q, func(line []byte, _ bool) error {
 			text += string(line)
-			if n++; n == enough {
+			n++
+			if n == enough {
 				return errors.New("the reader leaves")
 			}
 			return nil
@@ -199,11 +201,13 @@ func TestRead(t *testing.T) {
 		!strings.HasSuffix(text, "entry 990\"}\n") {
 		t.Errorf("the last 3 errors: %v\n%s", err, text)
 	}
-	if text, err = read(api.JournalQuery{Lines: 5, Text: "error ENTRY 50"}, 0); err != nil ||
+	text, err = read(api.JournalQuery{Lines: 5, Text: "error ENTRY 50"}, 0)
+	if err != nil ||
 		strings.Count(text, "\n") != 2 || !strings.HasSuffix(text, "entry 500\"}\n") {
 		t.Errorf("a search for entries 50 and 500: %v\n%s", err, text)
 	}
-	if text, err = read(api.JournalQuery{Lines: 1, Follow: true, Component: "ceph"}, 3); err != nil ||
+	text, err = read(api.JournalQuery{Lines: 1, Follow: true, Component: "ceph"}, 3)
+	if err != nil ||
 		!strings.Contains(text, "entry 1001") {
 		t.Errorf("followed: %v\n%s", err, text)
 	}
@@ -211,11 +215,13 @@ func TestRead(t *testing.T) {
 		!slices.Contains(last, "--unit=ceph*.service") {
 		t.Errorf("followed with %q", last)
 	}
-	if text, err = read(api.JournalQuery{}, 0); err != nil || !strings.Contains(text, "entry 0\"") ||
+	text, err = read(api.JournalQuery{}, 0)
+	if err != nil || !strings.Contains(text, "entry 0\"") ||
 		!strings.Contains(text, `{"cut":"the size limit`) {
 		t.Errorf("all of it: %v\n%s", err, text)
 	}
-	if text, err = read(api.JournalQuery{Component: "ship"}, 0); err != nil ||
+	text, err = read(api.JournalQuery{Component: "ship"}, 0)
+	if err != nil ||
 		!strings.Contains(text, `{"cut":"component \"ship\" is not known`) {
 		t.Errorf("another component: %v\n%s", err, text)
 	}
@@ -262,7 +268,8 @@ func TestLargeEntries(t *testing.T) {
 		"markup":  {`"` + strings.Repeat("<", 1<<20) + `"`, "too large"},
 		"control": {"[27" + strings.Repeat(",120", 1<<20) + "]", "too large"},
 	} {
-		m, entries := site(t, Limits{}), `{"MESSAGE":"a"}`+"\n"+`{"MESSAGE":`+c.message+"}\n"+`{"MESSAGE":"b"}`+"\n"
+		m := site(t, Limits{})
+		entries := `{"MESSAGE":"a"}` + "\n" + `{"MESSAGE":` + c.message + "}\n" + `{"MESSAGE":"b"}` + "\n"
 		serve(t, m, func(context.Context, ...string) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(entries)), nil
 		})

@@ -104,7 +104,8 @@ func (m *Manager) permit(
 ) (h *api.Host, err error) {
 	stale := m.store.Stale(ctx)
 	check := func(tx *store.Tx) error {
-		if h, err = store.FindHost(tx, ref); err != nil {
+		h, err = store.FindHost(tx, ref)
+		if err != nil {
 			return err
 		}
 		switch {
@@ -209,7 +210,8 @@ func (m *Manager) relay(ctx context.Context, r *session, limit time.Duration, ea
 	remaining := m.limits.Bytes
 	var next []byte
 	for {
-		line, ok := next, next != nil
+		line := next
+		ok := next != nil
 		if !ok {
 			select {
 			case line, ok = <-r.lines:
@@ -226,7 +228,8 @@ func (m *Manager) relay(ctx context.Context, r *session, limit time.Duration, ea
 			}
 			return nil
 		}
-		if remaining -= len(line); remaining < 0 {
+		remaining -= len(line)
+		if remaining < 0 {
 			return cut(fmt.Sprintf("the size limit of %d MB was reached; request fewer lines", m.limits.Bytes>>20))
 		}
 		next = nil

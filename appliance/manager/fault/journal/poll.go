@@ -20,7 +20,8 @@ var errBroken = errors.New("the connection may be broken")
 func (a *Agent) Report(context.Context, *api.Report) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.reports++; a.reports == 2 && a.cancelPoll != nil {
+	a.reports++
+	if a.reports == 2 && a.cancelPoll != nil {
 		a.cancelPoll()
 	}
 	return nil
@@ -33,7 +34,8 @@ func (a *Agent) Apply(_ context.Context, o *api.Orders) error {
 	if a.cancelPoll != nil && (a.reports > 2 || a.epoch != 0 && a.epoch != o.Epoch) {
 		a.cancelPoll()
 	}
-	a.epoch, a.reports = o.Epoch, 0
+	a.epoch = o.Epoch
+	a.reports = 0
 	return nil
 }
 

@@ -15,7 +15,8 @@ func TestRange(t *testing.T) {
 		!slices.Contains(args, "--boot=-1") {
 		t.Errorf("the arguments are %q, %v", args, err)
 	}
-	if q.Follow = true; q.Validate() == nil {
+	q.Follow = true
+	if q.Validate() == nil {
 		t.Error("an earlier boot can be followed")
 	}
 }

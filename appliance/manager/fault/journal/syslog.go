@@ -30,7 +30,8 @@ func syslogFrame(entry []byte, hostname string) (frame []byte, cursor string, er
 	if err != nil || facility < 0 || facility > 23 {
 		facility = daemonFacility
 	}
-	stamp, pid := "-", "-"
+	stamp := "-"
+	pid := "-"
 	if !line.Time.IsZero() {
 		stamp = line.Time.Format("2006-01-02T15:04:05.000000Z")
 	}

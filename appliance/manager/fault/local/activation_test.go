@@ -75,11 +75,13 @@ func TestRestart(t *testing.T) {
 		}
 		daemon := exec.Command(os.Args[0])
 		daemon.Env = append(os.Environ(), "DAEMON_BELOW="+root, "LISTEN_FDS=1")
-		daemon.ExtraFiles, daemon.Stderr = []*os.File{held}, os.Stderr
+		daemon.ExtraFiles = []*os.File{held}
+		daemon.Stderr = os.Stderr
 		if err := daemon.Start(); err != nil {
 			t.Fatal(err)
 		}
-		got, in := "", bufio.NewReader(conn)
+		got := ""
+		in := bufio.NewReader(conn)
 		for len(got) < len(test.want) && err == nil {
 			var line string
 			line, err = in.ReadString('\n')

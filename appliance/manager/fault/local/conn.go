@@ -33,7 +33,8 @@ type noticeConn struct {
 
 func newNoticeConn(conn *net.UnixConn) *noticeConn {
 	t := &noticeConn{conn: conn, wait: writeTimeout}
-	t.in, t.out = bufio.NewReaderSize(t, bufferedBytes), bufio.NewWriterSize(sink{t}, bufferedBytes)
+	t.in = bufio.NewReaderSize(t, bufferedBytes)
+	t.out = bufio.NewWriterSize(sink{t}, bufferedBytes)
 	return t
 }
 

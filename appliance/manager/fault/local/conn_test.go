@@ -64,7 +64,8 @@ func TestPatience(t *testing.T) {
 	}
 	for range 1 << 20 {
 		to.respond(nil)
-		if to.flush(); to.writeClosed {
+		to.flush()
+		if to.writeClosed {
 			return
 		}
 	}

@@ -41,7 +41,8 @@ func (j *journal) add(b *state, c *change) {
 		err = j.compact(b)
 	} else {
 		var line []byte
-		if line, err = json.Marshal(c); err == nil {
+		line, err = json.Marshal(c)
+		if err == nil {
 			line = append(line, '\n')
 			j.size += len(line)
 			_, err = j.file.Write(line)
@@ -110,7 +111,8 @@ func (b *state) replay(text []byte, now time.Time) (damaged int) {
 
 // open recovers the state of the previous daemon: from the journal on tmpfs or, after a reboot, from disk.
 func open(path string, disk Files, log *slog.Logger) *state {
-	b, fromDisk := newState(), false
+	b := newState()
+	fromDisk := false
 	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		fromDisk = true

@@ -96,7 +96,8 @@ func (s *Server) save(ctx context.Context) {
 		if err != nil && !failed {
 			s.config.Log.Warn("cannot save notices; a power loss would discard them", "error", err)
 		}
-		if failed = err != nil; failed {
+		failed = err != nil
+		if failed {
 			wake(s.changed)
 			sleep.For(ctx, saveRetry)
 		}

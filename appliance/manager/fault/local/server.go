@@ -74,7 +74,8 @@ func New(config Config) *Server {
 		raised:  make(chan struct{}, 1), changed: make(chan struct{}, 1), logged: make(chan struct{}, 1),
 	}
 	var err error
-	if s.listener, err = listen(filepath.Join(config.Root, api.NoticeSocket)); err != nil {
+	s.listener, err = listen(filepath.Join(config.Root, api.NoticeSocket))
+	if err != nil {
 		config.Log.Error("cannot listen on the alarm socket; local programs cannot raise alarms", "error", err)
 	}
 	return s
@@ -164,7 +165,8 @@ func (s *Server) countConnection(name string, delta int) bool {
 	if delta > 0 && s.callers[name] >= maxCallerConnections {
 		return false
 	}
-	if s.callers[name] += delta; s.callers[name] == 0 {
+	s.callers[name] += delta
+	if s.callers[name] == 0 {
 		delete(s.callers, name)
 	}
 	return true

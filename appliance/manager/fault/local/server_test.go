@@ -303,7 +303,8 @@ func TestCrowd(t *testing.T) {
 
 // TestMerged: what is too much is counted, and the newest and the gravest are kept.
 func TestMerged(t *testing.T) {
-	b, now := newState(), time.Now()
+	b := newState()
+	now := time.Now()
 	for i := range programLogBurst + 50 {
 		n := &api.Notice{Verb: api.Log, Text: fmt.Sprint(i)}
 		if i == programLogBurst+10 {

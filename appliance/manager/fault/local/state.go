@@ -120,7 +120,8 @@ func (b *state) apply(c *change) {
 	}
 	if c.Message != nil {
 		p.held = nil
-		b.messages, b.serial = append(b.messages, *c.Message), max(b.serial, c.Message.Serial)
+		b.messages = append(b.messages, *c.Message)
+		b.serial = max(b.serial, c.Message.Serial)
 	}
 }
 
@@ -188,11 +189,13 @@ func (b *state) raise(name string, p *program, n *api.Notice, now time.Time) err
 	have := p.alarms[n.Name]
 	switch {
 	case have != nil:
-		if next.Since = have.Since; *next == *have {
+		next.Since = have.Since
+		if *next == *have {
 			return nil
 		}
 	case len(p.alarms) >= maxProgramAlarms:
-		if p.refused++; p.refused == 1 {
+		p.refused++
+		if p.refused == 1 {
 			b.version++
 		}
 		return api.Conflict.Errorf(

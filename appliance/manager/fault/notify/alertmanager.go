@@ -80,13 +80,15 @@ func watchdog(site string, now time.Time) alert {
 func resolveMissing(list, firing []alert, now time.Time) (all, fire []alert) {
 	listed := map[string]bool{}
 	for _, a := range list {
-		if listed[a.key()] = true; a.EndsAt.After(now) {
+		listed[a.key()] = true
+		if a.EndsAt.After(now) {
 			fire = append(fire, a)
 		}
 	}
 	for _, a := range firing {
 		if !listed[a.key()] {
-			a.StartsAt, a.EndsAt = earlier(a.StartsAt, now), now.UTC()
+			a.StartsAt = earlier(a.StartsAt, now)
+			a.EndsAt = now.UTC()
 			list = append(list, a)
 		}
 	}
@@ -113,7 +115,8 @@ func (m *Manager) alert(ctx context.Context, r *api.Receiver, list []alert, now 
 	if date, err := http.ParseTime(got.header.Get("Date")); err == nil && date.Sub(now).Abs() >= minSkew {
 		list = slices.Clone(list)
 		for i, a := range list {
-			list[i].StartsAt, list[i].EndsAt = date.Add(a.StartsAt.Sub(now)), date.Add(a.EndsAt.Sub(now))
+			list[i].StartsAt = date.Add(a.StartsAt.Sub(now))
+			list[i].EndsAt = date.Add(a.EndsAt.Sub(now))
 		}
 	}
 	for part := range slices.Chunk(list, maxAlerts) {

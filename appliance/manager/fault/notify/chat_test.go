@@ -41,7 +41,8 @@ func asked(t *testing.T, to api.Receiver, n *api.Notification) request {
 // many is a message about as many alarms as there can be, with words as long as the store keeps them.
 func many() *api.Notification {
 	long := disk
-	long.Text, long.Remedy = strings.Repeat("ü&", 160), strings.Repeat("<", 500)
+	long.Text = strings.Repeat("ü&", 160)
+	long.Remedy = strings.Repeat("<", 500)
 	n := &api.Notification{ID: "1", Site: "harbour", Change: raised, Alarm: &disk, More: 30}
 	for range maxListed - 1 {
 		n.Others = append(n.Others, long)

@@ -59,8 +59,11 @@ func (a *attempt) dueDeferred(r *api.Receiver, now time.Time) (due []outgoing) {
 func (m *Manager) retryDeferred(ctx context.Context, p outgoing) {
 	err := m.send(ctx, p.to, p.message)
 	m.mu.Lock()
-	a, l, now := m.attempt(p.to.Name), p.deferred, m.config.Now()
-	l.sending, l.failures = false, l.failures+1
+	a := m.attempt(p.to.Name)
+	l := p.deferred
+	now := m.config.Now()
+	l.sending = false
+	l.failures = l.failures + 1
 	l.retry = now.Add(backoff(l.failures, 0))
 	var partialErr *partialError
 	if errors.As(err, &partialErr) {

@@ -66,11 +66,13 @@ func (d delivery) next(r *api.Receiver, m *siteState) (next delivery, message *a
 	maps.Copy(p.Known, d.Known)
 	p.Counted = slices.DeleteFunc(slices.Clone(d.Counted), func(id string) bool { return !m.isActive(id) })
 	p.diff()
-	p.Initial, d.Initial = false, false
+	p.Initial = false
+	d.Initial = false
 	for _, build := range []func() *api.Notification{
 		p.notifyEscalated, p.notifyRaised, p.remind, p.notifyCleared, p.summarize,
 	} {
-		if message = build(); message != nil {
+		message = build()
+		if message != nil {
 			break
 		}
 	}

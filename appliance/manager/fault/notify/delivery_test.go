@@ -57,7 +57,8 @@ func (s *scene) raise(kind, entity string, severity api.Severity) *api.Alarm {
 // clear ends an alarm whose cause was gone for as long as its kind asks for, a minute.
 func (s *scene) clear(a *api.Alarm) {
 	ended := *a
-	ended.State, ended.Cleared = api.Cleared, s.now.Add(-time.Minute)
+	ended.State = api.Cleared
+	ended.Cleared = s.now.Add(-time.Minute)
 	s.alarms[a.ID] = &ended
 	s.tell(a, "cleared")
 }
@@ -76,7 +77,10 @@ func (s *scene) after(d time.Duration) (got []string) {
 			m := s.moment()
 			before := s.delivery.Cursor
 			next, message, at := s.delivery.next(&s.receiver, m)
-			if s.delivery, again, seen = next, at, len(s.log); before != next.Cursor {
+			s.delivery = next
+			again = at
+			seen = len(s.log)
+			if before != next.Cursor {
 				s.writes++
 			}
 			if message == nil {
@@ -135,7 +139,8 @@ func TestWaits(t *testing.T) {
 	s.raise("memory-errors", "host/b/module/1", api.Minor)
 	s.want(20*time.Second, "10s raised disk-failing memory-errors")
 	worse := *disk
-	worse.Severity, worse.Changed = api.Critical, s.now
+	worse.Severity = api.Critical
+	worse.Changed = s.now
 	s.alarms[disk.ID] = &worse
 	s.tell(&worse, "worse")
 	s.want(time.Second, "0s worse disk-failing")
@@ -199,7 +204,8 @@ func TestMerged(t *testing.T) {
 // TestConsequences: who switches a host off hears of one alarm, and later of what did not come back with it.
 func TestConsequences(t *testing.T) {
 	s := newScene(t)
-	link, service := s.raise("link-down", "host/a/link/eth0", api.Major), s.raise("service-failed", "host/a/service/x",
+	link := s.raise("link-down", "host/a/link/eth0", api.Major)
+	service := s.raise("service-failed", "host/a/service/x",
 		api.Major)
 	s.after(5 * time.Second)
 	offline := s.raise("host-offline", "host/a", api.Major)
@@ -284,7 +290,8 @@ func TestSeverity(t *testing.T) {
 	a := s.raise("filesystem-full", "host/a/filesystem/var", api.Minor)
 	s.raise("messages-undelivered", "receiver/r", api.Major)
 	s.want(24 * time.Hour)
-	a.Severity, a.Changed = api.Major, s.now
+	a.Severity = api.Major
+	a.Changed = s.now
 	s.tell(a, "worse")
 	s.want(2*time.Minute, "0s raised filesystem-full")
 }
@@ -311,7 +318,8 @@ func TestFewWrites(t *testing.T) {
 		s.after(2 * time.Second)
 		s.clear(a)
 	}
-	if s.after(time.Hour); s.writes > 11 || len(s.got) > 0 {
+	s.after(time.Hour)
+	if s.writes > 11 || len(s.got) > 0 {
 		t.Errorf("2000 events without a message cost %d writes, and %d messages", s.writes, len(s.got))
 	}
 }

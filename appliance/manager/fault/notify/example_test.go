@@ -21,7 +21,8 @@ func TestWebhookInManual(t *testing.T) {
 	_, example, _ := strings.Cut(string(page), "```json\n")
 	example, _, _ = strings.Cut(example, "\n```")
 
-	r, webhook := newRig(t), newInbox(t, "key")
+	r := newRig(t)
+	webhook := newInbox(t, "key")
 	r.add("on-call", api.Receiver{Type: api.Webhook, URL: webhook.URL, Secret: "key"})
 	_, err = r.store.Update(t.Context(), func(tx *store.Tx) error {
 		store.Sites().Put(tx, &api.Site{Schema: 1, Name: "demo"})

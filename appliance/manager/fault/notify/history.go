@@ -57,16 +57,23 @@ func (h *history) add(e *api.Entry) {
 	}
 	switch e.Change {
 	case "raised", "unstable":
-		c.event, c.since, c.worse, c.worst = e.ID, e.Time, time.Time{}, e.Severity
+		c.event = e.ID
+		c.since = e.Time
+		c.worse = time.Time{}
+		c.worst = e.Severity
 	case "worse":
-		c.worse, c.worst = e.Time, e.Severity
+		c.worse = e.Time
+		c.worst = e.Severity
 	case "cleared":
 		duration := e.Time.Sub(c.since)
 		if duration > 0 {
 			duration = max(0, duration-time.Duration(h.kinds.Of(e.Kind, e.Entity).Quiet))
 		}
 		c.past = append(c.past, occurrence{c.event, e, c.worst, duration})
-		c.event, c.since, c.worse, c.worst = "", time.Time{}, time.Time{}, ""
+		c.event = ""
+		c.since = time.Time{}
+		c.worse = time.Time{}
+		c.worst = ""
 	}
 }
 
@@ -99,7 +106,8 @@ func (t *tail) read(tx *store.Tx, from string) {
 	if from < t.from {
 		*t = tail{from: from}
 	}
-	t.from, t.entries = from, t.after(from)
+	t.entries = t.after(from)
+	t.from = from
 	last := from
 	if n := len(t.entries); n > 0 {
 		last = t.entries[n-1].ID

@@ -27,13 +27,18 @@ func (m *Manager) mail(ctx context.Context, r *api.Receiver, n *api.Notification
 		return err
 	}
 	conf.ServerName = relay.Hostname()
-	dialer, port, policy := m.guard().Dialer(), 587, mail.TLSMandatory
+	dialer := m.guard().Dialer()
+	port := 587
+	policy := mail.TLSMandatory
 	dial := dialer.DialContext
 	if relay.Scheme == "smtps" { // the library detects that the connection is already encrypted
-		port, policy, dial = 465, mail.TLSOpportunistic, (&tls.Dialer{NetDialer: dialer, Config: conf}).DialContext
+		port = 465
+		policy = mail.TLSOpportunistic
+		dial = (&tls.Dialer{NetDialer: dialer, Config: conf}).DialContext
 	}
 	if text := relay.Port(); text != "" {
-		if port, err = strconv.Atoi(text); err != nil {
+		port, err = strconv.Atoi(text)
+		if err != nil {
 			return err
 		}
 	}
@@ -117,7 +122,9 @@ func submitEach(addresses []string, submit func(to ...string) error) (last error
 		if err == nil {
 			continue
 		}
-		if last, result.refused = err, append(result.refused, to); temporary(err) || !refused(err) && !rejected(err) {
+		last = err
+		result.refused = append(result.refused, to)
+		if temporary(err) || !refused(err) && !rejected(err) {
 			result.later = append(result.later, to)
 		}
 		text, _, _ := strings.Cut(err.Error(), ", affected recipient(s)")

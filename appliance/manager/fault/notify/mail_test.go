@@ -59,7 +59,8 @@ func newRelay(t *testing.T, security string, open bool) *relay {
 		}
 		return &session{relay: r, conn: c, known: r.open}, nil
 	}))
-	server.Domain, server.ErrorLog = "relay.example", log.New(io.Discard, "", 0)
+	server.Domain = "relay.example"
+	server.ErrorLog = log.New(io.Discard, "", 0)
 	switch security {
 	case "TLS":
 		listener = tls.NewListener(listener, conf)
@@ -93,7 +94,8 @@ func (s *session) Auth(mechanism string) (sasl.Server, error) {
 		return nil, smtp.ErrAuthFailed
 	}
 	return sasl.NewPlainServer(func(_, user, password string) error {
-		if s.known = user == "ann" && password == "hunter2"; !s.known {
+		s.known = user == "ann" && password == "hunter2"
+		if !s.known {
 			return smtp.ErrAuthFailed
 		}
 		return nil
@@ -121,7 +123,8 @@ func (s *session) Rcpt(to string, _ *smtp.RcptOptions) error {
 
 func (s *session) Data(r io.Reader) error {
 	text, err := io.ReadAll(r)
-	if s.letter.text = string(text); strings.Contains(s.letter.text, "cheap pills") {
+	s.letter.text = string(text)
+	if strings.Contains(s.letter.text, "cheap pills") {
 		return &smtp.SMTPError{Code: 554, EnhancedCode: smtp.EnhancedCode{5, 7, 1}, Message: "Spam"}
 	}
 	s.relay.took <- s.letter
@@ -174,7 +177,9 @@ func TestMail(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			relay := newRelay(t, test.security, test.open)
-			test.to.Name, test.to.Type, test.to.URL = "r", api.Mail, test.scheme+relay.at
+			test.to.Name = "r"
+			test.to.Type = api.Mail
+			test.to.URL = test.scheme + relay.at
 			test.to.Authority = relay.authority
 			if err := test.to.Validate(); err != nil {
 				t.Fatal(err)
@@ -203,7 +208,8 @@ func TestMail(t *testing.T) {
 
 // TestMailToSome: an address that the relay refuses keeps no letter from the others, and people see which one it is.
 func TestMailToSome(t *testing.T) {
-	r, relay := newRig(t), newRelay(t, "TLS", true)
+	r := newRig(t)
+	relay := newRelay(t, "TLS", true)
 	to := api.Receiver{
 		Type: api.Mail, URL: "smtps://" + relay.at, Authority: relay.authority,
 		To: []string{"a@example.org", "b@elsewhere.example", "c@example.org"},
@@ -248,7 +254,8 @@ func TestMailToSome(t *testing.T) {
 
 // TestMailPutOff: an address for which the relay wants another attempt gets the letter then, and no alarm comes of it.
 func TestMailPutOff(t *testing.T) {
-	r, relay := newRig(t), newRelay(t, "TLS", true)
+	r := newRig(t)
+	relay := newRelay(t, "TLS", true)
 	r.add("office", api.Receiver{
 		Type: api.Mail, URL: "smtps://" + relay.at, Authority: relay.authority,
 		To: []string{"a@example.org", "b@greylisted.example"},
@@ -277,7 +284,8 @@ func TestMailPutOff(t *testing.T) {
 // TestMailGetsThrough: a relay that hangs up after each email gets each once, and its content filter blocks no alarm.
 func TestMailGetsThrough(t *testing.T) {
 	for _, to := range [][]string{{"a@example.org"}, {"a@example.org", "b@elsewhere.example", "c@example.org"}} {
-		r, relay := newRig(t), newRelay(t, "TLS", true)
+		r := newRig(t)
+		relay := newRelay(t, "TLS", true)
 		relay.hangsUp.Store(true)
 		r.add("office", api.Receiver{Type: api.Mail, URL: "smtps://" + relay.at, Authority: relay.authority, To: to})
 		spam := second

@@ -91,7 +91,9 @@ func New(config Config) *Manager {
 func (m *Manager) Run(ctx context.Context) error {
 	m.mu.Lock()
 	clear(m.attempts) // stale: another controller may have been active
-	m.seen, m.again, m.log = "", time.Time{}, tail{}
+	m.seen = ""
+	m.again = time.Time{}
+	m.log = tail{}
 	m.mu.Unlock()
 	defer m.running.Wait()
 	m.config.Store.Follow(ctx, []string{"event", "receiver", "delivery"}, 100*time.Millisecond,
@@ -147,7 +149,8 @@ func (m *Manager) round(ctx context.Context) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.stuck = err != nil; m.stuck {
+	m.stuck = err != nil
+	if m.stuck {
 		m.again = time.Time{}
 	}
 	return err
@@ -187,7 +190,8 @@ func (m *Manager) scan(tx *store.Tx) (waiting, heartbeats []outgoing, decided []
 		newest = last.ID
 	}
 	for _, r := range receivers().Scan(tx) {
-		a, now := m.attempt(r.Name), m.config.Now()
+		a := m.attempt(r.Name)
+		now := m.config.Now()
 		if !a.validated && r.CheckHeartbeat() != nil {
 			m.invalid = append(m.invalid, r.Name)
 		}
@@ -195,7 +199,8 @@ func (m *Manager) scan(tx *store.Tx) (waiting, heartbeats []outgoing, decided []
 		levelTriggered := r.Type == api.Alertmanager
 		due := !now.Before(a.nextHeartbeat) || levelTriggered && a.seen != newest && !now.Before(a.retry)
 		if (getsHeartbeats(r) || levelTriggered) && !a.sendingHeartbeat && !m.stuck && due {
-			a.sendingHeartbeat, a.seen = true, newest
+			a.sendingHeartbeat = true
+			a.seen = newest
 			heartbeats = append(heartbeats, m.heartbeat(tx, r, a))
 		}
 		waiting = append(waiting, a.dueDeferred(r, now)...)
@@ -220,7 +225,8 @@ func (m *Manager) scan(tx *store.Tx) (waiting, heartbeats []outgoing, decided []
 
 // heartbeat returns the heartbeat for a receiver, or all alerts for an Alertmanager. The caller holds mu.
 func (m *Manager) heartbeat(tx *store.Tx, r *api.Receiver, a *attempt) outgoing {
-	site, now := siteName(tx), tx.Now()
+	site := siteName(tx)
+	now := tx.Now()
 	p := outgoing{to: r, message: &api.Notification{ID: tx.NextID(), Site: site, Time: now, Change: heartbeat}}
 	if r.Type != api.Alertmanager {
 		return p
@@ -260,7 +266,8 @@ func (m *Manager) readState(tx *store.Tx) *siteState {
 		out.alarms[a.ID] = a
 	}
 	site := store.Topology(tx)
-	out.hosts, out.placement = site.Hosts, site.Placement
+	out.hosts = site.Hosts
+	out.placement = site.Placement
 	for _, h := range out.hosts {
 		out.inMaintenance["host/"+h.ID] = h.Administrative == api.Locked || h.Restart != nil && h.Restart.Off
 	}
@@ -278,9 +285,11 @@ func (m *Manager) decide(tx *store.Tx, idle []decision) (out []decision) {
 	}
 	m.log.read(tx, from)
 	wait := time.Minute
-	now, kinds := m.readState(tx), fault.ReadKinds(tx)
+	now := m.readState(tx)
+	kinds := fault.ReadKinds(tx)
 	for _, d := range idle {
-		now.log, now.merged = read(m.log.after(d.next.Cursor), kinds), fault.MergedAfter(tx, d.next.Cursor)
+		now.log = read(m.log.after(d.next.Cursor), kinds)
+		now.merged = fault.MergedAfter(tx, d.next.Cursor)
 		next, message, again := d.next.next(d.to, now)
 		wait = min(wait, again.Sub(tx.Now()))
 		if message != nil || !reflect.DeepEqual(next, d.next) {
@@ -295,11 +304,13 @@ func (m *Manager) decide(tx *store.Tx, idle []decision) (out []decision) {
 func (m *Manager) begin(ctx context.Context, d decision) error {
 	exists := false
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if exists = receivers().Get(tx, d.to.Name) != nil; !exists {
+		exists = receivers().Get(tx, d.to.Name) != nil
+		if !exists {
 			return nil
 		}
 		if d.message != nil {
-			d.message.ID, d.message.Site = tx.NextID(), siteName(tx)
+			d.message.ID = tx.NextID()
+			d.message.Site = siteName(tx)
 		}
 		d.next.Message = d.message
 		deliveries().PutAs(tx, d.to.Name, &d.next)
@@ -319,7 +330,8 @@ func (m *Manager) begin(ctx context.Context, d decision) error {
 func (m *Manager) deliver(ctx context.Context, p outgoing) {
 	m.mu.Lock()
 	a := m.attempt(p.to.Name)
-	arrived, rejections := a.arrived == p.message.ID, a.rejections
+	arrived := a.arrived == p.message.ID
+	rejections := a.rejections
 	m.mu.Unlock()
 	var err error
 	if !arrived {
@@ -328,7 +340,8 @@ func (m *Manager) deliver(ctx context.Context, p outgoing) {
 	dropped := false
 	if rejected(err) && rejections+1 >= maxRejections {
 		var failure error
-		if dropped, failure = m.overtake(ctx, p, err); dropped {
+		dropped, failure = m.overtake(ctx, p, err)
+		if dropped {
 			err = failure
 		}
 	}
@@ -364,7 +377,8 @@ func (m *Manager) delivered(ctx context.Context, p outgoing, refusal error) erro
 		if d == nil || d.Message == nil || d.Message.ID != p.message.ID {
 			return nil // the receiver was removed or changed meanwhile
 		}
-		d.Message, d.Delivered = nil, tx.Now()
+		d.Message = nil
+		d.Delivered = tx.Now()
 		deliveries().PutAs(tx, p.to.Name, d)
 		tx.Reconcile(source, entity(p.to.Name), receiverConditions(tx, p.to, refusal))
 		return nil
@@ -387,11 +401,15 @@ func (m *Manager) record(name, message string, problem error) (since time.Time) 
 // record stores the result of an attempt and schedules the next. It returns the time of the first consecutive failure,
 // or zero after a success.
 func (a *attempt) record(problem error, now time.Time) (since time.Time) {
-	if a.problem = ""; problem != nil {
+	a.problem = ""
+	if problem != nil {
 		a.problem = problem.Error()
 	}
 	if accepted(problem) {
-		a.accepted, a.failures, a.rejections, a.retry = now.UTC(), 0, 0, now.Add(minBackoff)
+		a.accepted = now.UTC()
+		a.failures = 0
+		a.rejections = 0
+		a.retry = now.Add(minBackoff)
 		return time.Time{}
 	}
 	if a.failures == 0 {
@@ -461,7 +479,8 @@ func (m *Manager) reportFailure(ctx context.Context, p outgoing, problem error) 
 
 // sendHeartbeat sends a heartbeat to a receiver, or all alerts to an Alertmanager.
 func (m *Manager) sendHeartbeat(ctx context.Context, p outgoing) {
-	send, interval := m.send, heartbeatInterval
+	send := m.send
+	interval := heartbeatInterval
 	if p.to.Type == api.Alertmanager {
 		interval = alertInterval
 		send = func(ctx context.Context, r *api.Receiver, _ *api.Notification) error {
@@ -475,7 +494,8 @@ func (m *Manager) sendHeartbeat(ctx context.Context, p outgoing) {
 	m.mu.Lock()
 	a := m.attempt(p.to.Name)
 	recovered := a.problem != "" || a.accepted.IsZero()
-	a.sendingHeartbeat, a.nextHeartbeat = false, m.config.Now().Add(interval)
+	a.sendingHeartbeat = false
+	a.nextHeartbeat = m.config.Now().Add(interval)
 	if !accepted(err) {
 		a.nextHeartbeat = m.config.Now().Add(max(heartbeatRetry, requestedDelay(err)))
 	} else {

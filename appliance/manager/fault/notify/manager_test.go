@@ -74,7 +74,8 @@ func (i *inbox) take(t *testing.T) (changes, ids []string) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	for _, m := range i.messages {
-		changes, ids = append(changes, m.Change), append(ids, m.ID)
+		changes = append(changes, m.Change)
+		ids = append(ids, m.ID)
 	}
 	if len(i.wrong) > 0 {
 		t.Errorf("unsigned or unreadable: %q", i.wrong)
@@ -106,7 +107,8 @@ func newRig(t *testing.T) *rig {
 	now := func() time.Time { return r.clock }
 	wall := func() time.Time { return r.clock.Add(r.skew) }
 	var err error
-	if r.store, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c1", Now: wall}); err != nil {
+	r.store, err = store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c1", Now: wall})
+	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.store.Close)
@@ -188,7 +190,8 @@ var stopped = api.Condition{Kind: "ceph-stopped", Entity: "ceph", Severity: api.
 // receiver hears of both at once.
 func TestDelivery(t *testing.T) {
 	r := newRig(t)
-	far, near := newInbox(t, "k"), newInbox(t, "")
+	far := newInbox(t, "k")
+	near := newInbox(t, "")
 	far.refuse(true)
 	r.add("far", api.Receiver{Type: api.Webhook, URL: far.URL + "/token-of-far", Secret: "k"})
 	r.wrong(stopped)
@@ -244,7 +247,8 @@ func TestTwice(t *testing.T) {
 
 func TestHeartbeat(t *testing.T) {
 	r := newRig(t)
-	dog, hook := newInbox(t, ""), newInbox(t, "")
+	dog := newInbox(t, "")
+	hook := newInbox(t, "")
 	r.add("dog", api.Receiver{Type: api.Heartbeat, URL: dog.URL})
 	r.add("hook", api.Receiver{Type: api.Webhook, URL: hook.URL, Heartbeat: true})
 	r.wrong(stopped)
@@ -401,7 +405,9 @@ func TestSiteDelay(t *testing.T) {
 	begun := api.Entry{ID: "1", Time: r.clock, Change: raised, Alarm: "x",
 		Condition: api.Condition{Kind: kind, Entity: entity}}
 	over := begun
-	over.ID, over.Change, over.Time = "2", cleared, r.clock.Add(time.Hour+30*time.Second)
+	over.ID = "2"
+	over.Change = cleared
+	over.Time = r.clock.Add(time.Hour + 30*time.Second)
 	_, err := r.store.Update(t.Context(), func(tx *store.Tx) error {
 		alarms := spec.Alarms{kind: {Quiet: "1h"}}
 		store.SiteRevisions().Put(tx, &spec.SiteRevision{Revision: 1, Config: &spec.SiteConfig{
@@ -431,7 +437,8 @@ func TestPause(t *testing.T) {
 
 // TestCrashWhileAway: a receiver that comes back hears of what happened once, and that only a person ends.
 func TestCrashWhileAway(t *testing.T) {
-	r, far := newRig(t), newInbox(t, "")
+	r := newRig(t)
+	far := newInbox(t, "")
 	r.add("far", api.Receiver{Type: api.Webhook, URL: far.URL})
 	r.wrong(stopped)
 	far.refuse(true)
@@ -453,7 +460,8 @@ func TestCrashWhileAway(t *testing.T) {
 
 // TestOtherType: a receiver that got heartbeats until now does not hear of what was over before it got alarms.
 func TestOtherType(t *testing.T) {
-	r, in := newRig(t), newInbox(t, "")
+	r := newRig(t)
+	in := newInbox(t, "")
 	r.add("office", api.Receiver{Type: api.Heartbeat, URL: in.URL})
 	r.wrong(stopped)
 	r.after(time.Hour, time.Minute)
@@ -468,7 +476,8 @@ func TestOtherType(t *testing.T) {
 
 // TestOffOnPurpose: who switches off a locked host wakes nobody, neither by that nor by what follows from it.
 func TestOffOnPurpose(t *testing.T) {
-	r, in := newRig(t), newInbox(t, "")
+	r := newRig(t)
+	in := newInbox(t, "")
 	r.add("office", api.Receiver{Type: api.Webhook, URL: in.URL})
 	put := func(availability api.State) {
 		h := &api.Host{

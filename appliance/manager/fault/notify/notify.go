@@ -117,7 +117,8 @@ func (p *plan) remind() *api.Notification {
 	alarms := sorted(list)
 	for _, a := range alarms {
 		sent := p.Known[a.ID]
-		sent.Sent, sent.Reminders = p.state.now.UTC(), sent.Reminders+1
+		sent.Sent = p.state.now.UTC()
+		sent.Reminders = sent.Reminders + 1
 		p.Known[a.ID] = sent
 	}
 	return p.message(reminder, alarms)

@@ -110,11 +110,13 @@ func (o *Outage) Ensure(ctx context.Context, lost *api.Alarm) error {
 
 // observe raises and clears the alarm.
 func (o *Outage) observe(tx *store.Tx, lost *api.Alarm) {
-	now, a := o.manager.config.Now(), o.state.Alarm
+	now := o.manager.config.Now()
+	a := o.state.Alarm
 	active := a != nil && a.State == api.Active
 	switch {
 	case lost != nil && active:
-		a.QuietSince, o.regained = time.Time{}, time.Time{}
+		a.QuietSince = time.Time{}
+		o.regained = time.Time{}
 	case lost != nil:
 		booting := o.Starting || slices.ContainsFunc(store.Hosts().Scan(tx), fault.RestartsController)
 		if booting && tx.Now().Sub(lost.Raised) < restartGrace {
@@ -128,32 +130,41 @@ func (o *Outage) observe(tx *store.Tx, lost *api.Alarm) {
 		}
 		a = new(*lost)
 		a.Text = "as seen from " + o.controller + ": " + a.Text
-		o.state.Alarm, o.regained, o.unstable = a, time.Time{}, now.Sub(o.cleared) < time.Hour
+		o.state.Alarm = a
+		o.regained = time.Time{}
+		o.unstable = now.Sub(o.cleared) < time.Hour
 	case !active:
 	case o.regained.IsZero():
-		a.QuietSince, o.regained = tx.Now(), now
+		a.QuietSince = tx.Now()
+		o.regained = now
 	case now.Sub(o.regained) >= unstableQuiet, now.Sub(o.regained) >= outageQuiet && !o.unstable:
-		a.State, a.Cleared, a.QuietSince, o.cleared = api.Cleared, a.QuietSince, time.Time{}, now
+		a.State = api.Cleared
+		a.Cleared = a.QuietSince
+		a.QuietSince = time.Time{}
+		o.cleared = now
 	}
 }
 
 // plan returns one function for each send that is due.
 func (o *Outage) plan(ctx context.Context, tx *store.Tx) (sends []func()) {
-	alarm, now := o.state.Alarm, tx.Now()
+	alarm := o.state.Alarm
+	now := tx.Now()
 	only := &siteState{now: now, alarms: map[string]*api.Alarm{alarm.ID: alarm}, outage: true}
 	kept := map[string]*delivery{}
 	for _, r := range receivers().Scan(tx) {
 		if r.Type == api.Heartbeat || alarm.Severity.Rank() < r.Severity.Rank() {
 			continue
 		}
-		d, a := o.state.Deliveries[r.Name], o.attempts[r.Name]
+		d := o.state.Deliveries[r.Name]
+		a := o.attempts[r.Name]
 		if d == nil {
 			d = &delivery{Schema: 1}
 		}
 		if a == nil {
 			a = &attempt{}
 		}
-		kept[r.Name], o.attempts[r.Name] = d, a
+		kept[r.Name] = d
+		o.attempts[r.Name] = a
 		if r.Type == api.Alertmanager {
 			sends = append(sends, o.planAlerts(ctx, tx, r, d)...)
 			continue
@@ -161,8 +172,11 @@ func (o *Outage) plan(ctx context.Context, tx *store.Tx) (sends []func()) {
 		if d.Message == nil {
 			d.Summary = now // only the active controller sends the daily summary
 			next, message, _ := d.next(r, only)
-			if next.Summary, next.Message = (time.Time{}), message; message != nil {
-				message.ID, message.Site = tx.NextID(), siteName(tx)
+			next.Summary = (time.Time{})
+			next.Message = message
+			if message != nil {
+				message.ID = tx.NextID()
+				message.Site = siteName(tx)
 			}
 			*d = next
 		}
@@ -193,8 +207,12 @@ func (o *Outage) record(r *api.Receiver, a *attempt, err error) {
 // still firing there, which would otherwise expire and count as resolved. Alerts that a majority has resolved stay
 // resolved.
 func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, d *delivery) []func() {
-	m, a, alarm := o.manager, o.attempts[r.Name], o.state.Alarm
-	now, site, ended := tx.Now(), siteName(tx), alarm.State == api.Cleared
+	m := o.manager
+	a := o.attempts[r.Name]
+	alarm := o.state.Alarm
+	now := tx.Now()
+	site := siteName(tx)
+	ended := alarm.State == api.Cleared
 	if ended && len(d.Known) == 0 || m.config.Now().Before(a.retry) ||
 		!ended && m.config.Now().Before(a.nextHeartbeat) {
 		return nil
@@ -212,13 +230,16 @@ func (o *Outage) planAlerts(ctx context.Context, tx *store.Tx, r *api.Receiver, 
 		if err != nil {
 			return
 		}
-		if a.nextHeartbeat = m.config.Now().Add(alertInterval); ended {
-			d.Known, a.nextHeartbeat = nil, time.Time{}
+		a.nextHeartbeat = m.config.Now().Add(alertInterval)
+		if ended {
+			d.Known = nil
+			a.nextHeartbeat = time.Time{}
 		}
 		if len(stale) == 0 {
 			return
 		}
-		if stale, err = m.stillFiring(ctx, r, site, stale); err == nil {
+		stale, err = m.stillFiring(ctx, r, site, stale)
+		if err == nil {
 			err = m.alert(ctx, r, stale, now)
 		}
 		if err != nil { // no backoff, because a proxy may allow only POST
@@ -244,7 +265,9 @@ func (o *Outage) load() error {
 	if err != nil {
 		return fmt.Errorf("cannot read which receivers were notified about quorum: %w", err)
 	}
-	o.state.Alarm, o.state.Deliveries, o.saved = state.Alarm, state.Deliveries, string(text)
+	o.state.Alarm = state.Alarm
+	o.state.Deliveries = state.Deliveries
+	o.saved = string(text)
 	return nil
 }
 
@@ -253,7 +276,8 @@ func (o *Outage) save() error {
 	if err == nil && o.files != nil && string(text) != o.saved {
 		err = o.files.Write(outageFile, text)
 	}
-	if o.saved = string(text); err != nil { // not retried until the state changes
+	o.saved = string(text)
+	if err != nil { // not retried until the state changes
 		return fmt.Errorf("cannot save which receivers were notified about quorum: %w", err)
 	}
 	return nil

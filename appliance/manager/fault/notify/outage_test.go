@@ -41,7 +41,10 @@ func (r *rig) outage(o *Outage, lost bool, d time.Duration) {
 // TestOutage: a controller without quorum reports that and its end, across a restart, and nothing else: neither its
 // copy of other alarms, nor heartbeats. A flapping link sends one more message.
 func TestOutage(t *testing.T) {
-	r, in, dog, dir := newRig(t), newInbox(t, ""), newInbox(t, ""), files{}
+	r := newRig(t)
+	in := newInbox(t, "")
+	dog := newInbox(t, "")
+	dir := files{}
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.URL, Heartbeat: true})
 	r.add("dog", api.Receiver{Type: api.Heartbeat, URL: dog.URL})
 	r.wrong(stopped)
@@ -78,19 +81,22 @@ func TestOutage(t *testing.T) {
 
 // TestOutageOnce: the controller that becomes active stores the alarm, and does not send it a second time.
 func TestOutageOnce(t *testing.T) {
-	r, in := newRig(t), newService(t, nil)
+	r := newRig(t)
+	in := newService(t, nil)
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.url})
 	r.update(func(tx *store.Tx) {
 		tx.Reconcile("test", "site", []api.Condition{fault.NewCondition(fault.QuorumLost, "site", nil, "lost")})
 	})
-	if r.after(5*time.Minute, time.Minute); in.requests > 0 || len(r.alarms()) != 1 {
+	r.after(5*time.Minute, time.Minute)
+	if in.requests > 0 || len(r.alarms()) != 1 {
 		t.Errorf("the receiver gets %q, alarms are %q", in.bodies, r.alarms())
 	}
 }
 
 // TestOutageByRestart: a restart that Roost makes wakes nobody, unless the controller stays away.
 func TestOutageByRestart(t *testing.T) {
-	r, in := newRig(t), newService(t, nil)
+	r := newRig(t)
+	in := newService(t, nil)
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.url})
 	r.update(func(tx *store.Tx) {
 		store.Hosts().Put(tx, &api.Host{
@@ -99,10 +105,12 @@ func TestOutageByRestart(t *testing.T) {
 		})
 	})
 	o := r.messages.Outage("c1", nil)
-	if r.outage(o, true, 9*time.Minute); in.requests != 0 {
+	r.outage(o, true, 9*time.Minute)
+	if in.requests != 0 {
 		t.Errorf("during the restart the receiver gets %q", in.bodies)
 	}
-	if r.outage(o, true, 2*time.Minute); in.requests != 1 {
+	r.outage(o, true, 2*time.Minute)
+	if in.requests != 1 {
 		t.Errorf("the controller stays away, and the receiver gets %q", in.bodies)
 	}
 }
@@ -110,7 +118,9 @@ func TestOutageByRestart(t *testing.T) {
 // TestOutageAtStart: a site that boots wakes nobody, a controller that stays alone does. A further restart neither ends
 // the alarm nor raises it again.
 func TestOutageAtStart(t *testing.T) {
-	r, in, dir := newRig(t), newInbox(t, ""), files{}
+	r := newRig(t)
+	in := newInbox(t, "")
+	dir := files{}
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.URL})
 	run := func(starting, lost bool, d time.Duration, want ...string) {
 		t.Helper()

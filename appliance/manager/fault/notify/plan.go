@@ -55,13 +55,16 @@ func (p *plan) diff() {
 	for id, a := range p.state.alarms {
 		wait, single := p.receiver.Delay(a.Severity)
 		if p.Initial && p.state.log.of(id).event == "" { // raised before the receiver was added
-			wait, single = 0, true
+			wait = 0
+			single = true
 		}
 		if a.State != api.Active || counted[id] || !single || !p.visible(a) {
 			continue
 		}
-		sent, timeline := p.Known[id], p.state.log.of(id)
-		isNew, isWorse := sent.Raised.IsZero(), sent.Raised.Equal(a.Raised) && a.Severity.Rank() > sent.Severity.Rank()
+		sent := p.Known[id]
+		timeline := p.state.log.of(id)
+		isNew := sent.Raised.IsZero()
+		isWorse := sent.Raised.Equal(a.Raised) && a.Severity.Rank() > sent.Severity.Rank()
 		switch {
 		case !a.QuietSince.IsZero() && !isManual(a.Kind): // the condition is absent; the alarm will clear or recur
 			if isNew {
@@ -153,7 +156,8 @@ func (p *plan) ended(id string, raised time.Time) change {
 	end := p.state.log.of(id).end(raised)
 	out := change{alarm: &api.Alarm{ID: id, Raised: raised, Cleared: p.state.now}, wait: clearGroupWait}
 	if end != nil {
-		out.event, out.since = end.ID, end.Time
+		out.event = end.ID
+		out.since = end.Time
 		out.alarm = &api.Alarm{
 			ID: id, Condition: end.Condition, Title: end.Title, State: api.Cleared, Raised: raised, Cleared: end.Time,
 			Name: end.Entity,
@@ -201,7 +205,8 @@ func (p *plan) rootCauses(list []change) (out []change) {
 	add := func(a *api.Alarm) {
 		if copied := *a; byID[a.ID] == nil {
 			copied.State = api.Active // only active alarms count as causes
-			byID[a.ID], all = &copied, append(all, &copied)
+			byID[a.ID] = &copied
+			all = append(all, &copied)
 		}
 	}
 	for _, n := range list {

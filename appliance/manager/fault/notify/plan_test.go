@@ -62,7 +62,8 @@ var disk = api.AlarmNotice{
 
 // TestSnmptrapd has Debian's receiver acknowledge informs and read traps by our MIB.
 func TestSnmptrapd(t *testing.T) {
-	dir, at := t.TempDir(), freeUDP(t)
+	dir := t.TempDir()
+	at := freeUDP(t)
 	mibs, err := filepath.Abs("testdata/mibs")
 	ours, _ := filepath.Abs("../mib")
 	config := filepath.Join(dir, "snmptrapd.conf")
@@ -126,7 +127,8 @@ func TestSnmptrapd(t *testing.T) {
 // TestAlertmanager has Debian's Alertmanager take an alarm and its end, across an hour in which it was away;
 // then with wrong clocks, a change of severity, a heartbeat, and without quorum.
 func TestAlertmanager(t *testing.T) {
-	dir, at := t.TempDir(), linuxtest.Port(t)
+	dir := t.TempDir()
+	at := linuxtest.Port(t)
 	config := filepath.Join(dir, "alertmanager.yml")
 	if err := os.WriteFile(
 		config, []byte("route: {receiver: nobody}\nreceivers: [{name: nobody}]\n"), 0o644,
@@ -235,7 +237,8 @@ func judgeAlerts(t *testing.T, r *rig, url string, active func() string) {
 	want("after the alarm got worse", critical+", critical custom "+second.Text)
 
 	// The majority resolves the second alarm, which the copy of the isolated controller still has.
-	to, now := &api.Receiver{Type: api.Alertmanager, URL: url}, time.Now()
+	to := &api.Receiver{Type: api.Alertmanager, URL: url}
+	now := time.Now()
 	over := &api.Alarm{Condition: second, Name: "ceph", State: api.Cleared, Raised: now.Add(-time.Hour), Cleared: now}
 	if err := r.messages.alert(t.Context(), to, []alert{alertOf(over, "lab", now)}, now); err != nil {
 		t.Fatal(err)
@@ -251,7 +254,8 @@ func judgeAlerts(t *testing.T, r *rig, url string, active func() string) {
 		}
 		return list[0].UpdatedAt
 	}
-	before, o := updated(), r.messages.Outage("c1", nil)
+	before := updated()
+	o := r.messages.Outage("c1", nil)
 	r.outage(o, true, 2*time.Minute)
 	want("without quorum", critical+", critical quorum-lost as seen from c1: c2 and c3 cannot be reached")
 	if !updated().After(before) {

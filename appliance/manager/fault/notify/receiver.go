@@ -53,7 +53,8 @@ func (m *Manager) public(tx *store.Tx, r *api.Receiver) *api.Receiver {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if a := m.attempts[r.Name]; a != nil {
-		out.Delivered, out.Problem = later(out.Delivered, a.accepted), a.problem
+		out.Delivered = later(out.Delivered, a.accepted)
+		out.Problem = a.problem
 	}
 	if out.Delivered.After(tx.Now()) { // the clock was set back
 		out.Delivered = tx.Now()
@@ -71,10 +72,17 @@ func (m *Manager) Set(
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		have := receivers().Get(tx, name)
 		r := *want
-		r.Schema, r.Name, r.Added, r.By = 1, name, tx.Now(), by.Name
-		r.Address, r.Delivered, r.PendingSince, r.Problem = "", time.Time{}, time.Time{}, ""
+		r.Schema = 1
+		r.Name = name
+		r.Added = tx.Now()
+		r.By = by.Name
+		r.Address = ""
+		r.Delivered = time.Time{}
+		r.PendingSince = time.Time{}
+		r.Problem = ""
 		if have != nil {
-			r.Added, r.By = have.Added, have.By
+			r.Added = have.Added
+			r.By = have.By
 			if r.URL == "" && r.Type == have.Type {
 				r.URL = have.URL
 				if r.Secret == "" { // only with the same URL, so that it cannot be sent to another server
@@ -170,10 +178,13 @@ func (m *Manager) Test(ctx context.Context, by store.Actor, name string) (out *a
 	var r *api.Receiver
 	message := &api.Notification{Change: test}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if r = receivers().Get(tx, name); r == nil {
+		r = receivers().Get(tx, name)
+		if r == nil {
 			return notFound(name)
 		}
-		message.ID, message.Site, message.Time = tx.NextID(), siteName(tx), tx.Now().UTC()
+		message.ID = tx.NextID()
+		message.Site = siteName(tx)
+		message.Time = tx.Now().UTC()
 		tx.Audit(by, "test receiver", entity(name), "")
 		return nil
 	})

@@ -28,13 +28,15 @@ func newService(t *testing.T, respond func(header http.Header, body string) (int
 	s := &service{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		body, _ := io.ReadAll(q.Body)
-		status, text := http.StatusOK, ""
+		status := http.StatusOK
+		text := ""
 		if respond != nil {
 			status, text = respond(w.Header(), string(body))
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		if s.requests++; status == http.StatusOK {
+		s.requests++
+		if status == http.StatusOK {
 			s.bodies = append(s.bodies, string(body))
 		}
 		w.WriteHeader(status)
@@ -115,7 +117,8 @@ func TestRetryAfter(t *testing.T) {
 	})
 	r.add("busy", api.Receiver{Type: api.Webhook, URL: busy.url})
 	r.wrong(stopped)
-	if r.after(8*time.Minute, 20*time.Second); busy.requests != 2 {
+	r.after(8*time.Minute, 20*time.Second)
+	if busy.requests != 2 {
 		t.Errorf("%d requests in 8 minutes, want 2", busy.requests)
 	}
 	for text, want := range map[string]time.Duration{
@@ -154,14 +157,16 @@ func TestUnknownCheck(t *testing.T) {
 // TestHeartbeatForPeople: it is refused. A receiver that an earlier release stored with it gets alarms and no
 // heartbeats, raises an alarm, and can be changed otherwise.
 func TestHeartbeatForPeople(t *testing.T) {
-	r, phone := newRig(t), newService(t, nil)
+	r := newRig(t)
+	phone := newService(t, nil)
 	want := api.Receiver{Type: api.Ntfy, URL: phone.url, Heartbeat: true}
 	if _, err := r.messages.Set(t.Context(), ann, "phone", &want); !api.Invalid.In(err) {
 		t.Errorf("ntfy with heartbeats: %v", err)
 	}
 	r.update(func(tx *store.Tx) {
 		stored := want
-		stored.Schema, stored.Name = 1, "phone"
+		stored.Schema = 1
+		stored.Name = "phone"
 		receivers().PutAs(tx, "phone", &stored)
 		deliveries().PutAs(tx, "phone", &delivery{Schema: 1, Summary: tx.Now()})
 	})
@@ -180,7 +185,8 @@ func TestHeartbeatForPeople(t *testing.T) {
 	}
 	want.Heartbeat = false
 	r.add("phone", want)
-	if r.after(3*time.Minute, time.Minute); slices.Contains(r.alarms(), "minor receiver-invalid") {
+	r.after(3*time.Minute, time.Minute)
+	if slices.Contains(r.alarms(), "minor receiver-invalid") {
 		t.Error("the receiver is corrected, and its alarm remains")
 	}
 }
@@ -201,16 +207,19 @@ func TestChatText(t *testing.T) {
 
 // TestNewReceiver gets the active alarms at once, whatever their severity; later ones after their delays.
 func TestNewReceiver(t *testing.T) {
-	r, in := newRig(t), newService(t, nil)
+	r := newRig(t)
+	in := newService(t, nil)
 	warning := api.Condition{Kind: "custom", Entity: "ceph", Severity: api.Warning, Text: "an old warning"}
 	r.wrong(warning)
 	r.after(time.Second, time.Second)
 	r.add("in", api.Receiver{Type: api.Webhook, URL: in.url})
-	if r.after(time.Second, time.Second); in.count(warning.Text) != 1 {
+	r.after(time.Second, time.Second)
+	if in.count(warning.Text) != 1 {
 		t.Errorf("it gets %q", in.bodies)
 	}
 	r.wrong(warning, api.Condition{Kind: "disk-worn", Entity: "ceph", Severity: api.Warning, Text: "a new warning"})
-	if r.after(time.Hour, 10*time.Minute); in.requests != 1 {
+	r.after(time.Hour, 10*time.Minute)
+	if in.requests != 1 {
 		t.Errorf("later it gets %q", in.bodies)
 	}
 }
@@ -244,7 +253,8 @@ func TestWarningEnds(t *testing.T) {
 		a := s.raise("disk-worn", "host/a/disk/1", api.Warning)
 		got := s.after(24 * time.Hour)
 		s.clear(a)
-		if got = append(got, s.after(time.Hour)...); !slices.Equal(got, want) {
+		got = append(got, s.after(time.Hour)...)
+		if !slices.Equal(got, want) {
 			t.Errorf("%s gets %q, want %q", kind, got, want)
 		}
 	}
@@ -255,7 +265,8 @@ func TestWarningEnds(t *testing.T) {
 func TestClockSteps(t *testing.T) {
 	const years = 5 * 365 * day
 	for _, skews := range [][2]time.Duration{{years, 0}, {0, -years}} {
-		r, in := newRig(t), newService(t, nil)
+		r := newRig(t)
+		in := newService(t, nil)
 		r.skew = skews[0]
 		r.add("in", api.Receiver{Type: api.Webhook, URL: in.url})
 		warning := api.Condition{Kind: "custom", Entity: "ceph", Severity: api.Warning, Text: "a warning"}

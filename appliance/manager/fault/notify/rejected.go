@@ -42,11 +42,15 @@ func (d *degradedError) Error() string { return d.reason }
 func redact(n *api.Notification) *api.Notification {
 	bare := func(a api.AlarmNotice) api.AlarmNotice {
 		kind, _ := catalogue.Get(a.Kind)
-		a.Title, a.Text, a.Remedy, a.Next = kind.Title, "The receiver rejected the text", "", "roost alarm list --all"
+		a.Title = kind.Title
+		a.Text = "The receiver rejected the text"
+		a.Remedy = ""
+		a.Next = "roost alarm list --all"
 		return a
 	}
 	out := *n
-	out.ID, out.Others = n.ID+"-redacted", nil
+	out.ID = n.ID + "-redacted"
+	out.Others = nil
 	if n.Alarm != nil {
 		out.Alarm = new(bare(*n.Alarm))
 	}
@@ -86,7 +90,8 @@ func (m *Manager) overtake(ctx context.Context, p outgoing, cause error) (bool, 
 			next = m.decide(tx, []decision{{to: p.to, next: *d}})
 		}
 		if len(next) > 0 && next[0].message != nil {
-			next[0].message.ID, next[0].message.Site = tx.NextID(), siteName(tx)
+			next[0].message.ID = tx.NextID()
+			next[0].message.Site = siteName(tx)
 		}
 		return nil
 	})
@@ -105,7 +110,8 @@ func (m *Manager) overtake(ctx context.Context, p outgoing, cause error) (bool, 
 			return nil
 		}
 		d := next[0].next
-		d.Message, d.Delivered = nil, tx.Now()
+		d.Message = nil
+		d.Delivered = tx.Now()
 		deliveries().PutAs(tx, p.to.Name, &d)
 		tx.Reconcile(source, entity(p.to.Name), receiverConditions(tx, p.to, lost))
 		tx.Audit(store.Actor{Name: "manager/" + source}, "drop notification", entity(p.to.Name), lost.reason)

@@ -12,7 +12,8 @@ import (
 // TestPlannedRestartNotifiesNoReceiver restarts one of three controllers. Its consequence outlasts all delays.
 func TestPlannedRestartNotifiesNoReceiver(t *testing.T) {
 	for _, recovers := range []bool{true, false} {
-		r, in := newRig(t), newInbox(t, "")
+		r := newRig(t)
+		in := newInbox(t, "")
 		r.add("office", api.Receiver{Type: api.Webhook, URL: in.URL})
 		h := &api.Host{ID: "a", Phase: api.InService, Personality: "controller"}
 		risk := []api.Condition{{Kind: "quorum-at-risk", Entity: "site", Severity: api.Major, Text: "cannot reach a"}}
@@ -32,7 +33,8 @@ func TestPlannedRestartNotifiesNoReceiver(t *testing.T) {
 		pass(time.Minute, api.Available, api.Ready)
 		want := []string{"raised"}
 		if recovers {
-			risk, want = nil, nil
+			risk = nil
+			want = nil
 		}
 		if changes, _ := in.take(t); len(changes) > 0 {
 			t.Errorf("during the restart the receiver gets %q", changes)

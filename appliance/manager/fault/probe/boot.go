@@ -47,7 +47,8 @@ func (l *bootProbe) check(_ context.Context, f *result) {
 	}
 	if since := f.now.Sub(l.read); l.probes.NextBoot != nil && (since >= day || since < 0 || l.next != "") {
 		if next, err := l.probes.NextBoot(); err == nil {
-			l.next, l.read = next, f.now
+			l.next = next
+			l.read = f.now
 		}
 	}
 	if l.next != "" {
@@ -60,11 +61,15 @@ func (f *result) started() {
 	if f.Names[running] == f.Boot {
 		f.count("killed", 1, killWindow)
 	}
-	f.Names[running], f.changed = f.Boot, true
+	f.Names[running] = f.Boot
+	f.changed = true
 }
 
 // stopped records a clean exit of the daemon.
-func (h *history) stopped() { h.Names[running], h.changed = "", true }
+func (h *history) stopped() {
+	h.Names[running] = ""
+	h.changed = true
+}
 
 // crashed detects whether the previous boot ended in a crash, from pstore records or the watchdog's boot status.
 func (f *result) crashed(root string) {
@@ -72,7 +77,9 @@ func (f *result) crashed(root string) {
 		return // already checked in this boot
 	}
 	first := f.Names["boot"] == ""
-	f.Names["boot"], f.Names["crash"], f.changed = f.Boot, "", true
+	f.Names["boot"] = f.Boot
+	f.Names["crash"] = ""
+	f.changed = true
 	records, err := linux.Machine{Root: root}.Pstore()
 	if err != nil {
 		return

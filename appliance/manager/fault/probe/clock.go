@@ -35,9 +35,11 @@ func (p *Probes) clock(_ context.Context, f *result) {
 	if err != nil || t.exists(linux.PTPFile) { // PTP has its own alarms
 		return
 	}
-	within, last := firstSyncTimeout, started.ModTime()
+	within := firstSyncTimeout
+	last := started.ModTime()
 	if answered, err := os.Stat(t.path(t.timeClient() + synchronized)); err == nil {
-		within, last = syncTimeout, answered.ModTime()
+		within = syncTimeout
+		last = answered.ModTime()
 	}
 	if f.now.Sub(last) > within {
 		f.add("clock-unsynchronised", "", "no time server responds")

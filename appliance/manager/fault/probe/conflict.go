@@ -107,7 +107,8 @@ func (l *conflictProbe) claimants(link string, addresses []string) map[string]st
 			own = append(own, prefix.Addr())
 		}
 	}
-	e, key := l.listeners[link], joined(own)+"%"+tree(l.probes.Root).text("sys/class/net", link, "ifindex")
+	e := l.listeners[link]
+	key := joined(own) + "%" + tree(l.probes.Root).text("sys/class/net", link, "ifindex")
 	if e != nil && e.addresses != key {
 		unix.Close(e.socket)
 		delete(l.listeners, link)
@@ -136,7 +137,8 @@ func (l *conflictProbe) claimants(link string, addresses []string) map[string]st
 
 // claims drains the socket and returns the senders' MAC addresses by IP address.
 func claims(read func([]byte) (int, error)) map[string]string {
-	out, buffer := map[string]string{}, make([]byte, 128)
+	out := map[string]string{}
+	buffer := make([]byte, 128)
 	for {
 		n, err := read(buffer)
 		if errors.Is(err, unix.EINTR) {

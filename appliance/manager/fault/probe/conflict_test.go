@@ -41,7 +41,8 @@ func TestNeighbours(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer ns.Close()
-	ours, theirs := net.HardwareAddr{2, 0, 0, 0, 0, 1}, net.HardwareAddr{2, 0, 0, 0, 0, 2}
+	ours := net.HardwareAddr{2, 0, 0, 0, 0, 1}
+	theirs := net.HardwareAddr{2, 0, 0, 0, 0, 2}
 	pair := &netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "ours", HardwareAddr: ours}, PeerName: "theirs",
 		PeerHardwareAddr: theirs}
 	if err := netlink.LinkAdd(pair); err != nil {
@@ -75,7 +76,8 @@ func testEvents(t *testing.T, ns netns.NsHandle) {
 	h := newHost(t, nil)
 	h.Contained = true
 	ctx, cancel := context.WithCancel(t.Context())
-	changed, ended := make(chan struct{}, 1), make(chan error, 1)
+	changed := make(chan struct{}, 1)
+	ended := make(chan error, 1)
 	go func() {
 		defer cancel()
 		for { // the first ones may be before the subscription
@@ -146,7 +148,8 @@ func testGateway(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	address, router := &net.IPNet{IP: net.IPv4(192, 0, 2, 7), Mask: net.CIDRMask(24, 32)}, net.IPv4(192, 0, 2, 1)
+	address := &net.IPNet{IP: net.IPv4(192, 0, 2, 7), Mask: net.CIDRMask(24, 32)}
+	router := net.IPv4(192, 0, 2, 1)
 	if err := errors.Join(
 		netlink.AddrAdd(link, &netlink.Addr{IPNet: address}),
 		netlink.RouteAdd(&netlink.Route{LinkIndex: link.Attrs().Index, Gw: router}),

@@ -82,7 +82,8 @@ const throttledThreshold = 10
 // throttling reports throttled CPUs. Intel's counters of throttled time grow only when throttling ends (Linux:
 // drivers/thermal/intel/therm_throt.c), and AMD has none, so the temperature counts too.
 func (l *cpuProbe) throttling(t tree, f *result) {
-	now, most := map[string]uint64{}, uint64(0)
+	now := map[string]uint64{}
+	most := uint64(0)
 	for _, file := range t.glob("sys/devices/system/cpu/cpu*/thermal_throttle/*_throttle_total_time_ms") {
 		n, known := t.number(file)
 		if before, had := l.throttled[file]; known && had && n > before {
@@ -94,7 +95,8 @@ func (l *cpuProbe) throttling(t tree, f *result) {
 	if l.throttled != nil && took > 0 && most*100 >= uint64(took)*throttledThreshold || t.atThermalLimit() {
 		f.add("cpu-throttled", "", "the CPUs are overheating and throttled")
 	}
-	l.throttled, l.at = now, f.now
+	l.throttled = now
+	l.at = f.now
 }
 
 // Temperatures in millidegrees Celsius.
@@ -113,7 +115,8 @@ func (t tree) atThermalLimit() bool {
 		case "coretemp":
 			inputs = t.glob(dir + "/temp*_input")
 		case "k10temp":
-			inputs, fallback = []string{dir + "/temp1_input"}, zenLimit
+			inputs = []string{dir + "/temp1_input"}
+			fallback = zenLimit
 			if t.text(dir, "temp2_label") == "Tdie" { // temp1 has an offset on these models
 				inputs = []string{dir + "/temp2_input"}
 			}
@@ -121,7 +124,8 @@ func (t tree) atThermalLimit() bool {
 		for _, input := range inputs {
 			temperature, _ := t.number(input)
 			limit, _ := t.number(strings.TrimSuffix(input, "input") + "crit")
-			if limit = cmp.Or(limit, fallback); limit > 0 && temperature+thermalMargin >= limit {
+			limit = cmp.Or(limit, fallback)
+			if limit > 0 && temperature+thermalMargin >= limit {
 				return true
 			}
 		}

@@ -9,7 +9,8 @@ import (
 func TestProcessors(t *testing.T) {
 	h := newHost(t, nil)
 	l := &cpuProbe{probes: h.Probes}
-	total, services := 0, 0
+	total := 0
+	services := 0
 	// run has four processors work for a minute: services with a share of them, and pods with the rest.
 	run := func(share float64, d time.Duration) string {
 		services += int(share * 24_000)

@@ -35,13 +35,15 @@ func (f *result) damage(d *disk, counters map[string]float64) {
 	var grown uint64
 	var totals []string
 	for _, what := range slices.Sorted(maps.Keys(counters)) {
-		key, value := string(d.id)+" "+what, counters[what]
+		key := string(d.id) + " " + what
+		value := counters[what]
 		highest := f.Values[key] // unlike Counts, it survives a restart of the host
 		if len(highest) > 0 {
 			grown += uint64(max(0, value-highest[0].Value))
 		}
 		if len(highest) == 0 || value > highest[0].Value {
-			f.Values[key], f.changed = []sample{{f.now, value}}, true
+			f.Values[key] = []sample{{f.now, value}}
+			f.changed = true
 		}
 		if value > 0 {
 			totals = append(totals, fmt.Sprintf("; %s in all: %.0f", what, value))

@@ -137,7 +137,8 @@ func (f *result) missing(t tree, list []disk, wanted []spec.CephDisk) {
 		if err == nil {
 			for _, d := range list {
 				if path.Base(to) == path.Base(d.Path) && f.Names[w.Path] != string(d.id) {
-					f.Names[w.Path], f.changed = string(d.id), true
+					f.Names[w.Path] = string(d.id)
+					f.changed = true
 				}
 			}
 			continue

@@ -15,7 +15,8 @@ const preEOLInfo, lifeTimeA, lifeTimeB = 267, 268, 269
 // card reads the health of an eMMC device. The copy of the register in sysfs dates from boot, so it is only a
 // fallback.
 func (l *healthProbe) card(ctx context.Context, d disk) health {
-	t, dir := tree(l.probes.Root), "sys/block/"+d.name+"/device"
+	t := tree(l.probes.Root)
+	dir := "sys/block/" + d.name + "/device"
 	if t.text(dir, "type") != "MMC" {
 		return health{unknown: "SD cards do not report their health"}
 	}

@@ -152,7 +152,8 @@ func mounts(table string, foreign func(*mounted) bool) (out []*mounted) {
 	for _, m := range all {
 		i := slices.IndexFunc(out, func(o *mounted) bool { return o.Major == m.Major && o.Minor == m.Minor })
 		if i < 0 {
-			i, out = len(out), append(out, &mounted{Info: m})
+			i = len(out)
+			out = append(out, &mounted{Info: m})
 		}
 		if better(m, out[i].Info) {
 			out[i].Info = m
@@ -212,7 +213,8 @@ func (h *history) sample(name string, value float64, interval, retention time.Du
 		return age > retention || age < 0
 	})
 	if list := h.Values[name]; len(list) == 0 || h.now.Sub(list[len(list)-1].Time) >= interval {
-		h.Values[name], h.changed = append(list, sample{h.now, value}), true
+		h.Values[name] = append(list, sample{h.now, value})
+		h.changed = true
 	}
 }
 
@@ -223,7 +225,8 @@ func (h *history) hoursLeft(name string, used float64) float64 {
 	if len(list) < 3 || h.now.Sub(list[0].Time) < minRateWindow {
 		return math.Inf(1)
 	}
-	first, middle := list[0], list[len(list)/2]
+	first := list[0]
+	middle := list[len(list)/2]
 	rate := func(from, to sample) float64 { return (to.Value - from.Value) / to.Time.Sub(from.Time).Hours() }
 	now := sample{h.now, used}
 	if !h.now.After(middle.Time) {

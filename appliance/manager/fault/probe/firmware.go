@@ -27,7 +27,8 @@ func (f *result) firmwareFailed(t tree, driver, device, file string) {
 	if _, known := f.Counts[key]; known || len(f.Counts) >= maxCounts {
 		return
 	}
-	f.Counts[key], f.changed = 0, true
+	f.Counts[key] = 0
+	f.changed = true
 	index := t.text("usr/lib/roost/modules.firmware") // see builder/firmware.Index
 	for line := range strings.Lines(index) {
 		if _, name, _ := strings.Cut(strings.TrimSpace(line), " "); name == file {

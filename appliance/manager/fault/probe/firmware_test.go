@@ -44,13 +44,15 @@ func TestMissingFirmware(t *testing.T) {
 		return "minor firmware-missing device/" + driver + ": worker-0: the driver " + driver +
 			" cannot load the firmware " + what
 	}
-	ice, usb := alarm("ice", "ice.pkg for 0000:03:00.0"), alarm("r8152", "rtl.fw for 2-1:1.0")
+	ice := alarm("ice", "ice.pkg for 0000:03:00.0")
+	usb := alarm("r8152", "rtl.fw for 2-1:1.0")
 	h.want("required files", h.after(time.Minute, check), ice, usb, alarm("vendor", "undeclared.bin for 0000:04:00.0"))
 
 	bind("0000:04:00.0", "vfio-pci")
 	bind("0000:03:00.0", "vfio-pci")
 	h.save("test", h.past)
-	h.past, kernel = h.load("test"), log{}
+	h.past = h.load("test")
+	kernel = log{}
 	h.want("after passthrough and a restart of the daemon", h.after(time.Minute, check),
 		alarm("ice", "ice.pkg for 0000:03:00.1"), usb)
 

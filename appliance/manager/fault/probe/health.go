@@ -49,7 +49,10 @@ func (l *healthProbe) check(ctx context.Context, f *result) {
 	next := map[part]health{}
 	for _, c := range l.checkDisks(ctx, f) {
 		if last := l.last[c.id]; c.unknown != "" { // a failing disk that stops responding is still failing
-			c.failing, c.used, c.aged, c.damage = last.failing, last.used, last.aged, last.damage
+			c.failing = last.failing
+			c.used = last.used
+			c.aged = last.aged
+			c.damage = last.damage
 		}
 		next[c.id] = c.health
 		if virtual {
@@ -68,7 +71,8 @@ type checkedDisk struct {
 
 // checkDisks reads the health of all local disks. The disks behind a RAID controller replace its volumes.
 func (l *healthProbe) checkDisks(ctx context.Context, f *result) (out []checkedDisk) {
-	t, all := tree(l.probes.Root), l.probes.disks()
+	t := tree(l.probes.Root)
+	all := l.probes.disks()
 	members := map[raidController][]checkedDisk{}
 	for _, d := range all {
 		if d.removable || d.Remote() || slices.Contains([]string{"virtio", "xen", "pmem"}, d.Bus) {

@@ -147,7 +147,8 @@ func TestEMMC(t *testing.T) {
 		dir + "type": "MMC", dir + "life_time": "0x01 0x02", dir + "pre_eol_info": "0x01",
 	})
 	h.setDisks(api.Disk{Path: "/dev/mmcblk0", Bus: "mmc"})
-	register, refused := make([]byte, 512), error(nil)
+	register := make([]byte, 512)
+	refused := error(nil)
 	l := &healthProbe{probes: h.Probes, extCSD: func(string) ([]byte, error) { return register, refused }}
 	h.want("nothing is defined", h.after(0, l.check), "warning disk-health-unknown disk/mmcblk0: worker-0: "+
 		"the health of disk mmcblk0 is unknown: eMMC before version 5.0 does not report its health")

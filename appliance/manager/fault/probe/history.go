@@ -56,7 +56,8 @@ func (p *Probes) load(name string) *history {
 	}
 	boot, _ := os.ReadFile(filepath.Join(p.Root, "proc/sys/kernel/random/boot_id"))
 	if id := strings.TrimSpace(string(boot)); h.Boot != id {
-		h.Boot, h.Counts = id, nil
+		h.Boot = id
+		h.Counts = nil
 	}
 	if h.Counts == nil {
 		h.Counts = map[string]uint64{}
@@ -95,7 +96,8 @@ func (p *Probes) save(name string, h *history) {
 		p.Log.Warn("cannot save probe state", "probe", name, "error", err)
 	}
 	h.changed = !done || h.late // a late write saved an older state
-	h.late, h.saved = !done, p.Now()
+	h.late = !done
+	h.saved = p.Now()
 }
 
 // delta returns the increase of a counter since it was last read. The first read in a boot returns 0, because the time
@@ -103,7 +105,8 @@ func (p *Probes) save(name string, h *history) {
 func (h *history) delta(name string, value uint64) uint64 {
 	before, known := h.Counts[name]
 	if !known || before != value {
-		h.Counts[name], h.changed = value, true
+		h.Counts[name] = value
+		h.changed = true
 	}
 	switch {
 	case !known:

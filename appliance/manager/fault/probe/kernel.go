@@ -81,7 +81,8 @@ func parseMessage(record string) (m message, ok bool) {
 	if err != nil || priority >= 8 { // the facility is in the upper bits, and the kernel's is 0
 		return m, false
 	}
-	if m.number, err = strconv.ParseUint(fields[1], 10, 64); err != nil {
+	m.number, err = strconv.ParseUint(fields[1], 10, 64)
+	if err != nil {
 		return m, false
 	}
 	m.text, _, _ = strings.Cut(text, "\n")
@@ -133,13 +134,15 @@ func (f *result) diskErrors(list []disk, failures map[string]uint64, reported []
 	why := map[part]string{}
 	devices := map[part]string{}
 	for _, t := range reported {
-		id, name := part("disk/"+sanitize(t.Device)), t.Device
+		id := part("disk/" + sanitize(t.Device))
+		name := t.Device
 		device := t.Device
 		if i := slices.IndexFunc(list, func(d disk) bool { return d.contains(t.Device) }); i >= 0 {
 			if list[i].removable {
 				continue
 			}
-			id, name = list[i].id, list[i].String()
+			id = list[i].id
+			name = list[i].String()
 			device = list[i].name
 		}
 		why[id] = "disk " + name + ": " + t.Problem
@@ -167,7 +170,8 @@ func (f *result) exhausted(t tree, victim string) {
 	kills := f.delta("ended", t.pairs("proc/vmstat")["oom_kill"])
 	for _, slice := range []string{"kubepods.slice", "machine.slice"} {
 		events := t.pairs("sys/fs/cgroup", slice, "memory.events")
-		own, limits := f.delta(slice, events["oom_kill"]), f.delta(slice+" limit", events["oom"])
+		own := f.delta(slice, events["oom_kill"])
+		limits := f.delta(slice+" limit", events["oom"])
 		if limits > 0 {
 			kills -= min(own, kills)
 		}
@@ -191,7 +195,8 @@ func (f *result) startedAt(seconds string) {
 	at, err := strconv.ParseInt(seconds, 10, 64)
 	alive, unknown := time.Parse(time.RFC3339, f.Names[aliveKey])
 	if err == nil && unknown == nil && time.Unix(at, 0).Before(alive.Add(-day)) {
-		f.Counts["battery"], f.changed = 1, true
+		f.Counts["battery"] = 1
+		f.changed = true
 	}
 }
 
@@ -201,7 +206,8 @@ func (f *result) battery(t tree) {
 	alive, err := time.Parse(time.RFC3339, f.Names[aliveKey])
 	since := f.now.Sub(alive)
 	if err != nil || since >= aliveInterval || since < 0 && t.exists(t.timeClient()+synchronized) {
-		f.Names[aliveKey], f.changed = f.now.UTC().Format(time.RFC3339), true
+		f.Names[aliveKey] = f.now.UTC().Format(time.RFC3339)
+		f.changed = true
 	}
 	if f.Counts["battery"] == 1 {
 		f.add("clock-battery", "", "the hardware clock was more than a day behind at boot")

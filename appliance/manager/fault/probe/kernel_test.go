@@ -98,7 +98,8 @@ func TestClockBattery(t *testing.T) {
 	restart := func(boot string, clock time.Time) *kernelProbe {
 		h.save("test", h.past)
 		h.set(map[string]string{"proc/sys/kernel/random/boot_id": boot})
-		h.past, said = h.load("test"), log{}
+		h.past = h.load("test")
+		said = log{}
 		said.say(fmt.Sprintf("rtc_cmos 00:01: setting system clock to %s UTC (%d)",
 			clock.Format("2006-01-02T15:04:05"), clock.Unix()))
 		return &kernelProbe{probes: h.Probes, messages: func(hear func(string)) { said.read(hear) }}

@@ -126,7 +126,8 @@ func (t tree) links(contained bool) (out []link) {
 			continue // a data path of a synthetic NIC of Hyper-V or virtio, which fails over by itself
 		}
 		i := link{name: path.Base(dir), carrier: t.text(dir, "carrier") == "1"}
-		if i.mac = t.text(dir, "bonding_slave/perm_hwaddr"); i.mac == "" {
+		i.mac = t.text(dir, "bonding_slave/perm_hwaddr")
+		if i.mac == "" {
 			i.mac = t.text(dir, "address")
 		}
 		i.mac = strings.ToLower(i.mac)
@@ -175,7 +176,8 @@ func (f *result) markNeeded(list []link, wanted []spec.Interface, addressed map[
 			continue
 		}
 		if addressed[l.name] && f.Counts["used "+l.key] == 0 {
-			f.Counts["used "+l.key], f.changed = 1, true
+			f.Counts["used "+l.key] = 1
+			f.changed = true
 		}
 		l.needed = f.Counts["used "+l.key] == 1
 	}
@@ -208,7 +210,9 @@ func (f *result) speed(l link) {
 	if l.speed == 0 {
 		return
 	}
-	name, now, best := "speed "+l.key, float64(l.speed), float64(0)
+	name := "speed " + l.key
+	now := float64(l.speed)
+	best := float64(0)
 	f.sample(name, now, speedWindow/buckets, speedWindow)
 	for _, s := range f.Values[name] {
 		best = max(best, s.Value)
@@ -236,7 +240,8 @@ func (l *linkProbe) rate(now link) float64 {
 	t.sum.damaged += now.damaged - t.last.damaged
 	t.last = now
 	if all := t.sum.packets + t.sum.damaged; all >= minPackets {
-		t.rate, t.sum = float64(t.sum.damaged)*10_000/float64(all), link{}
+		t.rate = float64(t.sum.damaged) * 10_000 / float64(all)
+		t.sum = link{}
 	}
 	return t.rate
 }

@@ -77,7 +77,8 @@ func (f *result) memoryErrors(name, subject string, corrected, uncorrected uint6
 	recent, _ := f.count(name, f.delta(name, corrected), day)
 	if lost, since := f.count(name+" lost", f.delta(name+" lost", uncorrected), day); lost > 0 {
 		c := f.add("memory-errors", of, subject+" had an uncorrectable error")
-		c.Severity, c.Since = api.Critical, since
+		c.Severity = api.Critical
+		c.Since = since
 		return
 	}
 	f.measure("memory-errors", of, float64(recent), 100, func(shown float64) string {

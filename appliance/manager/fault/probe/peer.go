@@ -27,7 +27,8 @@ func (p *Probes) Report(context.Context, *api.Report) error { return nil }
 func (p *Probes) Apply(_ context.Context, orders *api.Orders) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.peers, p.peersUpdated = orders.Peers, p.Now()
+	p.peers = orders.Peers
+	p.peersUpdated = p.Now()
 	return nil
 }
 
@@ -43,7 +44,8 @@ func (p *Probes) currentPeers() []api.Peer {
 
 func (l *peerProbe) check(_ context.Context, f *result) {
 	t := tree(l.probes.Root)
-	own, neighbors := f.networks(t.links(l.probes.Contained)), t.text("proc/net/arp")
+	own := f.networks(t.links(l.probes.Contained))
+	neighbors := t.text("proc/net/arp")
 	for _, peer := range l.probes.currentPeers() {
 		var unreachable []netip.Addr
 		for _, text := range peer.Addresses {

@@ -15,7 +15,8 @@ func TestPeers(t *testing.T) {
 	h.config.Interfaces = []spec.Interface{{MAC: "52:54:00:00:00:01", Addresses: []string{"192.0.2.5/24"}}}
 	looked := 0
 	l := &peerProbe{probes: h.Probes, resolve: func(g gateway) error {
-		if looked++; g.link != "eno1" || g.address.String() != "192.0.2.1" {
+		looked++
+		if g.link != "eno1" || g.address.String() != "192.0.2.1" {
 			t.Errorf("looked for %v", g)
 		}
 		return nil

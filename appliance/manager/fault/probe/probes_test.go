@@ -102,7 +102,8 @@ func (h *host) after(d time.Duration, find func(context.Context, *result)) strin
 func (h *host) check(c api.Condition) {
 	h.t.Helper()
 	kind, known := catalogue.Get(c.Kind)
-	about, parts := "host", strings.SplitN(c.Entity, "/", 4)
+	about := "host"
+	parts := strings.SplitN(c.Entity, "/", 4)
 	if len(parts) > 2 {
 		about += "/" + parts[2]
 	}
@@ -249,11 +250,13 @@ func TestBlind(t *testing.T) {
 		h.Now = time.Now
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		looks, settled := 0, 0
+		looks := 0
+		settled := 0
 		h.Reconcile = func(_ string, wrong []api.Condition) { settled += len(wrong) }
 		h.loop(ctx, probe{name: "x", interval: time.Second, check: func(_ context.Context, f *result) {
 			looks++
-			if f.inconclusive = looks%2 == 0; !f.inconclusive {
+			f.inconclusive = looks%2 == 0
+			if !f.inconclusive {
 				f.measure("filesystem-full", "filesystem/var", 99-float64(looks), 1,
 					func(float64) string { return "" })
 			}
@@ -280,7 +283,8 @@ func TestSlowState(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost(t, nil)
 		release := make(chan struct{})
-		h.Now, h.State = time.Now, slowState{h.State, release}
+		h.Now = time.Now
+		h.State = slowState{h.State, release}
 		ctx, cancel := context.WithCancel(t.Context())
 		var settled, looks atomic.Uint64
 		h.Reconcile = func(string, []api.Condition) { settled.Add(1) }

@@ -67,7 +67,8 @@ func (l *healthProbe) members(ctx context.Context, c raidController, volume disk
 	// smartctl cannot list these disks. Their numbers are consecutive, but a failed disk leaves a gap.
 	const maxDisks, maxGap = 128, 4
 	for n, gap := 0, 0; n < maxDisks && gap < maxGap; n++ {
-		if gap++; add(device, fmt.Sprintf("cciss,%d", n)) {
+		gap++
+		if add(device, fmt.Sprintf("cciss,%d", n)) {
 			gap = 0
 		}
 	}
@@ -79,7 +80,8 @@ func (f *result) lostMembers(c raidController, volume *disk, responding int) {
 	key := fmt.Sprintf("members %d", c.host)
 	switch most := int(f.Counts[key]); {
 	case responding > most:
-		f.Counts[key], f.changed = uint64(responding), true
+		f.Counts[key] = uint64(responding)
+		f.changed = true
 	case responding < most:
 		f.add("disk-missing", volume.id,
 			fmt.Sprintf("only %d of %d disks behind the RAID controller of %s respond", responding, most, volume))

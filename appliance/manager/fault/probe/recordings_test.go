@@ -35,7 +35,8 @@ func TestRecordings(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			h, report := newHost(t, nil), regexp.MustCompile(`([{}\[\],:])\s+`).ReplaceAllString(string(text), "$1")
+			h := newHost(t, nil)
+			report := regexp.MustCompile(`([{}\[\],:])\s+`).ReplaceAllString(string(text), "$1")
 			var got string
 			for _, version := range []string{counters.ReplaceAllString(report, "${1}0"), report} {
 				got = h.after(healthInterval, func(_ context.Context, f *result) {
@@ -70,7 +71,8 @@ echo '{"device": {"protocol": "SCSI"}, "smart_status": {"passed": true}, "scsi_e
 	h.want("a wrong reading", h.after(healthInterval, l.check))
 	h.save("test", h.past)
 	h.set(map[string]string{"proc/sys/kernel/random/boot_id": "next"})
-	h.past, l = h.load("test"), &healthProbe{probes: h.Probes}
+	h.past = h.load("test")
+	l = &healthProbe{probes: h.Probes}
 	setErrors("7")
 	const damaged = "warning disk-damaged disk/S1: worker-0: the error counts of disk sda (S1) grew by 2 in 7 days; " +
 		"uncorrected write errors in all: 7"

@@ -108,7 +108,8 @@ func (f *result) restarts() {
 func openFiles(t tree) func(context.Context, *result) {
 	return func(_ context.Context, f *result) {
 		for _, group := range t.glob(systemSlice + "/*.service/cgroup.procs") {
-			unit, worst := path.Base(path.Dir(group)), 0.0
+			unit := path.Base(path.Dir(group))
+			worst := 0.0
 			for _, process := range strings.Fields(t.text(group)) {
 				worst = max(worst, t.filesOf(process))
 			}

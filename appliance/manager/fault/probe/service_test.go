@@ -77,7 +77,8 @@ func TestServiceThatNeverRuns(t *testing.T) {
 	h.Units = u
 	l := &serviceProbe{probes: h.Probes}
 	h.want("at first", h.after(0, l.check))
-	u.waiting, u.restarts = []string{"a.service"}, map[string]int{"a.service": 4}
+	u.waiting = []string{"a.service"}
+	u.restarts = map[string]int{"a.service": 4}
 	h.want("between two starts", h.after(10*time.Second, l.check),
 		"minor service-restarts service/a.service: worker-0: a.service restarted at least 3 times within 10 minutes")
 }

@@ -30,7 +30,9 @@ type ataAttribute struct {
 
 // dialogue returns the disk's responses in the format of smartctl --report=ataioctl,2.
 func (d ataDisk) dialogue() string {
-	identity, values, thresholds := make([]byte, 512), make([]byte, 512), make([]byte, 512)
+	identity := make([]byte, 512)
+	values := make([]byte, 512)
+	thresholds := make([]byte, 512)
 	word := func(n int, value uint16) { binary.LittleEndian.PutUint16(identity[2*n:], value) }
 	text := func(n, length int, s string) {
 		for i, c := range []byte(fmt.Sprintf("%-*s", length, s)) {
@@ -46,17 +48,21 @@ func (d ataDisk) dialogue() string {
 		word(82, 1)
 		word(85, 1)
 	}
-	if word(217, 7200); d.solidState {
+	word(217, 7200)
+	if d.solidState {
 		word(217, 1)
 	}
 	for i, a := range d.attributes {
 		entry := values[2+12*i:]
-		entry[0], entry[3], entry[4] = a.id, a.value, a.value
+		entry[0] = a.id
+		entry[3] = a.value
+		entry[4] = a.value
 		if a.prefailure {
 			entry[1] = 1
 		}
 		binary.LittleEndian.PutUint32(entry[5:], a.raw)
-		thresholds[2+12*i], thresholds[3+12*i] = a.id, a.threshold
+		thresholds[2+12*i] = a.id
+		thresholds[3+12*i] = a.threshold
 	}
 	var b strings.Builder
 	command := func(name string, result int, sector []byte) {
@@ -206,7 +212,8 @@ func smartReports() map[string]health {
 func TestSMARTReports(t *testing.T) {
 	for report, want := range smartReports() {
 		got := parseSmartReport([]byte(report), nil).health()
-		if got.damage = nil; !reflect.DeepEqual(got, want) {
+		got.damage = nil
+		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%s:\ngot  %+v\nwant %+v", report, got, want)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // volumeFaults reports the faults that the volume driver has found, and the errors of service groups' volumes, which no
 // driver watches. It accesses no volume.
 func (p *Probes) volumeFaults(_ context.Context, f *result) {
-	t, faults := tree(p.Root), volumes.Files{Root: p.Root}.Faults(p.Now())
+	t := tree(p.Root)
+	faults := volumes.Files{Root: p.Root}.Faults(p.Now())
 	if t.exists(volumes.ServiceDir) {
 		all, _ := mountinfo.GetMountsFromReader(strings.NewReader(t.text("proc/self/mountinfo")), nil) // none, then
 		for _, m := range all {

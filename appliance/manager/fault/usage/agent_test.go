@@ -40,7 +40,8 @@ func writeCounters(t *testing.T, root string, n, secondNIC int) {
 
 func TestAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		root, hang := t.TempDir(), make(chan bool, 3)
+		root := t.TempDir()
+		hang := make(chan bool, 3)
 		defer close(hang)
 		a := &Agent{Root: root, Hardware: func() (*api.Inventory, error) {
 			<-hang
@@ -71,7 +72,8 @@ func TestAgent(t *testing.T) {
 		}
 		expect("after one interval", sampleInterval, want)
 		writeCounters(t, root, 3000, 7)
-		want["networkReceive"], want["networkTransmit"] = 100, 200
+		want["networkReceive"] = 100
+		want["networkTransmit"] = 200
 		expect("after the reset of a NIC", sampleInterval, want)
 		expect("while reading hangs", maxSampleAge+time.Second, nil)
 	})

@@ -22,7 +22,8 @@ func cephUsage(hosts []*api.Host) api.Usage {
 	if i < 0 {
 		return nil
 	}
-	cluster, sizes := hosts[i].Data, []int64{}
+	cluster := hosts[i].Data
+	sizes := []int64{}
 	for _, h := range hosts {
 		if h.Data != nil && h.Data.Capacity > 0 && slices.Contains(cluster.Hosts, h.Name) {
 			sizes = append(sizes, h.Data.Capacity)
@@ -49,7 +50,8 @@ func capacity(cluster *api.DataStatus, sizes []int64) int64 {
 	fits := raw
 	for replicas := min(cluster.Replicas, perHost*len(sizes)); replicas > 0 && len(sizes) > 0; replicas -= perHost {
 		fits = min(fits, raw/int64(replicas))
-		raw, sizes = raw-sizes[len(sizes)-1], sizes[:len(sizes)-1]
+		raw = raw - sizes[len(sizes)-1]
+		sizes = sizes[:len(sizes)-1]
 	}
 	return fits
 }
@@ -73,7 +75,8 @@ func forecast(days []api.GraphPoint, current api.Usage, now time.Time) time.Time
 			continue
 		}
 		// While data grows, the peak of a day is the size at its end.
-		first, middle := past[0].Peak[api.GaugeStored], past[len(past)/2].Peak[api.GaugeStored]
+		first := past[0].Peak[api.GaugeStored]
+		middle := past[len(past)/2].Peak[api.GaugeStored]
 		if first >= middle || middle >= stored {
 			continue
 		}

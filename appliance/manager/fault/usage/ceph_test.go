@@ -60,7 +60,8 @@ func TestForecastNeedsATrend(t *testing.T) {
 func TestCephUsage(t *testing.T) {
 	host := func(name string, availability api.State, data api.DataStatus) *api.Host {
 		h := &api.Host{Name: name}
-		h.Availability, h.Data = availability, &data
+		h.Availability = availability
+		h.Data = &data
 		return h
 	}
 	hosts := []*api.Host{

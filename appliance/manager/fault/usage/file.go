@@ -33,7 +33,8 @@ func (f *file) load(h *history) (damaged int, err error) {
 		return 0, err
 	}
 	defer in.Close()
-	if damaged, err = readLines(bufio.NewReaderSize(in, 64<<10), h.restore); damaged == 0 && err == nil {
+	damaged, err = readLines(bufio.NewReaderSize(in, 64<<10), h.restore)
+	if damaged == 0 && err == nil {
 		_, f.saved = h.state() // otherwise the next save replaces the file
 	}
 	return damaged, err

@@ -14,7 +14,8 @@ import (
 
 func reload(t *testing.T, dir string) (h *history, f *file, damaged int) {
 	t.Helper()
-	h, f = newHistory(), &file{dir: dir}
+	h = newHistory()
+	f = &file{dir: dir}
 	damaged, err := f.load(h)
 	if err != nil {
 		t.Fatal(err)
@@ -24,10 +25,15 @@ func reload(t *testing.T, dir string) (h *history, f *file, damaged int) {
 
 // TestFileStaysSmall saves a host with a full year and the longest names, until the file has been compacted.
 func TestFileStaysSmall(t *testing.T) {
-	name, r := strings.Repeat("x", maxName), rand.New(rand.NewPCG(1, 1))
-	h, f, m := newHistory(), &file{dir: t.TempDir()}, marks{api.Critical, name, name}
+	name := strings.Repeat("x", maxName)
+	r := rand.New(rand.NewPCG(1, 1))
+	h := newHistory()
+	f := &file{dir: t.TempDir()}
+	m := marks{api.Critical, name, name}
 	fillYear(h, name, m)
-	now, size, compacted := noon, int64(0), false
+	now := noon
+	size := int64(0)
+	compacted := false
 	for round := 0; !compacted; round++ {
 		for range 60 {
 			now = now.Add(time.Minute)
@@ -43,7 +49,8 @@ func TestFileStaysSmall(t *testing.T) {
 		if size+info.Size() > 1200_000 || round > 100 { // the old and the new file exist together
 			t.Fatalf("round %d: the file grows from %d to %d bytes", round, size, info.Size())
 		}
-		if compacted = info.Size() < size; compacted {
+		compacted = info.Size() < size
+		if compacted {
 			t.Logf("compacted from %d to %d bytes", size, info.Size())
 		}
 		size = info.Size()
@@ -59,7 +66,9 @@ func TestDamageLosesOnlyItsRows(t *testing.T) {
 	fillYear(h, "a", marks{})
 	good := text(h)
 	for seed := range uint64(12) {
-		r, b, dir := rand.New(rand.NewPCG(seed, 0)), []byte(good), t.TempDir()
+		r := rand.New(rand.NewPCG(seed, 0))
+		b := []byte(good)
+		dir := t.TempDir()
 		switch at := r.IntN(len(b) - 4096); seed % 4 {
 		case 0:
 			b = b[:len(b)-2-r.IntN(100)]
@@ -92,7 +101,8 @@ func TestDamageLosesOnlyItsRows(t *testing.T) {
 }
 
 func TestSaveAfterFailure(t *testing.T) {
-	h, f := newHistory(), &file{dir: filepath.Join(t.TempDir(), "graphs")}
+	h := newHistory()
+	f := &file{dir: filepath.Join(t.TempDir(), "graphs")}
 	h.add("a", noon, cpu(1), marks{})
 	if err := os.WriteFile(f.dir, nil, 0o600); err != nil || f.save(h) == nil {
 		t.Fatalf("a file in place of the directory is no error: %v", err)
@@ -107,7 +117,8 @@ func TestSaveAfterFailure(t *testing.T) {
 
 // TestLoadIgnoresTheClock starts a controller whose clock was reset, after its rings have wrapped in the file.
 func TestLoadIgnoresTheClock(t *testing.T) {
-	h, f := newHistory(), &file{dir: t.TempDir()}
+	h := newHistory()
+	f := &file{dir: t.TempDir()}
 	for hours := range time.Duration(3) {
 		h.add("a", noon.Add(hours*time.Hour), cpu(1), marks{})
 		if err := f.save(h); err != nil {

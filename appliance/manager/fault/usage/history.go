@@ -136,7 +136,8 @@ func (h *history) restore(in *record) { h.merge(in, periods()[in.period].start(i
 func (h *history) merge(in *record, now time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	r, current := h.at(in.subject, in.period, in.step), periods()[in.period].stepAt(now)
+	r := h.at(in.subject, in.period, in.step)
+	current := periods()[in.period].stepAt(now)
 	distance := func(step int32) int32 { return max(step-current, current-step) }
 	if r.step == 0 || distance(in.step) < distance(r.step) {
 		*r = row{step: in.step}
@@ -224,7 +225,9 @@ func (h *history) graphs(subject string, gauges []api.Gauge, period string, now 
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for step := max(first, 1); h.subjects[subject] != nil && step < first+v.steps; step++ {
-		r, from, to := h.subjects[subject][v.ring].find(p, step), p.start(step), p.start(step+1)
+		r := h.subjects[subject][v.ring].find(p, step)
+		from := p.start(step)
+		to := p.start(step + 1)
 		if r == nil {
 			continue
 		}

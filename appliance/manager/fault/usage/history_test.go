@@ -55,7 +55,9 @@ func copyInto(to, from *history, now time.Time) {
 // TestGraphsSummarizeSamples compares each point with the samples of its step, through gaps and wrapping rings.
 func TestGraphsSummarizeSamples(t *testing.T) {
 	for seed := range uint64(20) {
-		r, h, now := rand.New(rand.NewPCG(seed, 0)), newHistory(), noon
+		r := rand.New(rand.NewPCG(seed, 0))
+		h := newHistory()
+		now := noon
 		samples := map[time.Time]float64{}
 		for range 600 {
 			now = now.Add(time.Second + time.Duration(r.Int64N(int64(time.Second)<<r.IntN(22))))
@@ -76,7 +78,8 @@ func TestGraphsSummarizeSamples(t *testing.T) {
 			for _, p := range g.Points {
 				var mean, peak float64
 				for _, v := range steps[g.StepOf(p.Time)] {
-					mean, peak = mean+v/float64(len(steps[g.StepOf(p.Time)])), max(peak, v)
+					mean = mean + v/float64(len(steps[g.StepOf(p.Time)]))
+					peak = max(peak, v)
 				}
 				if len(p.Mean) != 1 || math.Abs(p.Mean["cpu"]-mean)+math.Abs(p.Peak["cpu"]-peak) > 1e-4 {
 					t.Fatalf("seed %d, %s: %+v, want %v and %v", seed, g.Period, p, mean, peak)
@@ -90,7 +93,8 @@ func TestGraphsSummarizeSamples(t *testing.T) {
 func TestCopiesConverge(t *testing.T) {
 	choices := []marks{{}, {}, {api.Major, "a", ""}, {api.Major, "b", "1"}, {api.Minor, "c", ""}, {version: "2"}}
 	for seed := range uint64(20) {
-		r, now := rand.New(rand.NewPCG(seed, 0)), noon
+		r := rand.New(rand.NewPCG(seed, 0))
+		now := noon
 		all := []*history{newHistory(), newHistory(), newHistory()}
 		for range 200 {
 			now = now.Add(time.Duration(r.IntN(60)) * time.Second)
@@ -107,7 +111,8 @@ func TestCopiesConverge(t *testing.T) {
 			t.Fatalf("seed %d: the copies differ", seed)
 		}
 		before := all[0].revision
-		if copyInto(all[0], all[1], now); all[0].revision != before {
+		copyInto(all[0], all[1], now)
+		if all[0].revision != before {
 			t.Fatalf("seed %d: equal copies keep changing each other", seed)
 		}
 	}
@@ -115,15 +120,18 @@ func TestCopiesConverge(t *testing.T) {
 
 func TestWrongClockCostsOnlyItsDuration(t *testing.T) {
 	for _, wrong := range []time.Time{{}, time.Unix(0, 0), noon.AddDate(-3, 0, 0), noon.AddDate(40, 0, 0)} {
-		h, standby := newHistory(), newHistory()
+		h := newHistory()
+		standby := newHistory()
 		fillYear(h, "a", marks{})
 		copyInto(standby, h, wrong) // it starts with the wrong clock
 		h.add("a", wrong, cpu(1), marks{})
 		h.graphs("a", api.HostGauges(), "year", wrong)
 		copyInto(standby, h, noon)
 		for i, name := range []string{"hour", "day", "month", "year"} {
-			p, gauges := periods()[i], api.HostGauges()
-			own, copied := h.graphs("a", gauges, name, noon), standby.graphs("a", gauges, name, noon)
+			p := periods()[i]
+			gauges := api.HostGauges()
+			own := h.graphs("a", gauges, name, noon)
+			copied := standby.graphs("a", gauges, name, noon)
 			if len(own.Points) != int(p.steps)-1 || len(copied.Points) != int(p.steps) {
 				t.Errorf("%v, %s: %d and %d points remain", wrong, own.Period, len(own.Points), len(copied.Points))
 			}
@@ -132,8 +140,10 @@ func TestWrongClockCostsOnlyItsDuration(t *testing.T) {
 }
 
 func TestMarksAreRuns(t *testing.T) {
-	h, minute := newHistory(), func(n int) time.Time { return noon.Add(time.Duration(n) * time.Minute) }
-	worn, down := marks{severity: api.Minor, alarm: "disk-worn"}, marks{api.Major, "link-down", "2"}
+	h := newHistory()
+	minute := func(n int) time.Time { return noon.Add(time.Duration(n) * time.Minute) }
+	worn := marks{severity: api.Minor, alarm: "disk-worn"}
+	down := marks{api.Major, "link-down", "2"}
 	for i, m := range []marks{worn, worn, down, down, {}, worn} {
 		h.add("a", minute(i), nil, m)
 	}
@@ -177,7 +187,8 @@ func FuzzRead(f *testing.F) {
 		f.Add(strings.Replace(fields, "a\t0", "a\t4", 1))
 	}
 	f.Fuzz(func(t *testing.T, fields string) {
-		h, again := newHistory(), newHistory()
+		h := newHistory()
+		again := newHistory()
 		h.read(bufio.NewReader(bytes.NewReader(appendChecksum([]byte(fields), 0))), noon)
 		h.add("a", noon, cpu(1), marks{})
 		for _, period := range api.Periods() {

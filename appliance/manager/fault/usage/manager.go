@@ -107,14 +107,19 @@ func (m *Manager) Record(ctx context.Context) error {
 	var hosts []*api.Host
 	var alarms []*api.Alarm
 	err := m.config.Store.LeaseView(ctx, func(tx *store.Tx) error {
-		hosts, alarms = store.Hosts().Scan(tx), store.Alarms().Scan(tx)
+		hosts = store.Hosts().Scan(tx)
+		alarms = store.Alarms().Scan(tx)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	history, now, samples, worst := m.history(), m.config.Now(), m.current(), worstAlarms(alarms)
-	ceph, hasCeph := worst[cephSubject], false
+	history := m.history()
+	now := m.config.Now()
+	samples := m.current()
+	worst := worstAlarms(alarms)
+	ceph := worst[cephSubject]
+	hasCeph := false
 	for _, h := range hosts {
 		if h.Phase != api.InService {
 			continue
@@ -126,7 +131,8 @@ func (m *Manager) Record(ctx context.Context) error {
 		}
 		history.add(h.ID, now, v, worst["host/"+h.ID].union(update))
 		if h.Data != nil {
-			ceph, hasCeph = ceph.union(update), true
+			ceph = ceph.union(update)
+			hasCeph = true
 		}
 	}
 	history.addVMs(samples, now)
@@ -181,7 +187,8 @@ func (m *Manager) Current(ctx context.Context) (*api.SiteUsage, error) {
 	if err != nil {
 		return nil, err
 	}
-	out, samples := &api.SiteUsage{Hosts: []api.HostUsage{}, Ceph: cephUsage(hosts)}, m.current()
+	out := &api.SiteUsage{Hosts: []api.HostUsage{}, Ceph: cephUsage(hosts)}
+	samples := m.current()
 	out.Total = api.Usage{}
 	for _, h := range hosts {
 		if h.Phase != api.InService {
@@ -251,7 +258,8 @@ func (m *Manager) CephGraphs(ctx context.Context, period string) (*api.Graphs, e
 }
 
 func (m *Manager) graphs(subject string, gauges []api.Gauge, period string) (*api.Graphs, error) {
-	if period = cmp.Or(period, "hour"); !slices.Contains(api.Periods(), period) {
+	period = cmp.Or(period, "hour")
+	if !slices.Contains(api.Periods(), period) {
 		return nil, api.Invalid.Errorf("cannot show graphs: period %.40q is not hour, day, week, month or year", period)
 	}
 	return m.history().graphs(subject, gauges, period, m.config.Now()), nil

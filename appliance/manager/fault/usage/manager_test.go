@@ -118,7 +118,8 @@ func TestGraphsSurviveFailover(t *testing.T) {
 			t.Fatalf("%s, %s has %d points, want %d", when, name, got, points)
 		}
 	}
-	a, _ := s.start("a"), s.start("b")
+	a := s.start("a")
+	_ = s.start("b")
 	s.record("a", 10)
 	s.cut = true
 	s.synchronize("b")
@@ -126,7 +127,8 @@ func TestGraphsSurviveFailover(t *testing.T) {
 	s.synchronize("b")
 	expect("after an interrupted copy", "b", 10)
 	s.sent = 0
-	if s.synchronize("b"); s.sent > 50 {
+	s.synchronize("b")
+	if s.sent > 50 {
 		t.Errorf("a copy without changes has %d bytes", s.sent)
 	}
 
@@ -172,13 +174,15 @@ func TestAlarmsAndUpdatesAreMarked(t *testing.T) {
 			store.Alarms().Put(tx, &api.Alarm{Schema: 1, ID: c.AlarmID(), Condition: c, State: a.state})
 		}
 		h := store.Hosts().Get(tx, hostID(0))
-		h.Software.Wanted, h.Software.Phase = &api.Release{Version: "2\tb\n"}, api.UpdateArmed
+		h.Software.Wanted = &api.Release{Version: "2\tb\n"}
+		h.Software.Phase = api.UpdateArmed
 		store.Hosts().Put(tx, h)
 	})
 	s.record("a", 2)
 	s.start("b")
 	s.synchronize("b")
-	from, to := noon.Add(time.Minute), noon.Add(3*time.Minute)
+	from := noon.Add(time.Minute)
+	to := noon.Add(3 * time.Minute)
 	want := []api.GraphMark{
 		{Kind: "alarm", Name: "link-down", Severity: api.Major, From: from, To: to},
 		{Kind: "update", Name: "2 b", From: from, To: to},
@@ -209,7 +213,8 @@ func TestTotalWeighsHostsBySize(t *testing.T) {
 	s.update(func(tx *store.Tx) {
 		for i, n := range []int{6, 2, 100} {
 			h := store.Hosts().Get(tx, hostID(i))
-			h.CPUs, h.Memory = n, int64(1000*n)
+			h.CPUs = n
+			h.Memory = int64(1000 * n)
 			store.Hosts().Put(tx, h)
 		}
 	})

@@ -56,10 +56,14 @@ func (r *reading) readProc(dir string, nics []api.NIC) {
 	}
 	if stat, err := proc.Stat(); err == nil {
 		s := stat.CPUTotal // the time of guests is part of User and Nice
-		r.busy, r.idle, r.ioWait = s.User+s.Nice+s.System+s.IRQ+s.SoftIRQ, s.Idle+s.Iowait, s.Iowait
+		r.busy = s.User + s.Nice + s.System + s.IRQ + s.SoftIRQ
+		r.idle = s.Idle + s.Iowait
+		r.ioWait = s.Iowait
 	}
 	if l, err := proc.LoadAvg(); err == nil {
-		r.levels[api.GaugeLoad1], r.levels[api.GaugeLoad5], r.levels[api.GaugeLoad15] = l.Load1, l.Load5, l.Load15
+		r.levels[api.GaugeLoad1] = l.Load1
+		r.levels[api.GaugeLoad5] = l.Load5
+		r.levels[api.GaugeLoad15] = l.Load15
 	}
 	text, _ := os.ReadFile(filepath.Join(dir, "uptime"))
 	seconds, _, _ := strings.Cut(string(text), ".")

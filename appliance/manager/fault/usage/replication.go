@@ -43,13 +43,16 @@ func (m *Manager) Export(w io.Writer, cursor string) error {
 // Replicate runs on every controller until ctx ends. It copies the changes of the other controllers, and stores the
 // history.
 func (m *Manager) Replicate(ctx context.Context) error {
-	cursors, saved, failing := map[string]*string{}, time.Now(), false
+	cursors := map[string]*string{}
+	saved := time.Now()
+	failing := false
 	save := func() {
 		err := m.file.save(m.history())
 		if err != nil && !failing {
 			m.config.Log.Warn("cannot store the graphs; they remain in memory", "error", err)
 		}
-		saved, failing = time.Now(), err != nil
+		saved = time.Now()
+		failing = err != nil
 	}
 	defer save()
 	for {
@@ -68,7 +71,8 @@ func (m *Manager) Replicate(ctx context.Context) error {
 func (m *Manager) synchronize(ctx context.Context, cursors map[string]*string) {
 	ctx, cancel := context.WithTimeout(ctx, 2*pullInterval)
 	defer cancel()
-	h, now := m.history(), m.config.Now().Round(0)
+	h := m.history()
+	now := m.config.Now().Round(0)
 	if now.Sub(m.synchronized).Abs() > clockStep {
 		clear(cursors) // a wrong clock may have rejected or overwritten rows
 	}

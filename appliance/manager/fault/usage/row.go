@@ -63,7 +63,8 @@ type marks struct {
 // union returns the marks of a step that had both m and other.
 func (m marks) union(other marks) marks {
 	if cmp.Or(other.severity.Rank()-m.severity.Rank(), strings.Compare(other.alarm, m.alarm)) > 0 {
-		m.severity, m.alarm = other.severity, other.alarm
+		m.severity = other.severity
+		m.alarm = other.alarm
 	}
 	m.version = max(m.version, other.version)
 	return m
@@ -88,7 +89,8 @@ func (r *row) marks() marks {
 // mark adds marks, and reports whether that changed the row.
 func (r *row) mark(m marks) bool {
 	before := r.marks()
-	if m = before.union(m); m != before {
+	m = before.union(m)
+	if m != before {
 		r.marked = unique.Make(m)
 	}
 	return m != before
@@ -100,7 +102,8 @@ func (r *row) add(sample *values) {
 	for i, v := range sample {
 		switch {
 		case r.samples == 1 || isNaN(r.mean[i]):
-			r.mean[i], r.peak[i] = v, v
+			r.mean[i] = v
+			r.peak[i] = v
 		case !isNaN(v):
 			r.mean[i] += (v - r.mean[i]) / float32(r.samples)
 			r.peak[i] = max(r.peak[i], v)
@@ -114,7 +117,9 @@ func (r *row) merge(other *row) bool {
 	better := other.samples > 0 && cmp.Or(cmp.Compare(other.samples, r.samples),
 		slices.Compare(other.mean[:], r.mean[:]), slices.Compare(other.peak[:], r.peak[:])) > 0
 	if better {
-		r.samples, r.mean, r.peak = other.samples, other.mean, other.peak
+		r.samples = other.samples
+		r.mean = other.mean
+		r.peak = other.peak
 	}
 	return r.mark(other.marks()) || better
 }
@@ -133,7 +138,8 @@ const lineFields = 7 + 2*8
 // appendLine appends the record's line. Its fields are separated by tabs: subject, period, step, samples, severity,
 // alarm, version, the mean and the peak of each column, and the CRC-32 of all that precedes it.
 func (r *record) appendLine(b []byte) []byte {
-	start, m := len(b), r.marks()
+	start := len(b)
+	m := r.marks()
 	b = fmt.Appendf(b, "%s\t%d\t%d\t%d\t%s\t%s\t%s\t",
 		r.subject, r.period, r.step, r.samples, m.severity, m.alarm, m.version)
 	for i := range columns {
@@ -171,10 +177,15 @@ func parseLine(line []byte) (r record, ok bool) {
 		ok = ok && err == nil && !(math.Abs(v) > maxValue)
 		return float32(v)
 	}
-	r.subject, r.period, r.step, r.samples = f[0], int(integer(f[1])), int32(integer(f[2])), uint32(integer(f[3]))
-	r.mean, r.peak = valuesOf(nil, nil), valuesOf(nil, nil)
+	r.subject = f[0]
+	r.period = int(integer(f[1]))
+	r.step = int32(integer(f[2]))
+	r.samples = uint32(integer(f[3]))
+	r.mean = valuesOf(nil, nil)
+	r.peak = valuesOf(nil, nil)
 	for i := range min(columns, (len(f)-8)/2) { // the last field is empty
-		r.mean[i], r.peak[i] = number(f[7+2*i]), number(f[8+2*i])
+		r.mean[i] = number(f[7+2*i])
+		r.peak[i] = number(f[8+2*i])
 		ok = ok && isNaN(r.mean[i]) == isNaN(r.peak[i])
 	}
 	r.mark(marks{version: f[6]})

@@ -41,7 +41,8 @@ func (a *Agent) Run(ctx context.Context) error {
 			sleep.For(ctx, agentWait)
 			continue
 		}
-		report, wait = &api.BMCReport{Request: orders.Request}, agentWait
+		report = &api.BMCReport{Request: orders.Request}
+		wait = agentWait
 		switch {
 		case orders.Request != "":
 			report.Problem = describe(a.use(ctx, func(ctx context.Context, d *ipmiDevice) (err error) {

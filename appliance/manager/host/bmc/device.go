@@ -82,7 +82,8 @@ func (m *Manager) connect(ctx context.Context, t *target) (device, error) {
 	}
 	d, id, err := open(ctx, dialer, t)
 	if err == nil && t.bmc.ID == "" {
-		t.bmc.UUID, t.bmc.Serial = id.uuid, id.serial
+		t.bmc.UUID = id.uuid
+		t.bmc.Serial = id.serial
 	}
 	return d, err
 }

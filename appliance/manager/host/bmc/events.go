@@ -19,7 +19,9 @@ type eventLog struct {
 func logs() store.Table[eventLog] { return store.TableOf[eventLog]("bmc-log") }
 
 func cleanEvent(e api.BMCEvent) api.BMCEvent {
-	e.ID, e.Text, e.Time = api.Sanitize(e.ID, 40), api.Sanitize(e.Text, 200), e.Time.UTC()
+	e.ID = api.Sanitize(e.ID, 40)
+	e.Text = api.Sanitize(e.Text, 200)
+	e.Time = e.Time.UTC()
 	if e.Time.Year() < 2000 || e.Time.Year() > 9999 { // the BMC's clock is not set
 		e.Time = time.Time{}
 	}
@@ -34,7 +36,8 @@ func (m *Manager) recordEvents(tx *store.Tx, host, address string, entries []api
 	if strings.HasPrefix(address, "https://") {
 		address += "#2" // a stored position without this suffix is of other logs and texts
 	}
-	known, next := logs().Get(tx, host), &eventLog{Address: address, Entries: entries}
+	known := logs().Get(tx, host)
+	next := &eventLog{Address: address, Entries: entries}
 	if known == nil || known.Address != address {
 		logs().PutAs(tx, host, next)
 		return

@@ -20,7 +20,8 @@ type constant struct {
 }
 
 func (c *constant) RoundTrip(*http.Request) (*http.Response, error) {
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		return nil, context.DeadlineExceeded
 	}
 	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(c.body))}, nil

@@ -52,8 +52,10 @@ func (a identity) sameSerial(b identity) bool {
 // A serial number other than the host's is no contradiction by itself, because some BMCs report that of the board. But
 // it must not change after the registration.
 func (t *target) verify(got identity) error {
-	byUUID, bySerial := got.sameUUID(t.own), got.sameSerial(t.own)
-	otherUUID, otherSerial := slices.ContainsFunc(t.others, got.sameUUID), slices.ContainsFunc(t.others, got.sameSerial)
+	byUUID := got.sameUUID(t.own)
+	bySerial := got.sameSerial(t.own)
+	otherUUID := slices.ContainsFunc(t.others, got.sameUUID)
+	otherSerial := slices.ContainsFunc(t.others, got.sameSerial)
 	switch {
 	case !byUUID && (otherUUID || got.uuid != "" && t.own.uuid != ""):
 		return failure(api.BMCWrongMachine, "the BMC belongs to another machine, with the UUID %s", got.uuid)

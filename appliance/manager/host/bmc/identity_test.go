@@ -21,7 +21,8 @@ func TestByteOrders(t *testing.T) {
 
 // TestNeverAnotherMachine gives hosts missing, placeholder and shared values, of which each BMC reports some.
 func TestNeverAnotherMachine(t *testing.T) {
-	random, accepted := rand.New(rand.NewPCG(1, 2)), 0
+	random := rand.New(rand.NewPCG(1, 2))
+	accepted := 0
 	pick := func(values ...string) string { return values[random.IntN(len(values))] }
 	for range 2000 {
 		hosts := make([]identity, 3)
@@ -32,7 +33,8 @@ func TestNeverAnotherMachine(t *testing.T) {
 		host := &target{bmc: &api.BMC{}, own: hosts[0], others: slices.Clone(hosts[1:])}
 		for i, h := range hosts {
 			if got := newIdentity(pick(h.uuid, ""), pick(h.serial, "", "board")); host.verify(got) == nil {
-				if accepted++; i > 0 {
+				accepted++
+				if i > 0 {
 					t.Fatalf("%v counts as the first of %v", got, hosts)
 				}
 			}

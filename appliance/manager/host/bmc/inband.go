@@ -14,7 +14,8 @@ import (
 func (m *Manager) Report(
 	ctx context.Context, host string, report *api.BMCReport, wait time.Duration,
 ) (*api.BMCOrders, error) {
-	s, orders := m.state(host), &api.BMCOrders{}
+	s := m.state(host)
+	orders := &api.BMCOrders{}
 	if report.Request != "" {
 		select {
 		case s.accounts <- report:
@@ -59,7 +60,8 @@ func (m *Manager) requestAccount(ctx context.Context, by store.Actor, h *api.Hos
 	}
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	s, id := m.state(h.ID), rand.Text()
+	s := m.state(h.ID)
+	id := rand.Text()
 	for requests := s.requests; ; {
 		select {
 		case requests <- id:

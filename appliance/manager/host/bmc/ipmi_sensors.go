@@ -32,7 +32,8 @@ func sensorOf(s *types.Sensor) api.Sensor {
 			types.SensorTypeCurrent: "current", types.SensorTypeFan: "fan",
 		}[s.SensorType]
 		if s.HasAnalogReading {
-			out.Value, out.Unit = &s.Value, s.SensorUnit.String()
+			out.Value = &s.Value
+			out.Unit = s.SensorUnit.String()
 		}
 		if out.Unit == "Watts" {
 			out.Kind = "power"
@@ -77,7 +78,8 @@ func (d *ipmiDevice) events(ctx context.Context) (_ []api.BMCEvent, err error) {
 func (d *ipmiDevice) eventsFrom(ctx context.Context, id uint16) (out []api.BMCEvent, err error) {
 	for id != lastRecord && len(out) < maxRecords {
 		var record *types.SEL
-		if record, id, err = d.record(ctx, id); err != nil {
+		record, id, err = d.record(ctx, id)
+		if err != nil {
 			return nil, err
 		}
 		out = append(out, eventOf(record))
@@ -95,12 +97,14 @@ func (d *ipmiDevice) record(ctx context.Context, id uint16) (_ *types.SEL, next 
 }
 
 func eventOf(record *types.SEL) api.BMCEvent {
-	out, e := api.BMCEvent{ID: fmt.Sprint(record.RecordID)}, record.Standard
+	out := api.BMCEvent{ID: fmt.Sprint(record.RecordID)}
+	e := record.Standard
 	if e == nil {
 		out.Text = fmt.Sprintf("vendor record of type %#02x", uint8(record.RecordType))
 		return out
 	}
-	out.Time, out.Text = e.Timestamp, fmt.Sprintf("%s %d: %s", e.SensorType, uint8(e.SensorNumber), e.EventString())
+	out.Time = e.Timestamp
+	out.Text = fmt.Sprintf("%s %d: %s", e.SensorType, uint8(e.SensorNumber), e.EventString())
 	switch severity := e.EventSeverity(); {
 	case bool(e.EventDir):
 		out.Text += ", deasserted"

@@ -103,7 +103,9 @@ func (r *rack) simulate() string {
 	}
 	syscall.ForkLock.RUnlock()
 	r.must(err)
-	cmd.Dir, cmd.Stderr, r.address = r.t.TempDir(), r.t.Output(), "ipmi://"+free.LocalAddr().String()
+	cmd.Dir = r.t.TempDir()
+	cmd.Stderr = r.t.Output()
+	r.address = "ipmi://" + free.LocalAddr().String()
 	port := free.LocalAddr().(*net.UDPAddr).Port
 	for name, text := range map[string]string{
 		"lan.conf":  fmt.Sprintf(lanConf, port, strings.ReplaceAll(hostUUID, "-", ""), password),
@@ -192,7 +194,8 @@ func TestInBand(t *testing.T) {
 	r.wantAlarms("power-supply-failed", "sensor-out-of-range")
 	for range 2 { // the second time changes the password
 		b, err := r.Register(t.Context(), ann, "w0", &api.BMCAccess{})
-		if r.must(err); b.User != accountName {
+		r.must(err)
+		if b.User != accountName {
 			t.Errorf("registered %+v", b)
 		}
 	}

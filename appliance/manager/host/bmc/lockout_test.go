@@ -24,7 +24,8 @@ func TestStrayRefusal(t *testing.T) {
 
 // TestWrongPassword counts the logins of polls and of a fence, at random times within two hours.
 func TestWrongPassword(t *testing.T) {
-	p, random := newReplay(t, "boards"), rand.New(rand.NewPCG(1, 2))
+	p := newReplay(t, "boards")
+	random := rand.New(rand.NewPCG(1, 2))
 	var logins atomic.Int32
 	p.set(func(_ *replay, w http.ResponseWriter, _ *http.Request) bool {
 		logins.Add(1)

@@ -115,7 +115,8 @@ func (r *rack) register(address, password string) error {
 func (r *rack) check(want api.State, kinds ...string) {
 	r.t.Helper()
 	b, err := r.Check(r.t.Context(), ann, "w0")
-	if r.must(err); b.State != want {
+	r.must(err)
+	if b.State != want {
 		r.t.Errorf("the state is %s, want %s: %s", b.State, want, b.Problem)
 	}
 	r.wantAlarms(kinds...)
@@ -127,10 +128,12 @@ func (r *rack) wantAlarms(want ...string) {
 	r.tx(func(tx *store.Tx) {
 		for _, a := range store.Alarms().List(tx) {
 			scenario.SawAlarm(r.t, a.Kind)
-			kinds, texts = append(kinds, a.Kind), append(texts, a.Text)
+			kinds = append(kinds, a.Kind)
+			texts = append(texts, a.Text)
 		}
 	})
-	if slices.Sort(kinds); !slices.Equal(kinds, want) {
+	slices.Sort(kinds)
+	if !slices.Equal(kinds, want) {
 		r.t.Errorf("the alarms are %v, want %v: %q", kinds, want, texts)
 	}
 }
@@ -176,7 +179,8 @@ func TestSensors(t *testing.T) {
 		r.fail(faults...)
 		r.check(api.BMCOK, kinds...)
 		got, err := r.Sensors(t.Context(), "w0")
-		if r.must(err); len(got.Sensors) != 3 || got.Sensors[0].Reading() != "101 °C" {
+		r.must(err)
+		if len(got.Sensors) != 3 || got.Sensors[0].Reading() != "101 °C" {
 			t.Errorf("%v: %+v", faults, got)
 		}
 	}

@@ -33,7 +33,8 @@ func (m *Manager) Run(ctx context.Context) error {
 		case <-round:
 			round = time.After(sleep.AlignToSecond(time.Now(), pollInterval))
 			var err error
-			if hosts, err = m.prune(ctx); err != nil && ctx.Err() == nil {
+			hosts, err = m.prune(ctx)
+			if err != nil && ctx.Err() == nil {
 				m.config.Log.Warn("cannot list the BMCs; retrying", "error", err)
 			}
 		}
@@ -130,11 +131,13 @@ func (m *Manager) inspect(ctx context.Context, t *target, requested bool) error 
 		if b == nil {
 			return nil
 		}
-		next, stale := observe(*b, h, power, problem, tx.Now()), tx.Now().Sub(b.Checked).Abs() >= time.Hour
+		next := observe(*b, h, power, problem, tx.Now())
+		stale := tx.Now().Sub(b.Checked).Abs() >= time.Hour
 		if requested && problem == nil {
 			next.Failure = ""
 		}
-		if b.Checked = next.Checked; next != *b || stale || requested {
+		b.Checked = next.Checked
+		if next != *b || stale || requested {
 			save(tx, h, next)
 		}
 		return ctx.Err() // an action may have changed the power since

@@ -61,7 +61,8 @@ func (m *Manager) Reset(ctx context.Context, host string) error {
 // when the host has returned.
 func automatic(p api.Power) action {
 	spare := func(tx *store.Tx, h *api.Host) ([]api.Blocker, error) {
-		g, f := store.Guards().Get(tx, h.ID), store.Fences().Get(tx, h.ID)
+		g := store.Guards().Get(tx, h.ID)
+		f := store.Fences().Get(tx, h.ID)
 		if p == api.PowerOn || g == nil || g.Silent {
 			return nil, nil
 		}
@@ -133,7 +134,8 @@ func (m *Manager) connectFor(ctx context.Context, t *target, a action) (device, 
 func (m *Manager) prepare(ctx context.Context, t *target, d device, a *action) error {
 	if a.network {
 		err := m.selectNetwork(ctx, d, 1)
-		if a.network = isBusy(err); err != nil && !a.network { // iLO refuses it during POST, but not while off
+		a.network = isBusy(err)
+		if err != nil && !a.network { // iLO refuses it during POST, but not while off
 			return err
 		}
 	}
@@ -153,7 +155,9 @@ func (m *Manager) prepare(ctx context.Context, t *target, d device, a *action) e
 			}
 		}
 		if a.manual && a.power == api.PowerOff {
-			b.OffBy, b.OffBoot, b.OffSince = a.by.Name, h.BootID, time.Time{}
+			b.OffBy = a.by.Name
+			b.OffBoot = h.BootID
+			b.OffSince = time.Time{}
 			records().PutAs(tx, h.ID, b)
 		}
 		tx.Audit(a.by, verb(a.power)+" host", "host/"+h.ID, detail)
@@ -188,7 +192,8 @@ func (m *Manager) selectNetwork(ctx context.Context, d device, attempts int) err
 		if err == nil {
 			return nil
 		}
-		if attempts--; attempts == 0 || !isBusy(err) || !sleep.For(ctx, m.readBack) {
+		attempts--
+		if attempts == 0 || !isBusy(err) || !sleep.For(ctx, m.readBack) {
 			return fmt.Errorf("cannot select the network for the next boot: %w", err)
 		}
 	}
@@ -211,9 +216,11 @@ func (m *Manager) switchTo(ctx context.Context, d device, want api.Power, readin
 			return "", err
 		}
 		if err == nil || ctx.Err() == nil {
-			last, unread = power, err
+			last = power
+			unread = err
 		}
-		if confirmed++; power != want {
+		confirmed++
+		if power != want {
 			confirmed = 0
 		}
 		if confirmed == readings {

@@ -39,7 +39,8 @@ func TestPowerOff(t *testing.T) {
 			r.wantAlarms(strings.Fields(want)...)
 			r.fail()
 			r.check(api.BMCOK)
-			if r.must(r.Reset(t.Context(), "h")); !r.machine.Running() {
+			r.must(r.Reset(t.Context(), "h"))
+			if !r.machine.Running() {
 				t.Error("it is off after a reset")
 			}
 		})
@@ -75,7 +76,8 @@ func TestPowerOffDespiteHeartbeats(t *testing.T) {
 			server := httptest.NewTLSServer(r.service)
 			t.Cleanup(server.Close)
 			r.must(r.register(server.URL, password))
-			c.fence.Host, c.fence.PowerOff = "h", true
+			c.fence.Host = "h"
+			c.fence.PowerOff = true
 			r.tx(func(tx *store.Tx) {
 				store.Guards().Put(tx, &api.Guard{Host: "h", BootID: "boot-1", Failed: c.failed})
 				store.Fences().Put(tx, &c.fence)
@@ -121,11 +123,13 @@ func TestOutageDoesNotRestoreTrust(t *testing.T) {
 	r.elapsed.Add(int64(pollInterval))
 	r.heartbeat("boot-1")
 	r.fail(redfish.NotReady)
-	if r.check(api.BMCUnreachable, "bmc-unreachable"); r.is(r.Usable) {
+	r.check(api.BMCUnreachable, "bmc-unreachable")
+	if r.is(r.Usable) {
 		t.Error("the BMC may fence a host that has reported since it was read as off")
 	}
 	r.fail()
-	if r.check(api.BMCOK); !r.is(r.Usable) {
+	r.check(api.BMCOK)
+	if !r.is(r.Usable) {
 		t.Error("the BMC is not usable although it reads on")
 	}
 }
@@ -161,7 +165,8 @@ func TestOffWhileTheHostReports(t *testing.T) {
 func TestActionInterruptsPoll(t *testing.T) {
 	r := newRack(t)
 	var hang atomic.Bool
-	hanging, done := make(chan struct{}), make(chan error, 1)
+	hanging := make(chan struct{})
+	done := make(chan error, 1)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, request *http.Request) {
 		if strings.HasSuffix(request.URL.Path, "Thermal") && hang.Swap(false) {
 			close(hanging)
@@ -184,7 +189,8 @@ func TestActionInterruptsPoll(t *testing.T) {
 
 func TestOperator(t *testing.T) {
 	r := newRack(t)
-	r.blockers, r.config.Self = []api.Blocker{{Reason: "it has the last copy"}}, "h"
+	r.blockers = []api.Blocker{{Reason: "it has the last copy"}}
+	r.config.Self = "h"
 	for _, step := range []struct {
 		api.PowerRequest
 		refused, off bool
@@ -197,7 +203,8 @@ func TestOperator(t *testing.T) {
 		{api.PowerRequest{Action: "on"}, false, false},
 	} {
 		_, err := r.Power(t.Context(), ann, "w0", &step.PowerRequest)
-		if r.check(api.BMCOK); (err != nil) != step.refused || r.machine.Running() == step.off ||
+		r.check(api.BMCOK)
+		if (err != nil) != step.refused || r.machine.Running() == step.off ||
 			r.is(r.PoweredOffByOperator) != step.off {
 			t.Errorf("%+v: running: %v, error: %v", step, r.machine.Running(), err)
 		}

@@ -42,7 +42,8 @@ func quirks() map[string]quirk {
 			return false
 		},
 		"wrong types": changeSystem(func(system object) {
-			system["Status"], system["MemorySummary"] = "OK", object{"TotalSystemMemoryGiB": "N/A"}
+			system["Status"] = "OK"
+			system["MemorySummary"] = object{"TotalSystemMemoryGiB": "N/A"}
 		}),
 		"ForceOn instead of On": changeSystem(func(system object) {
 			reset := field[object](system, "Actions", "#ComputerSystem.Reset")

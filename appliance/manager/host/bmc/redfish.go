@@ -31,7 +31,8 @@ func openRedfish(ctx context.Context, dialer *net.Dialer, t *target) (_ device, 
 		_, err = d.client.get(ctx, serviceRoot)
 	}
 	if err == nil {
-		d.client.user, d.client.password = t.bmc.User, t.password
+		d.client.user = t.bmc.User
+		d.client.password = t.password
 		err = d.findSystem(ctx)
 	}
 	if err != nil {
@@ -55,7 +56,8 @@ func (d *redfishDevice) findSystem(ctx context.Context) (err error) {
 	for system := range members(get(serviceRoot+"Systems"), get) {
 		switch other := d.verify(identityOf(system)); {
 		case other != nil:
-			mismatch, d.shared = other, d.shared || system.Boot != bootOverride{}
+			mismatch = other
+			d.shared = d.shared || system.Boot != bootOverride{}
 		case d.system != nil:
 			return failure(api.BMCWrongMachine, "the BMC has several systems with the identity of this host")
 		default:
@@ -90,7 +92,8 @@ func (d *redfishDevice) power(ctx context.Context) (api.Power, error) {
 }
 
 func (d *redfishDevice) setPower(ctx context.Context, want api.Power) error {
-	reset, kind := d.system.Actions.Reset, "On"
+	reset := d.system.Actions.Reset
+	kind := "On"
 	switch {
 	case reset.Target == "":
 		return errors.New("the BMC offers no power control")
@@ -122,7 +125,8 @@ func (d *redfishDevice) bootFromNetwork(ctx context.Context) error {
 	if path := d.system.Settings.SettingsObject.Path; path != "" {
 		settings, _ := d.client.get(ctx, path) // it need not exist while nothing is pending
 		settings.Path = path
-		if candidates = append(candidates, settings); settings.Boot.Target != "" {
+		candidates = append(candidates, settings)
+		if settings.Boot.Target != "" {
 			slices.Reverse(candidates)
 		}
 	}

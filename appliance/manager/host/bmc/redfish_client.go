@@ -116,7 +116,8 @@ func (c *redfishClient) get(ctx context.Context, path string) (*resource, error)
 	if _, malformed := errors.AsType[*json.SyntaxError](json.Unmarshal(body, r)); malformed {
 		return r, errors.New("the BMC's response is not JSON")
 	}
-	r.Path, r.ETag = path, cmp.Or(etag, r.ETag)
+	r.Path = path
+	r.ETag = cmp.Or(etag, r.ETag)
 	return r, nil
 }
 
@@ -141,7 +142,8 @@ func members(page *resource, get func(path string) *resource) iter.Seq[*resource
 	return func(yield func(*resource) bool) {
 		for left := maxRecords; left > 0; left -= 10 {
 			for _, member := range page.Members {
-				if left--; left < 0 {
+				left--
+				if left < 0 {
 					return
 				}
 				if member.ID == "" { // only a link

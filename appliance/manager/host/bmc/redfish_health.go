@@ -11,10 +11,12 @@ import (
 
 // readHealth adds the BMC's rating of the entire system, and the faulty boards. It reports whether that rating is bad.
 func (s *survey) readHealth(all []*resource) bool {
-	health, causes := s.system.Status.health(), s.system.Status.messages()
+	health := s.system.Status.health()
+	causes := s.system.Status.messages()
 	for _, chassis := range all {
 		if slices.ContainsFunc(s.system.Links.Chassis, chassis.same) {
-			health, causes = worse(health, chassis.Status.health()), append(causes, chassis.Status.messages()...)
+			health = worse(health, chassis.Status.health())
+			causes = append(causes, chassis.Status.messages()...)
 		} else if isFaulty(strings.ToLower(chassis.Status.Health)) { // a rollup would repeat a fault for each level
 			s.addFault("Chassis", chassis)
 		}
@@ -75,9 +77,11 @@ func (s *survey) parts(l link) iter.Seq[*resource] {
 
 // addFault adds a part if it is present and faulty.
 func (s *survey) addFault(class string, r *resource) {
-	health, details := r.Status.health(), r.Status.messages()
+	health := r.Status.health()
+	details := r.Status.messages()
 	if r.FailurePredicted {
-		health, details = worse(health, warning), append(details, "it predicts its failure")
+		health = worse(health, warning)
+		details = append(details, "it predicts its failure")
 	}
 	if !isFaulty(health) || r.Status.State == "Absent" {
 		return
@@ -104,7 +108,8 @@ func (s status) messages() (out []string) {
 func join(sentences []string) string {
 	var out []string
 	for _, text := range sentences {
-		if text = strings.Trim(text, ". "); text != "" && !slices.Contains(out, text) {
+		text = strings.Trim(text, ". ")
+		if text != "" && !slices.Contains(out, text) {
 			out = append(out, text)
 		}
 	}

@@ -83,7 +83,8 @@ func (s *survey) hardwareLog() (best link) {
 			rank = 1
 		}
 		if rank > bestRank && log.Entries.Path != "" {
-			best, bestRank = log.Entries, rank
+			best = log.Entries
+			bestRank = rank
 		}
 	}
 	return best

@@ -39,7 +39,8 @@ func (s *survey) add(kind string, r *resource, value any, unit string) {
 
 // readChassis prefers Thermal and Power. They are deprecated, but take two requests instead of one for each sensor.
 func (s *survey) readChassis(chassis *resource) {
-	thermal, power := s.get(chassis.Thermal.Path), s.get(chassis.Power.Path)
+	thermal := s.get(chassis.Thermal.Path)
+	power := s.get(chassis.Power.Path)
 	for _, r := range thermal.Temperatures {
 		s.add("temperature", r, r.ReadingCelsius, "Cel")
 	}
@@ -85,7 +86,8 @@ func (s *survey) readSensors(chassis *resource) {
 }
 
 func (s *survey) readSubsystems(chassis *resource, withSupplies bool) {
-	thermal, power := s.getOptional(chassis.ThermalSubsystem.Path), s.getOptional(chassis.PowerSubsystem.Path)
+	thermal := s.getOptional(chassis.ThermalSubsystem.Path)
+	power := s.getOptional(chassis.PowerSubsystem.Path)
 	if withSupplies && len(power.PowerSupplies) > 0 { // here it is the link to a collection
 		for r := range s.members(power.PowerSupplies[0].link) {
 			s.add("supply", r, nil, "")

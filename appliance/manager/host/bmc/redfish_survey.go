@@ -53,7 +53,8 @@ func (s *survey) members(l link) iter.Seq[*resource] { return members(s.get(l.Pa
 func (s *survey) expanded(l link) iter.Seq[*resource] {
 	if s.expand && l.Path != "" && !s.denied {
 		page, err := s.fetch(l.Path + "?$expand=.")
-		if s.expand = err == nil; len(page.Members) > 0 {
+		s.expand = err == nil
+		if len(page.Members) > 0 {
 			return members(page, s.get)
 		}
 	}

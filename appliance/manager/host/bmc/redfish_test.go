@@ -45,7 +45,8 @@ func TestAccountWithoutRole(t *testing.T) {
 	var agent sync.WaitGroup
 	defer agent.Wait()
 	agent.Go(func() {
-		s, access := r.state("h"), &api.BMCAccess{Address: r.address, User: accountName, Password: "new"}
+		s := r.state("h")
+		access := &api.BMCAccess{Address: r.address, User: accountName, Password: "new"}
 		s.accounts <- &api.BMCReport{Request: <-s.requests, Access: access}
 	})
 	_, err := r.Register(t.Context(), ann, "w0", &api.BMCAccess{})
@@ -112,7 +113,10 @@ func TestFailedOverride(t *testing.T) {
 
 func TestMinimalSystem(t *testing.T) {
 	p := newReplay(t, "boards")
-	p.set(changeSystem(func(system object) { system["Boot"], system["Links"] = nil, nil }))
+	p.set(changeSystem(func(system object) {
+		system["Boot"] = nil
+		system["Links"] = nil
+	}))
 	p.check(api.BMCOK)
 	err := p.BootFromNetwork(t.Context(), NetworkBoot{Host: "h", By: ann})
 	if !strings.Contains(describe(err), "no boot override; no power command") {
@@ -128,9 +132,11 @@ type slowBMC struct {
 }
 
 func (b *slowBMC) RoundTrip(r *http.Request) (*http.Response, error) {
-	delay, w := b.read, httptest.NewRecorder()
+	delay := b.read
+	w := httptest.NewRecorder()
 	if r.Method != http.MethodGet {
-		delay, b.lastCommand = b.command, time.Now()
+		delay = b.command
+		b.lastCommand = time.Now()
 	}
 	if !sleep.For(r.Context(), delay) {
 		return nil, r.Context().Err()
@@ -155,7 +161,8 @@ func TestSlowBMC(t *testing.T) {
 				Machine: &machine{}, Password: password,
 				Faults: func() []redfish.Fault { return []redfish.Fault{test.fault} },
 			}}
-			client, start := &redfishClient{b, "https://bmc.invalid", redfish.User, password}, time.Now()
+			client := &redfishClient{b, "https://bmc.invalid", redfish.User, password}
+			start := time.Now()
 			d := &redfishDevice{client: client, verify: func(identity) error { return nil }}
 			err := d.findSystem(t.Context())
 			if err == nil {

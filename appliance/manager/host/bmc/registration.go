@@ -18,10 +18,12 @@ func (m *Manager) Register(ctx context.Context, by store.Actor, ref string, acce
 	if err != nil {
 		return nil, err
 	}
-	h, prefix := t.host, "cannot register the BMC of host "+t.host.Name
+	h := t.host
+	prefix := "cannot register the BMC of host " + t.host.Name
 	inBand := *access == api.BMCAccess{}
 	if inBand {
-		if access, err = m.requestAccount(ctx, by, h); err != nil {
+		access, err = m.requestAccount(ctx, by, h)
+		if err != nil {
 			return nil, api.Conflict.Errorf("%s: %s; give --address, --user and --password-file", prefix, describe(err))
 		}
 	}
@@ -39,7 +41,8 @@ func (m *Manager) Register(ctx context.Context, by store.Actor, ref string, acce
 	err = m.update(ctx, func(tx *store.Tx) error {
 		b := *t.bmc
 		if old := Of(tx, h.ID); wasCut(old, h) {
-			b.OffBy, b.OffBoot = old.OffBy, old.OffBoot
+			b.OffBy = old.OffBy
+			b.OffBoot = old.OffBoot
 		}
 		b.ID = tx.NextID()
 		save(tx, h, observe(b, h, power, nil, tx.Now()))
@@ -72,14 +75,16 @@ func (m *Manager) negotiate(ctx context.Context, t *target, addresses []string, 
 	var problems []string
 	var state api.State
 	for _, address := range addresses {
-		t.bmc, t.password = &api.BMC{Host: t.host.ID, Address: address, User: a.User}, a.Password
+		t.bmc = &api.BMC{Host: t.host.ID, Address: address, User: a.User}
+		t.password = a.Password
 		d, power, err := m.probe(ctx, t)
 		if err == nil {
 			d.close()
 			return power, nil
 		}
 		state = cmp.Or(state, stateOf(err))
-		if problems = append(problems, address+": "+describe(err)); stateOf(err) == api.BMCWrongMachine {
+		problems = append(problems, address+": "+describe(err))
+		if stateOf(err) == api.BMCWrongMachine {
 			break
 		}
 	}
@@ -93,7 +98,8 @@ func (m *Manager) Show(ctx context.Context, ref string) (b *api.BMC, err error) 
 		if err != nil {
 			return err
 		}
-		if b = records().Get(tx, h.ID); b == nil {
+		b = records().Get(tx, h.ID)
+		if b == nil {
 			return api.NotFound.Errorf("cannot find the BMC of host %s: %s", h.Name, unregistered(h))
 		}
 		return nil
@@ -151,7 +157,8 @@ func remove(tx *store.Tx, host string) {
 
 // Transfer passes the BMC of a host to the host that replaces it on the same machine.
 func Transfer(tx *store.Tx, from, to string) {
-	b, password := records().Get(tx, from), passwords().Get(tx, from)
+	b := records().Get(tx, from)
+	password := passwords().Get(tx, from)
 	if b == nil || password == nil || records().Get(tx, to) != nil {
 		return
 	}

@@ -85,7 +85,8 @@ func (p *replay) at(link string) object {
 func (p *replay) set(q quirk) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.quirk, p.requests = q, 0
+	p.quirk = q
+	p.requests = 0
 	clear(p.resources)
 }
 
@@ -98,10 +99,12 @@ func refuse(w http.ResponseWriter, status int, id string) bool {
 func (p *replay) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.requests++; p.quirk != nil && p.quirk(p, w, r) {
+	p.requests++
+	if p.quirk != nil && p.quirk(p, w, r) {
 		return
 	}
-	system, resource := p.at(p.system), p.at(r.URL.Path)
+	system := p.at(p.system)
+	resource := p.at(r.URL.Path)
 	system["PowerState"] = map[bool]string{true: "On", false: "Off"}[p.machine.Running()]
 	reset := field[object](system, "Actions", "#ComputerSystem.Reset")
 	var body object

@@ -15,15 +15,18 @@ func (m *Manager) Power(
 	if !slices.Contains([]api.Power{api.PowerOn, api.PowerOff, api.PowerReset}, want.Action) {
 		return nil, api.Invalid.Errorf("cannot switch power: unknown action %q; want on, off or reset", want.Action)
 	}
-	out, registered := &api.PowerResult{}, false
+	out := &api.PowerResult{}
+	registered := false
 	precheck := func(tx *store.Tx, h *api.Host) ([]api.Blocker, error) {
-		if out.Blockers = m.Blockers(tx, h, want.Action); want.DryRun {
+		out.Blockers = m.Blockers(tx, h, want.Action)
+		if want.DryRun {
 			return nil, nil
 		}
 		return out.Blockers, api.Refusal(verb(want.Action), h.Name, out.Blockers, want.Force)
 	}
 	err := m.config.Store.View(ctx, func(tx *store.Tx) (err error) {
-		if out.Host, err = store.FindHost(tx, ref); err == nil {
+		out.Host, err = store.FindHost(tx, ref)
+		if err == nil {
 			registered = Of(tx, out.Host.ID) != nil
 			_, err = precheck(tx, out.Host)
 		}
@@ -35,7 +38,8 @@ func (m *Manager) Power(
 	case !registered:
 		return out, api.Conflict.Wrap(m.wake(ctx, by, out.Host))
 	}
-	if out.Power = want.Action; want.Action == api.PowerReset {
+	out.Power = want.Action
+	if want.Action == api.PowerReset {
 		out.Power = api.PowerOn
 	}
 	a := action{power: want.Action, by: by, manual: true, commit: precheck}

@@ -45,7 +45,8 @@ func read(ctx context.Context, d device) (_ *api.Sensors, complete bool) {
 
 // clean limits and normalizes a reading from a BMC or a host.
 func clean(in *api.Sensors) *api.Sensors {
-	out, taken := &api.Sensors{Problem: api.Sanitize(in.Problem, 300)}, map[string]bool{}
+	out := &api.Sensors{Problem: api.Sanitize(in.Problem, 300)}
+	taken := map[string]bool{}
 	kinds := []string{"temperature", "voltage", "current", "power", "fan", "supply", partKind}
 	units := map[string]string{
 		"degrees c": "Cel", "volts": "V", "amps": "A", "watts": "W", "percent": "%", "{rev}/min": "RPM",
@@ -56,7 +57,8 @@ func clean(in *api.Sensors) *api.Sensors {
 			continue
 		}
 		name := cmp.Or(strings.TrimSpace(api.Sanitize(strings.ReplaceAll(s.Name, "/", "-"), 64)), s.Kind)
-		s.Name, s.Detail = name, api.Sanitize(s.Detail, 200)
+		s.Name = name
+		s.Detail = api.Sanitize(s.Detail, 200)
 		for n := 2; taken[s.Name]; n++ {
 			s.Name = fmt.Sprint(name, " ", n)
 		}
@@ -65,7 +67,8 @@ func clean(in *api.Sensors) *api.Sensors {
 			s.Value = new(math.Round(*s.Value*1000) / 1000)
 			s.Unit = cmp.Or(units[strings.ToLower(s.Unit)], api.Sanitize(s.Unit, 16))
 		} else {
-			s.Value, s.Unit = nil, ""
+			s.Value = nil
+			s.Unit = ""
 		}
 		if !isFaulty(s.Health) {
 			s.Health = healthy
@@ -162,7 +165,8 @@ func (m *Manager) Sensors(ctx context.Context, ref string) (out *api.Sensors, er
 		if err != nil {
 			return err
 		}
-		if out = m.Reading(tx, h.ID); out != nil {
+		out = m.Reading(tx, h.ID)
+		if out != nil {
 			return nil
 		}
 		reason := unregistered(h)

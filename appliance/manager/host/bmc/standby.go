@@ -32,7 +32,8 @@ func (m *Manager) CheckStandby(ctx context.Context, active bool) error {
 				if b.State != api.BMCOK {
 					continue
 				}
-				if checks[b.ID] = before[b.ID]; tx.Now().Before(before[b.ID].next) || len(due) == parallelism {
+				checks[b.ID] = before[b.ID]
+				if tx.Now().Before(before[b.ID].next) || len(due) == parallelism {
 					continue
 				}
 				if h := store.Hosts().Peek(tx, b.Host); h != nil {
@@ -68,7 +69,8 @@ func (m *Manager) checkAccess(ctx context.Context, t *target, refusals int) stan
 		d.close()
 		return standbyCheck{next: t.now.Add(24 * time.Hour)}
 	}
-	if refusals++; stateOf(err) != api.BMCDenied {
+	refusals++
+	if stateOf(err) != api.BMCDenied {
 		refusals = 0
 	}
 	return standbyCheck{

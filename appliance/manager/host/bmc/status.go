@@ -20,24 +20,33 @@ const heartbeatSlack = time.Minute
 
 // observe returns the record after a check that found a power state, or failed.
 func observe(b api.BMC, h *api.Host, power api.Power, err error, now time.Time) api.BMC {
-	if b.Refusals++; stateOf(err) != api.BMCDenied {
+	b.Refusals++
+	if stateOf(err) != api.BMCDenied {
 		b.Refusals = 0
 	}
 	if b.State == api.BMCInconsistent && power != api.PowerOn { // the death of its host does not make it reliable
 		b.Checked = now
 		return b
 	}
-	b.State, b.Problem, b.Power, b.Checked = stateOf(err), describe(err), power, now
+	b.State = stateOf(err)
+	b.Problem = describe(err)
+	b.Power = power
+	b.Checked = now
 	switch {
 	case power == api.PowerOn:
-		b.OffSince, b.OffBoot, b.OffBy = time.Time{}, "", ""
+		b.OffSince = time.Time{}
+		b.OffBoot = ""
+		b.OffBy = ""
 	case power != api.PowerOff:
 	case b.OffBoot != h.BootID:
-		b.OffSince, b.OffBoot, b.OffBy = now, h.BootID, ""
+		b.OffSince = now
+		b.OffBoot = h.BootID
+		b.OffBy = ""
 	case b.OffSince.IsZero():
 		b.OffSince = now
 	case h.Availability != api.Offline && h.LastSeen.Sub(b.OffSince) > heartbeatSlack && !h.LastSeen.After(now):
-		b.State, b.Problem = api.BMCInconsistent, "the BMC reports the host as off, but the host is running"
+		b.State = api.BMCInconsistent
+		b.Problem = "the BMC reports the host as off, but the host is running"
 	}
 	return b
 }
@@ -73,7 +82,8 @@ func condition(kind string, h *api.Host, part, text string) api.Condition {
 
 // current returns the target's records, or nil if the host was removed or its BMC registered again meanwhile.
 func (t *target) current(tx *store.Tx) (*api.Host, *api.BMC) {
-	h, b := store.Hosts().Peek(tx, t.host.ID), records().Get(tx, t.host.ID)
+	h := store.Hosts().Peek(tx, t.host.ID)
+	b := records().Get(tx, t.host.ID)
 	if h == nil || b == nil || b.ID != t.bmc.ID {
 		return nil, nil
 	}

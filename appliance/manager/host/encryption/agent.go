@@ -105,7 +105,8 @@ var errNoKey = errors.New("the host has lost its copy of the recovery key; reins
 // save stores a changed copy of the state.
 func (a *Agent) save(change func(*state)) error {
 	next := a.state
-	next.Keys, next.Slots = slices.Clone(next.Keys), slices.Clone(next.Slots)
+	next.Keys = slices.Clone(next.Keys)
+	next.Slots = slices.Clone(next.Slots)
 	change(&next)
 	text, _ := json.Marshal(next) // it has only strings
 	if before, _ := json.Marshal(a.state); string(before) == string(text) {
@@ -173,7 +174,8 @@ const stepTimeout = 10 * time.Minute
 func (a *Agent) publish(err error) {
 	status := &api.Encryption{State: a.phase, Blocker: a.Machine.Blocker, Done: a.state.Done, Error: a.Failure}
 	status.Credentials = a.credentials
-	switch status.Bridge = bridgeOf(a.state.Slots); a.phase {
+	status.Bridge = bridgeOf(a.state.Slots)
+	switch a.phase {
 	case api.Unencrypted:
 		status.Blocker = a.conversionBlocker()
 	case api.Encrypting:
@@ -303,7 +305,10 @@ func (a *Agent) Bridge(ctx context.Context, reason string) error {
 
 func (a *Agent) openBridge(ctx context.Context, reason string) error {
 	if a.phase == api.Encrypting { // no key slot can be added yet
-		return a.save(func(s *state) { s.BridgeBoot, s.BridgeReason = a.Machine.Boot, reason })
+		return a.save(func(s *state) {
+			s.BridgeBoot = a.Machine.Boot
+			s.BridgeReason = reason
+		})
 	} else if a.phase != api.Encrypted {
 		return nil
 	}

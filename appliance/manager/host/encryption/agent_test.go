@@ -143,7 +143,9 @@ func newModel(t *testing.T, seed uint64) *model {
 // boot fails the test if the host needs its key unexpectedly, or if the site or the root key does not have that.
 func (m *model) boot(mayNeedKey bool) {
 	if _, missing := m.agent.Files.Read(luks.RequestFile); missing == nil && !m.encrypted {
-		m.encrypted, m.converting, m.keys = true, true, []string{"clear"}
+		m.encrypted = true
+		m.converting = true
+		m.keys = []string{"clear"}
 	}
 	pcrs := luks.PCRs{SecureBoot: fmt.Sprint(m.firmware, "/", m.running.SecureBoot)}.WithArguments(m.arguments)
 	opens := !m.encrypted || slices.Contains(m.keys, "clear")
@@ -196,7 +198,8 @@ func (m *model) request(action api.EncryptionAction) {
 
 // trial tries other keys or add-ons, perhaps with a change of db, and commits them or falls back.
 func (m *model) trial() {
-	next, arguments := signers(m.random.IntN(2), m.random.IntN(3)), []string{"", "nosmt"}[m.random.IntN(2)]
+	next := signers(m.random.IntN(2), m.random.IntN(3))
+	arguments := []string{"", "nosmt"}[m.random.IntN(2)]
 	changes := m.random.IntN(2)
 	m.settled = false
 	m.do(func() error {
@@ -205,7 +208,8 @@ func (m *model) trial() {
 		}
 		return m.agent.Bridge(m.Context(), "a test")
 	})
-	m.firmware, m.fallback = m.firmware+changes, next
+	m.firmware = m.firmware + changes
+	m.fallback = next
 	for range 1 + m.random.IntN(2) {
 		m.running, m.fallback, m.arguments, arguments = m.fallback, m.running, arguments, m.arguments
 		m.boot(false)
@@ -235,13 +239,15 @@ func TestPlannedChangesNeedNoKey(t *testing.T) {
 				m.restarts = 3
 				m.boot(true)
 			case 2:
-				if m.request(api.NewRecoveryKey); slices.Contains(m.keys, before) {
+				m.request(api.NewRecoveryKey)
+				if slices.Contains(m.keys, before) {
 					t.Fatalf("seed %d: the old recovery key remains", seed)
 				}
 			default:
 				m.trial()
 			}
-			if m.request(""); m.restarts != 0 {
+			m.request("")
+			if m.restarts != 0 {
 				t.Fatalf("seed %d: the count of restarts remains", seed)
 			}
 			for _, s := range m.slots {
@@ -249,7 +255,8 @@ func TestPlannedChangesNeedNoKey(t *testing.T) {
 					t.Fatalf("seed %d: the slot %+v remains", seed, s)
 				}
 			}
-			if m.boot(false); !slices.Equal(m.keys, m.stored) || len(m.keys) != 1 {
+			m.boot(false)
+			if !slices.Equal(m.keys, m.stored) || len(m.keys) != 1 {
 				t.Fatalf("seed %d: the header has %d keys, and the site %d", seed, len(m.keys), len(m.stored))
 			}
 		}
@@ -263,7 +270,8 @@ func TestBridgeDuringConversion(t *testing.T) {
 	m.request(api.OpenBridge)
 	m.request("")
 	m.firmware++
-	if m.boot(false); m.agent.Status().State != api.Encrypted {
+	m.boot(false)
+	if m.agent.Status().State != api.Encrypted {
 		t.Errorf("the host is %s", m.agent.Status())
 	}
 }
@@ -321,7 +329,8 @@ func TestUpdateCuresInitrd(t *testing.T) {
 		}
 		m.running = next
 		m.boot(false)
-		if m.request(""); m.agent.Status().Bridge != "" {
+		m.request("")
+		if m.agent.Status().Bridge != "" {
 			t.Errorf("after the update, the host is %s", m.agent.Status())
 		}
 	}
@@ -339,13 +348,15 @@ func TestConversionWaits(t *testing.T) {
 		m := newModel(t, 0)
 		prepare(m)
 		err := m.agent.requestConversion(t.Context())
-		if m.boot(false); err == nil || !strings.Contains(err.Error(), want) || m.encrypted ||
+		m.boot(false)
+		if err == nil || !strings.Contains(err.Error(), want) || m.encrypted ||
 			m.agent.Accept(nil) != nil {
 			t.Errorf("%s: got %v, encrypted %v", want, err, m.encrypted)
 		}
 	}
 	m := newModel(t, 0)
-	if m.request(api.Encrypt); m.agent.Accept(nil) == nil || m.agent.Accept(signers(1, 1)) != nil {
+	m.request(api.Encrypt)
+	if m.agent.Accept(nil) == nil || m.agent.Accept(signers(1, 1)) != nil {
 		t.Error("want a pending conversion to refuse exactly the releases without a policy")
 	}
 }

@@ -33,7 +33,8 @@ func (a *Agent) maintain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if a.percent = h.Percent; h.Converting {
+	a.percent = h.Percent
+	if h.Converting {
 		return a.Convert(ctx)
 	}
 	clearKey, err := a.Volume.ClearKey()
@@ -104,7 +105,8 @@ func (a *Agent) finishConversion(ctx context.Context, h *luks.Header, r releases
 
 // replaceKey replaces the first recovery key with the second. The record and the site have both meanwhile.
 func (a *Agent) replaceKey(ctx context.Context, settings json.RawMessage) error {
-	old, next := a.state.Keys[0], a.state.Keys[1]
+	old := a.state.Keys[0]
+	next := a.state.Keys[1]
 	if err := a.storeKeys(ctx); err != nil {
 		return err
 	}
@@ -193,10 +195,12 @@ func (a *Agent) enrollOne(ctx context.Context, b luks.Binding, reason string) er
 	}
 	return a.save(func(s *state) {
 		if i < 0 {
-			i, s.Slots = len(s.Slots), append(s.Slots, slot{ID: created.ID, Binding: b, Created: a.Machine.Boot})
+			i = len(s.Slots)
+			s.Slots = append(s.Slots, slot{ID: created.ID, Binding: b, Created: a.Machine.Boot})
 		}
 		if reason != "" {
-			s.Slots[i].Boot, s.Slots[i].Reason = a.Machine.Boot, reason
+			s.Slots[i].Boot = a.Machine.Boot
+			s.Slots[i].Reason = reason
 		}
 	})
 }

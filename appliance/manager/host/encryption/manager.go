@@ -76,7 +76,8 @@ func findKeys(tx *store.Tx, ref string) (*api.Host, *api.RecoveryKeys, error) {
 func (m *Manager) Keys(ctx context.Context, by store.Actor, ref string) (keys *api.RecoveryKeys, err error) {
 	_, err = m.Store.Update(ctx, func(tx *store.Tx) (err error) {
 		var h *api.Host
-		if h, keys, err = findKeys(tx, ref); err == nil {
+		h, keys, err = findKeys(tx, ref)
+		if err == nil {
 			tx.Audit(by, "read recovery key of host", "host/"+h.ID, "name "+h.Name)
 		}
 		return err
@@ -140,8 +141,10 @@ func (m *Manager) find(ctx context.Context, addresses []string, identity string)
 		conn, err := m.Dial(attempt, address, identity)
 		if err == nil {
 			var out *api.SealedHost
-			if out, err = conn.Sealed(attempt); err == nil {
-				out.Address, out.Escrow = address, nil
+			out, err = conn.Sealed(attempt)
+			if err == nil {
+				out.Address = address
+				out.Escrow = nil
 				return conn, out, nil
 			}
 			conn.Close()

@@ -18,7 +18,8 @@ import (
 )
 
 func TestRecovery(t *testing.T) {
-	ctx, sent := t.Context(), make(chan []string, 2)
+	ctx := t.Context()
+	sent := make(chan []string, 2)
 	s, err := store.Open(ctx, store.Config{Dir: t.TempDir(), Name: "c"})
 	identity, _ := certificate.NewKey()
 	server, failed := setup.NewServer(setup.ServerConfig{
@@ -53,7 +54,8 @@ func TestRecovery(t *testing.T) {
 			}
 			return nil
 		}))
-		if slices.Sort(got); err != nil || !slices.Equal(got, want) {
+		slices.Sort(got)
+		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("got %v, %v, want %v", got, err, want)
 		}
 	}

@@ -42,7 +42,8 @@ func (s *state) generate() error {
 		return err
 	}
 	text, err := trust.EncodeKey(key)
-	s.Keys, s.Identity = []string{newKey()}, string(text)
+	s.Keys = []string{newKey()}
+	s.Identity = string(text)
 	return err
 }
 

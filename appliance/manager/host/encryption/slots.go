@@ -24,7 +24,8 @@ type Machine struct {
 func ReadMachine(machine linux.Machine, boot *linux.Boot) (m Machine) {
 	pcrs, err := luks.ReadPCRs(machine.Root)
 	missing := func(program string) bool { return !linux.Exists(filepath.Join("/", machine.Root, program)) }
-	switch m.PCRs = pcrs; {
+	m.PCRs = pcrs
+	switch {
 	case err != nil:
 		m.Blocker = err.Error()
 	case machine.SecureBoot() != "enabled":

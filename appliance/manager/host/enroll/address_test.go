@@ -44,9 +44,12 @@ func TestApprovalBridgesLAN(t *testing.T) {
 		"worker":  {{MAC: "c", DHCP: true, Bridge: spec.LANBridge}, {MAC: "a", DHCP: true}},
 		"storage": nil,
 	} {
-		c, h := &spec.Config{}, &api.Host{Personality: personality}
-		c.OpenStack, h.BootMAC = spec.NewOpenStack(), "c"
-		if bridgeLAN(c, h, machine); !reflect.DeepEqual(c.Interfaces, want) {
+		c := &spec.Config{}
+		h := &api.Host{Personality: personality}
+		c.OpenStack = spec.NewOpenStack()
+		h.BootMAC = "c"
+		bridgeLAN(c, h, machine)
+		if !reflect.DeepEqual(c.Interfaces, want) {
 			t.Errorf("%s: got %+v", personality, c.Interfaces)
 		}
 	}

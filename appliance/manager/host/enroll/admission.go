@@ -35,7 +35,8 @@ func admit(c claim, source string, hosts []*api.Host, live func(id string) bool,
 		case h.Fingerprint == c.key:
 			return admission{host: h.ID, conflicts: h.Conflicts}, nil
 		case sameHardware(c, h) && h.Phase == api.Discovered && !h.IsFormer() && !live(h.ID) && out.host == "":
-			out.host, out.reset = h.ID, true
+			out.host = h.ID
+			out.reset = true
 		case sameHardware(c, h) || sharesIdentifier(c, h) && (h.Phase == api.InService || live(h.ID)):
 			conflicts = append(conflicts, h)
 		}
@@ -68,7 +69,8 @@ func waitingRank(h *api.Host) int {
 func chooseEviction(
 	source string, hosts []*api.Host, live func(id string) bool, limits Limits,
 ) (evicts string, err error) {
-	waiting, total := map[string][]*api.Host{}, 0
+	waiting := map[string][]*api.Host{}
+	total := 0
 	for _, h := range hosts {
 		if h.Phase == api.Discovered {
 			waiting[sourceOf(h)] = append(waiting[sourceOf(h)], h)

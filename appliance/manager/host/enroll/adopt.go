@@ -70,7 +70,8 @@ func (m *Manager) Adopt(
 		return nil, err
 	}
 	if host == nil || host.Availability == api.Offline {
-		if host, err = m.adopt(ctx, by, former, a); err != nil {
+		host, err = m.adopt(ctx, by, former, a)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -111,7 +112,8 @@ func checkAdoption(a *api.Adoption) error {
 
 // findFormer returns the record of a host that requests readmission, or nil if there is none yet.
 func findFormer(tx *store.Tx, former Former) (*api.Host, error) {
-	h, removed := store.Hosts().Get(tx, former.ID), removals().Get(tx, former.ID)
+	h := store.Hosts().Get(tx, former.ID)
+	removed := removals().Get(tx, former.ID)
 	switch {
 	case h != nil && h.Fingerprint != former.Key:
 		return nil, api.Denied.Errorf("cannot readmit host %s: its key has been replaced", h.Name)
@@ -125,10 +127,12 @@ func findFormer(tx *store.Tx, former Former) (*api.Host, error) {
 func (m *Manager) adopt(
 	ctx context.Context, by store.Actor, former Former, a *api.Adoption,
 ) (host *api.Host, err error) {
-	id, c := former.ID, claimOf(former.Key, a.Report.Inventory)
+	id := former.ID
+	c := claimOf(former.Key, a.Report.Inventory)
 	var evicted string
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		if host, err = findFormer(tx, former); err != nil || host != nil && host.Phase != api.Discovered {
+		host, err = findFormer(tx, former)
+		if err != nil || host != nil && host.Phase != api.Discovered {
 			return err
 		}
 		others := slices.DeleteFunc(store.Hosts().Scan(tx), func(h *api.Host) bool { return h.ID == id })
@@ -154,7 +158,8 @@ func (m *Manager) adopt(
 		if slices.ContainsFunc(others, func(o *api.Host) bool { return o.Name == a.Name }) {
 			host.Name = "new-" + id[:min(len(id), 8)]
 		}
-		host.Conflicts, host.LastSeen = decision.conflicts, tx.Now()
+		host.Conflicts = decision.conflicts
+		host.LastSeen = tx.Now()
 		store.Hosts().Put(tx, host)
 		flagConflicts(tx, others, host)
 		store.Inventories().PutAs(tx, id, a.Report.Inventory)
@@ -173,11 +178,20 @@ func (m *Manager) adopt(
 func describeFormer(h *api.Host, a *api.Adoption, source string) {
 	r := &a.Report
 	r.Inventory.Describe(h)
-	h.UUID, h.BootID, h.Origin, h.SecureBoot = api.UniqueUUID(r.Inventory.System.UUID), r.BootID, r.Origin, r.SecureBoot
-	h.Name, h.Personality, h.Disk, h.Software, h.Vitals = a.Name, a.Personality, a.Disk, r.Software, r.Vitals
+	h.UUID = api.UniqueUUID(r.Inventory.System.UUID)
+	h.BootID = r.BootID
+	h.Origin = r.Origin
+	h.SecureBoot = r.SecureBoot
+	h.Name = a.Name
+	h.Personality = a.Personality
+	h.Disk = a.Disk
+	h.Software = r.Software
+	h.Vitals = r.Vitals
 	h.Software.Target = api.Target{}
 	h.Addresses = []string{source}
-	h.Administrative, h.Operational, h.Availability = api.Locked, api.Disabled, api.Online
+	h.Administrative = api.Locked
+	h.Operational = api.Disabled
+	h.Availability = api.Online
 	h.SetReason("", "was host "+a.Name+" of this site; it is not in the backup")
 }
 
@@ -252,7 +266,8 @@ func (m *Manager) readmit(
 // checkReadmission refuses an approval that changes more than the host's name.
 func checkReadmission(approval *api.Approval, a *api.Adoption) error {
 	asked := *approval
-	asked.Name, asked.Fingerprint = "", ""
+	asked.Name = ""
+	asked.Fingerprint = ""
 	if asked.Personality == a.Personality {
 		asked.Personality = ""
 	}

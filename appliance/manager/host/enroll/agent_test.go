@@ -32,7 +32,8 @@ func atSite(root images.Digest) string {
 }
 
 func TestPins(t *testing.T) {
-	root, other := images.DigestOf([]byte("root")), images.DigestOf([]byte("another"))
+	root := images.DigestOf([]byte("root"))
+	other := images.DigestOf([]byte("another"))
 	for _, test := range []struct {
 		name string
 		root images.Digest

@@ -21,7 +21,8 @@ func amend(tx *store.Tx, ref string, a *api.Approval) (*api.Approval, error) {
 		return nil, fmt.Errorf("cannot read the previous approval of host %s: %w", h.Name, err)
 	}
 	out := *a
-	out.Name, out.Personality = cmp.Or(a.Name, h.Name), cmp.Or(a.Personality, h.Personality)
+	out.Name = cmp.Or(a.Name, h.Name)
+	out.Personality = cmp.Or(a.Personality, h.Personality)
 	if out.Name != h.Name || out.Personality != h.Personality {
 		return nil, &api.Problem{
 			Kind:   api.Conflict,
@@ -29,10 +30,12 @@ func amend(tx *store.Tx, ref string, a *api.Approval) (*api.Approval, error) {
 			Hint:   "run roost host forget " + h.Name + " --keep-disks, and boot it from the network again",
 		}
 	}
-	out.Fingerprint, out.Release = cmp.Or(a.Fingerprint, h.Fingerprint), cmp.Or(a.Release, previous.Release)
+	out.Fingerprint = cmp.Or(a.Fingerprint, h.Fingerprint)
+	out.Release = cmp.Or(a.Release, previous.Release)
 	out.Authority = cmp.Or(a.Authority, previous.JoinAuthority)
 	if a.Disk == "" { // the permission to wipe never passes to another disk
-		out.Disk, out.Wipe = previous.Disk, a.Wipe || previous.Wipe
+		out.Disk = previous.Disk
+		out.Wipe = a.Wipe || previous.Wipe
 	}
 	return &out, nil
 }

@@ -14,7 +14,9 @@ import (
 // installs sends the report of an installer that carries out the approval in h.
 func (d *desk) installs(h *api.Host, phase api.Phase, failure string) error {
 	report := &api.Report{Schema: 1, Phase: phase}
-	report.Approved, report.Reason, report.InstallFailed = h.Approval.Time, failure, failure != ""
+	report.Approved = h.Approval.Time
+	report.Reason = failure
+	report.InstallFailed = failure != ""
 	_, err := host.New(host.Config{Store: d.store}).Report(d.t.Context(), h.ID, report)
 	return err
 }

@@ -54,7 +54,8 @@ func (m *Manager) retryApproval(ctx context.Context, id string) error {
 	var host *api.Host
 	var inventory *api.Inventory
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		host, inventory = store.Hosts().Get(tx, id), store.Inventories().Get(tx, id)
+		host = store.Hosts().Get(tx, id)
+		inventory = store.Inventories().Get(tx, id)
 		return nil
 	})
 	if err != nil || host == nil {
@@ -87,7 +88,8 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 	}
 	// Report errors in the request before errors with the release.
 	err = m.config.Store.View(ctx, func(tx *store.Tx) (err error) {
-		if approval, err = amend(tx, ref, approval); err != nil {
+		approval, err = amend(tx, ref, approval)
+		if err != nil {
 			return err
 		}
 		if err := approval.Validate(); err != nil {
@@ -165,7 +167,8 @@ func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approv
 		return nil, err
 	}
 	hosts := store.Hosts().Scan(tx)
-	conflicts, live := conflictsOf(h, hosts), m.liveIn(hosts, tx.Now())
+	conflicts := conflictsOf(h, hosts)
+	live := m.liveIn(hosts, tx.Now())
 	c := claim{uuid: api.UniqueUUID(h.UUID), macs: h.MACs}
 	if inventory := store.Inventories().Get(tx, h.ID); inventory != nil {
 		c = claimOf(h.Fingerprint, inventory)
@@ -242,9 +245,11 @@ func (m *Manager) chooseRelease(
 func (m *Manager) assign(
 	tx *store.Tx, c *candidate, a *api.Approval, by store.Actor, release *api.Release, needs *images.Needs,
 ) error {
-	h, others := c.host, c.others
+	h := c.host
+	others := c.others
 	site := store.Sites().Get(tx, "site")
-	enrollment, inventory := enrollments().Get(tx, h.ID), store.Inventories().Get(tx, h.ID)
+	enrollment := enrollments().Get(tx, h.ID)
+	inventory := store.Inventories().Get(tx, h.ID)
 	if site == nil || enrollment == nil || inventory == nil {
 		return api.Conflict.Errorf("cannot approve host %s: its enrollment is incomplete", h.Name)
 	}
@@ -278,9 +283,14 @@ func (m *Manager) assign(
 		return err
 	}
 	stored := *a
-	stored.By, stored.Time, stored.Fingerprint = by.Name, tx.Now(), h.Fingerprint
-	stored.Release, stored.Disk = release.Digest, disk
-	h.Approval, h.Personality, h.Disk = &stored, a.Personality, disk
+	stored.By = by.Name
+	stored.Time = tx.Now()
+	stored.Fingerprint = h.Fingerprint
+	stored.Release = release.Digest
+	stored.Disk = disk
+	h.Approval = &stored
+	h.Personality = a.Personality
+	h.Disk = disk
 	h.Phase = api.Approved
 	h.Availability = api.Online
 	h.SetReason("", "enrolling")
@@ -347,7 +357,8 @@ func (m *Manager) configure(tx *store.Tx, h *api.Host) *spec.Config {
 func (m *Manager) grant(
 	tx *store.Tx, h *api.Host, e *api.Enrollment, site *api.Site, release *api.Release, config *spec.Config,
 ) (_ *api.Grant, err error) {
-	now, a := tx.Now(), m.config.Authority
+	now := tx.Now()
+	a := m.config.Authority
 	out := &api.Assignment{
 		Schema: 1, Site: site.Name, Root: a.RootPEM(), Host: h.ID, Name: h.Name, Personality: h.Personality,
 		Fingerprint: h.Fingerprint, Nonce: e.Nonce, Disk: h.Disk, Wipe: h.Approval.Wipe,

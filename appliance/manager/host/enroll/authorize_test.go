@@ -40,7 +40,9 @@ func newConfiguredDesk(t *testing.T, settings string) *desk {
 		"interfaces": [{"mac": "52:54:00:00:00:99", "addresses": ["10.0.0.2/24"]}]}`)
 	d := newDesk(t, func(c *enroll.Config) {
 		configs := config.New(config.Config{Store: c.Store, Host: "c", Initial: own})
-		c.Configure, c.Connect, c.Authorize = configs.Admit, configs.Connect, configs.Authorize
+		c.Configure = configs.Admit
+		c.Connect = configs.Connect
+		c.Authorize = configs.Authorize
 		c.Depot = networkDepot{}
 	})
 	_, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
@@ -104,7 +106,10 @@ func TestReadmittedHostGetsCredentialsBack(t *testing.T) {
 		t.Fatal("the witness gets the password")
 	}
 	sent.Kubernetes.Registries = append([]spec.Registry{{Name: "own.example"}}, sent.Kubernetes.Registries...)
-	_, err := d.adopt("1", macA, func(a *api.Adoption) { a.Personality, a.Config = "witness", *sent })
+	_, err := d.adopt("1", macA, func(a *api.Adoption) {
+		a.Personality = "witness"
+		a.Config = *sent
+	})
 	if err == nil {
 		_, err = d.manager.Approve(t.Context(), withRole("admin"), "w-1", &api.Approval{})
 	}

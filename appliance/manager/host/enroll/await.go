@@ -49,7 +49,8 @@ func (m *Manager) beginPoll(id string) {
 func (m *Manager) endPoll(id string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.polls[id]--; m.polls[id] == 0 {
+	m.polls[id]--
+	if m.polls[id] == 0 {
 		delete(m.polls, id)
 	}
 	m.lastSeen[id] = m.config.Now()

@@ -69,7 +69,8 @@ func (m *Manager) grantFirstController(tx *store.Tx, out *api.Assignment, e *api
 		return api.Invalid.Errorf("cannot approve host %s as controller: request for an authority: %v", out.Name, err)
 	}
 	if m.config.Restore {
-		out.Schema, out.Restore = 2, true
+		out.Schema = 2
+		out.Restore = true
 	}
 	out.Retired = trust.ReplaceAuthorities(tx, out.Host, trust.Fingerprint(key))
 	for fingerprint, operator := range site.Operators {
@@ -88,7 +89,9 @@ func configureVoter(config, active *spec.Config, h *api.Host) {
 	}
 	active = active.Flat()
 	if !h.Personality.IsWitness(config) {
-		config.Provisioning, config.PXE, config.Range = strings.ToLower(h.BootMAC), active.PXE, active.Range
+		config.Provisioning = strings.ToLower(h.BootMAC)
+		config.PXE = active.PXE
+		config.Range = active.Range
 	}
 	if kept, leased := active.ReserveLease(h.BootMAC, sourceOf(h)); leased && config.Network == nil {
 		config.Interfaces = []spec.Interface{kept}
@@ -107,7 +110,9 @@ func (m *Manager) grantJoiningController(
 		trust.AddController(tx, m.config.Authority.Host(), site.Controllers[0])
 	}
 	trust.RegisterAuthority(tx, h.ID, trust.Fingerprint(key), nil)
-	out.Schema, out.JoinAuthority, out.Later = 3, h.Approval.Authority, h.Later
+	out.Schema = 3
+	out.JoinAuthority = h.Approval.Authority
+	out.Later = h.Later
 	return nil
 }
 
@@ -117,7 +122,8 @@ func Bootstrap(tx *store.Tx, controller *api.Host, config *spec.Config) {
 		return
 	}
 	record := *controller
-	record.FirstSeen, record.LastSeen = tx.Now(), tx.Now()
+	record.FirstSeen = tx.Now()
+	record.LastSeen = tx.Now()
 	store.Hosts().Put(tx, &record)
 	if config != nil {
 		store.FirstConfig(tx, controller.ID, config)
@@ -176,8 +182,12 @@ func inherit(had, own *spec.Config) *spec.Config {
 		return links.Named(l.Name) == nil || links.Named(l.Name).Match != l.Match
 	})
 	if own.Provisioning != had.Provisioning || otherNICs { // a different machine
-		out.Hostname, out.Interfaces, out.Provisioning = own.Hostname, own.Interfaces, own.Provisioning
-		out.PXE, out.Range, out.Resources = own.PXE, own.Range, own.Resources
+		out.Hostname = own.Hostname
+		out.Interfaces = own.Interfaces
+		out.Provisioning = own.Provisioning
+		out.PXE = own.PXE
+		out.Range = own.Range
+		out.Resources = own.Resources
 		out.Network = own.Network
 		out.NetworkDefaults = own.NetworkDefaults
 		out.SubnetAddresses = own.SubnetAddresses
@@ -193,11 +203,13 @@ func inheritSubnets(c, had *spec.Config) {
 		return
 	}
 	next := *c
-	next.Network, next.SubnetAddresses = new(*c.Network), map[string]string{}
+	next.Network = new(*c.Network)
+	next.SubnetAddresses = map[string]string{}
 	next.Network.Subnets = map[string]spec.Subnet{}
 	for name, s := range had.Network.AllSubnets() {
 		if own, has := c.Network.Subnets[name]; has {
-			s.Link, s.VLAN = own.Link, own.VLAN
+			s.Link = own.Link
+			s.VLAN = own.VLAN
 		}
 		if c.Network.HasLink(s.Link) {
 			next.Network.Subnets[name] = s

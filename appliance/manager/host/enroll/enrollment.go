@@ -96,7 +96,8 @@ func flagConflicts(tx *store.Tx, hosts []*api.Host, host *api.Host) {
 		if !missing || len(other.Conflicts) >= maxConflicts {
 			continue
 		}
-		if other = store.Hosts().Get(tx, other.ID); other == nil {
+		other = store.Hosts().Get(tx, other.ID)
+		if other == nil {
 			continue // just evicted
 		}
 		other.Conflicts = append(other.Conflicts, host.ID)
@@ -165,8 +166,11 @@ func (m *Manager) record(tx *store.Tx, decision admission, c claim) *api.Host {
 func describe(h *api.Host, e *api.Enrollment, source string, now time.Time) {
 	i := &e.Inventory
 	i.Describe(h)
-	h.UUID, h.BootMAC = api.UniqueUUID(i.System.UUID), strings.ToLower(e.BootMAC)
-	h.Origin, h.BootID, h.SecureBoot = e.Origin, e.BootID, i.Firmware.SecureBoot
+	h.UUID = api.UniqueUUID(i.System.UUID)
+	h.BootMAC = strings.ToLower(e.BootMAC)
+	h.Origin = e.Origin
+	h.BootID = e.BootID
+	h.SecureBoot = i.Firmware.SecureBoot
 	h.Vitals = e.Vitals
 	h.Addresses = []string{source}
 	h.LastSeen = now

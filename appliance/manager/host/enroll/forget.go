@@ -31,7 +31,8 @@ func (m *Manager) Forget(
 	}
 	if m.config.Removable != nil { // any host may be a voter
 		if err = m.config.Removable(ctx, out.Host.ID); want.DryRun && api.Conflict.In(err) {
-			out.Blockers, err = append(out.Blockers, api.Blocker{Reason: err.Error(), Final: true}), nil
+			out.Blockers = append(out.Blockers, api.Blocker{Reason: err.Error(), Final: true})
+			err = nil
 		}
 	}
 	if err != nil || want.DryRun {
@@ -52,7 +53,8 @@ func (m *Manager) forget(tx *store.Tx, by store.Actor, ref string, want *api.For
 			var blockers []api.Blocker
 			detail := "name " + ref + ", keeping its disks"
 			if !want.KeepDisks {
-				detail, blockers = "name "+ref+", purging its disks", []api.Blocker{{
+				detail = "name " + ref + ", purging its disks"
+				blockers = []api.Blocker{{
 					Reason: "it is forgotten already, and the OSDs that were kept for its reinstallation would be purged",
 				}}
 			}

@@ -20,7 +20,9 @@ func (m *Manager) configureFormer(tx *store.Tx, c *candidate, reported *spec.Con
 	if err != nil {
 		return err
 	}
-	config.Schema, config.Revision, config.Hostname = 1, 0, h.Name
+	config.Schema = 1
+	config.Revision = 0
+	config.Hostname = h.Name
 	if err := config.Validate(); err != nil {
 		return api.Invalid.Wrap(err)
 	}

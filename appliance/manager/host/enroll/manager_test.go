@@ -85,8 +85,10 @@ func newDesk(t *testing.T, change func(*enroll.Config)) *desk {
 	if change != nil {
 		change(&config)
 	}
-	d.store, d.manager = s, enroll.New(config)
-	d.root, d.pin = controller.Root(), images.DigestOf(controller.Root().Raw)
+	d.store = s
+	d.manager = enroll.New(config)
+	d.root = controller.Root()
+	d.pin = images.DigestOf(controller.Root().Raw)
 	return d
 }
 
@@ -99,7 +101,8 @@ func machine(t *testing.T, uuid, mac string) (*trust.Key, *api.Enrollment) {
 	}
 	e := &api.Enrollment{Origin: "network", BootMAC: mac}
 	e.Inventory.System.UUID = uuid
-	e.Inventory.Firmware.Kind, e.Inventory.CPU.Architecture = "uefi", "amd64"
+	e.Inventory.Firmware.Kind = "uefi"
+	e.Inventory.CPU.Architecture = "amd64"
 	e.Inventory.NICs = []api.NIC{{Name: "eth0", MAC: mac}}
 	e.Inventory.Disks = []api.Disk{
 		{Path: "/dev/sda", Size: 100}, {Path: "/dev/sdb", Size: 50}, {Path: "/dev/sdc", Size: 5},
@@ -208,7 +211,8 @@ func TestApproveResources(t *testing.T) {
 		},
 	} {
 		key, e := machine(t, "", fmt.Sprintf("52:54:00:01:00:%02x", n))
-		e.Inventory.CPU.Threads, e.Inventory.Memory = test.threads, 4<<30
+		e.Inventory.CPU.Threads = test.threads
+		e.Inventory.Memory = 4 << 30
 		h, err := d.manager.Enroll(t.Context(), key.Fingerprint(), fmt.Sprintf("10.0.0.%d", n+1), e)
 		if err != nil {
 			t.Fatal(err)

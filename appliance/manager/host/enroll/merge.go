@@ -71,15 +71,18 @@ func (m *merger) merge(tx *store.Tx, id string) api.RestoreChange {
 	switch {
 	case added && !now.Personality.RunsControlPlane() && !serves:
 		remove(tx, id)
-		out.Action, out.Detail = api.RestoreRemoves, "approved after the backup; it asks to be approved again"
+		out.Action = api.RestoreRemoves
+		out.Detail = "approved after the backup; it asks to be approved again"
 		return out
 	case added && now == api.FirstController(m.admitted) && m.first != nil:
 		store.FirstConfig(tx, id, inherit(m.first, store.Configs().Get(m.current, id)))
-		out.Action, out.Detail = api.RestoreKeeps, "replaces the first controller of the backup"
+		out.Action = api.RestoreKeeps
+		out.Detail = "replaces the first controller of the backup"
 	case added || old.Fingerprint != now.Fingerprint || old.Name != now.Name:
 		store.Configs().Copy(tx, m.current, id)
 		store.Differences().Copy(tx, m.current, id)
-		out.Action, out.Detail = api.RestoreKeeps, "installed after the backup"
+		out.Action = api.RestoreKeeps
+		out.Detail = "installed after the backup"
 	}
 	store.Hosts().Copy(tx, m.current, id)
 	store.Inventories().Copy(tx, m.current, id)

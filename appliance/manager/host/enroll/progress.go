@@ -27,7 +27,8 @@ func (p *progressReporter) set(done, total int64) {
 }
 
 func (p *progressReporter) report(ctx context.Context, phase api.Phase, status api.HostReport) error {
-	status.BootID, status.Approved = p.bootID, p.approved
+	status.BootID = p.bootID
+	status.Approved = p.approved
 	report := api.Report{
 		Schema: 1, Phase: phase, HostReport: status,
 		Software: api.Software{Phase: api.UpdatePhase(phase), Progress: int(p.percent.Load())},

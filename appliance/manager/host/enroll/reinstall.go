@@ -13,7 +13,8 @@ import (
 
 // ReinstallBlockers returns the reasons not to erase the system disk of a host and install it again.
 func (m *Manager) ReinstallBlockers(tx *store.Tx, h *api.Host) []api.Blocker {
-	inventory, config := store.Inventories().Get(tx, h.ID), store.Configs().Get(tx, h.ID)
+	inventory := store.Inventories().Get(tx, h.ID)
+	config := store.Configs().Get(tx, h.ID)
 	const byHand = "; forget it with --keep-disks, boot it from the network and approve it"
 	wipes := func(d spec.CephDisk) bool { return d.Wipe }
 	var reason string
@@ -99,8 +100,10 @@ func (c *candidate) inherit(tx *store.Tx, by store.Actor, a *api.Approval) {
 		if !former.Reinstalling(tx.Now()) || former.Name != a.Name || former.Personality != a.Personality {
 			return false
 		}
-		if c.config = store.Configs().Get(tx, former.ID); c.config != nil {
-			c.config.Revision, c.overrides = 0, store.Differences().Get(tx, former.ID)
+		c.config = store.Configs().Get(tx, former.ID)
+		if c.config != nil {
+			c.config.Revision = 0
+			c.overrides = store.Differences().Get(tx, former.ID)
 		}
 		c.replace(tx, by, former)
 		return true

@@ -33,7 +33,8 @@ func TestReinstall(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			old.Phase, old.Lock = api.InService, &api.Lock{Reinstall: d.now.Add(test.window)}
+			old.Phase = api.InService
+			old.Lock = &api.Lock{Reinstall: d.now.Add(test.window)}
 			if _, err := d.store.Update(t.Context(), func(tx *store.Tx) error {
 				store.Hosts().Put(tx, old)
 				store.Differences().PutAs(tx, old.ID, &spec.Difference{Schema: 1, Patch: []byte(`{"proxy":null}`)})

@@ -57,7 +57,8 @@ func TestWitnessKeepsItsAddress(t *testing.T) {
 			HostAdmission: api.HostAdmission{BootMAC: "52:54:00:00:00:01"},
 			HostStatus:    api.HostStatus{Addresses: []string{"10.0.0.12"}},
 		}
-		if configureVoter(config, active, h); !config.Has("10.0.0.12") || config.Provisioning != "" {
+		configureVoter(config, active, h)
+		if !config.Has("10.0.0.12") || config.Provisioning != "" {
 			t.Errorf("%s: got %+v", personality, config)
 		}
 	}

@@ -35,7 +35,8 @@ func CheckCopies(p *api.Placement, f *site.Facts, h *api.Host) string {
 	if site.Online(h) {
 		return "its OSDs would be purged with their data; --drain moves the data first, and " + keep
 	}
-	data, lost := f.Data(p), 1
+	data := f.Data(p)
+	lost := 1
 	for _, name := range data.Hosts { // also forgotten ones, whose data may not have been recreated yet
 		if name != h.Name && !site.Online(f.Named(name)) {
 			lost++
@@ -52,27 +53,34 @@ const fullPercent = 80
 
 // CheckSpace returns the reason why the other hosts cannot take over a host's data, or "".
 func CheckSpace(p *api.Placement, f *site.Facts, h *api.Host) string {
-	data, copies := f.Data(p), f.Config.Ceph.Defaults().Copies
+	data := f.Data(p)
+	copies := f.Config.Ceph.Defaults().Copies
 	if data.Replicas == 0 {
 		return "the state of Ceph is unknown, as just after a failover; try again, or see roost site status"
 	}
 	perHost := copies
 	if data.FailureDomain == "host" {
-		if perHost = 1; copies == 4 && data.ReplicasPerHost == 2 {
+		perHost = 1
+		if copies == 4 && data.ReplicasPerHost == 2 {
 			perHost = 2
 		}
 	}
-	hosts, replicas, space := 0, 0, int64(0)
+	hosts := 0
+	replicas := 0
+	space := int64(0)
 	for _, other := range f.Hosts {
 		if n := min(site.OSDsOf(other), perHost); other.ID != h.ID && n > 0 && site.Online(other) &&
 			!site.Drains(other) {
-			hosts, replicas = hosts+1, replicas+n
+			hosts = hosts + 1
+			replicas = replicas + n
 			space += min(other.Data.Capacity/100*fullPercent, int64(n)*data.Stored)
 		}
 	}
-	fit, problem := replicas, fmt.Sprintf("too few hosts and disks would remain online (hosts with OSDs: %d)", hosts)
+	fit := replicas
+	problem := fmt.Sprintf("too few hosts and disks would remain online (hosts with OSDs: %d)", hosts)
 	if data.Stored > 0 && int(space/data.Stored) < fit {
-		fit, problem = int(space/data.Stored), fmt.Sprintf("the other hosts would be over %d %% full", fullPercent)
+		fit = int(space / data.Stored)
+		problem = fmt.Sprintf("the other hosts would be over %d %% full", fullPercent)
 	}
 	switch {
 	case fit >= copies:

@@ -13,7 +13,8 @@ func StepFounder(p *api.Placement, f *site.Facts) string {
 	if p.Founder == "" {
 		return ""
 	}
-	gone, departure := f.Host(p.Founder) == nil, p.Departure(p.Founder)
+	gone := f.Host(p.Founder) == nil
+	departure := p.Departure(p.Founder)
 	switch {
 	case f.ReportsCeph():
 		p.Founder = ""
@@ -33,7 +34,9 @@ func StepFounder(p *api.Placement, f *site.Facts) string {
 	if !found {
 		return ""
 	}
-	p.Founder, p.Monitors, p.Managers = in.Host, api.Instances{f.Monitor(p, in)}, api.Instances{in}
+	p.Monitors = api.Instances{f.Monitor(p, in)}
+	p.Founder = in.Host
+	p.Managers = api.Instances{in}
 	return in.Name + " may create the Ceph cluster"
 }
 

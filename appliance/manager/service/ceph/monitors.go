@@ -92,7 +92,8 @@ func (s monitorStep) abandon() string {
 		if site.Online(s.Host(second.Host)) {
 			s.p.MonitorsAfter = s.Now.Add(monitorTimeout) // it would probably break the quorum again
 		}
-		second.State, second.Since = api.Leaving, s.Now
+		second.State = api.Leaving
+		second.Since = s.Now
 		s.p.Monitors = api.Instances{first, second}
 		return "the Ceph monitor on host " + second.Name + " leaves, because it does not respond"
 	}
@@ -106,13 +107,17 @@ func (s monitorStep) follow(names []string) string {
 		inMap := slices.Contains(names, in.Name)
 		switch {
 		case in.State == api.Joining && inMap && s.status(in.Host).InQuorum:
-			in.State, in.Since = api.Joined, s.Now
+			in.State = api.Joined
+			in.Since = s.Now
 			return "the Ceph monitor on host " + in.Name + " is a member"
 		case in.State == api.Joining && inMap && !site.Online(s.Host(in.Host)) && len(names) == 3:
-			in.State, in.Since = api.Joined, s.Now // it joined before its host failed
+			// It joined before its host failed.
+			in.State = api.Joined
+			in.Since = s.Now
 			return "the Ceph monitor on host " + in.Name + " is a member"
 		case in.State == api.Joining && (!site.Online(s.Host(in.Host)) || s.p.Departure(in.Host) != nil):
-			in.State, in.Since = api.Leaving, s.Now
+			in.State = api.Leaving
+			in.Since = s.Now
 			return "the Ceph monitor on host " + in.Name + " stops joining"
 		case in.State != api.Joining && !inMap:
 			change := "host " + in.Name + " has no Ceph monitor any more"
@@ -125,7 +130,8 @@ func (s monitorStep) follow(names []string) string {
 			continue
 		}
 		if in := s.owner(name); in != nil {
-			s.p.Monitors, s.p.Clustered = append(s.p.Monitors, *in), true
+			s.p.Monitors = append(s.p.Monitors, *in)
+			s.p.Clustered = true
 			return "host " + name + " has a Ceph monitor"
 		}
 		if s.mayRemove(name, names) && !s.unreported(name) {
@@ -279,11 +285,13 @@ func (s monitorStep) add(c site.Candidate) string {
 		return ""
 	}
 	s.p.Monitors = append(s.p.Monitors, s.Monitor(s.p, c.Instance))
-	s.p.Clustered, s.p.MonitorsAfter = true, time.Time{}
+	s.p.Clustered = true
+	s.p.MonitorsAfter = time.Time{}
 	return "host " + c.Name + " starts a Ceph monitor"
 }
 
 func (s monitorStep) remove(in *api.Instance) string {
-	in.State, in.Since = api.Leaving, s.Now
+	in.State = api.Leaving
+	in.Since = s.Now
 	return "the Ceph monitor on host " + in.Name + " leaves"
 }

@@ -18,7 +18,8 @@ func newCephSite(t *testing.T, hosts ...string) *sitetest.Cluster {
 
 func TestMonitorsGrowAndShrink(t *testing.T) {
 	s := newCephSite(t, "a", "b")
-	if s.Want("a"); len(s.Placement.Managers.Members()) != 2 {
+	s.Want("a")
+	if len(s.Placement.Managers.Members()) != 2 {
 		t.Errorf("managers %v", s.Placement.Managers)
 	}
 	s.Approve("c", "controller")
@@ -26,7 +27,8 @@ func TestMonitorsGrowAndShrink(t *testing.T) {
 	s.Nodes["a"].Up = false
 	s.Want("a b c")
 	s.Forget("a")
-	if s.Want("b"); len(s.Placement.Managers) != 2 {
+	s.Want("b")
+	if len(s.Placement.Managers) != 2 {
 		t.Errorf("managers %v", s.Placement.Managers)
 	}
 	s.Approve("d", "controller")
@@ -44,7 +46,8 @@ func TestMonitorsWaitForTrial(t *testing.T) {
 	s.Approve("c", "controller")
 	s.Facts.Host("b").Software.Trial = true
 	s.Facts.Host("c").Software.Trial = true
-	if s.Want("a"); s.Placement.Clustered || len(s.Placement.Managers) != 1 {
+	s.Want("a")
+	if s.Placement.Clustered || len(s.Placement.Managers) != 1 {
 		t.Errorf("placement %+v", s.Placement)
 	}
 }
@@ -55,7 +58,8 @@ func TestMonitorOnWitness(t *testing.T) {
 	s.Want("a")
 	s.Facts.Configs["w"] = &spec.Config{}
 	s.Facts.Configs["w"].Ceph = &spec.Ceph{Monitor: true}
-	if s.Want("a b w"); s.Placement.Managers.Has("w") {
+	s.Want("a b w")
+	if s.Placement.Managers.Has("w") {
 		t.Errorf("managers %v", s.Placement.Managers)
 	}
 	s.Facts.Configs["w"] = s.Facts.Config
@@ -70,7 +74,8 @@ func TestSecondMonitorVanishes(t *testing.T) {
 		s.Until(func() bool { return len(s.MonitorMap) == 2 && (!third || s.Placement.Monitors.Has("c")) })
 		s.Nodes["b"].Up = false
 		began := s.Facts.Now
-		if s.Until(func() bool { return s.Quorum() != nil }); s.Facts.Now.Sub(began) > 2*time.Minute {
+		s.Until(func() bool { return s.Quorum() != nil })
+		if s.Facts.Now.Sub(began) > 2*time.Minute {
 			t.Errorf("no quorum for %s", s.Facts.Now.Sub(began))
 		}
 		s.Want("a")
@@ -82,7 +87,8 @@ func TestSecondMonitorVanishes(t *testing.T) {
 func TestMonitorOfDrainingHost(t *testing.T) {
 	s := newCephSite(t, "a", "b")
 	s.Drain("a")
-	if s.Want("b"); s.Placement.Managers.Has("a") {
+	s.Want("b")
+	if s.Placement.Managers.Has("a") {
 		t.Errorf("managers %v", s.Placement.Managers)
 	}
 
@@ -102,12 +108,14 @@ func TestMonitorsAfterRestore(t *testing.T) {
 	s := newCephSite(t, "a", "b", "c")
 	epoch := s.Epoch
 	s.Placement = s.Placement.Clone()
-	s.Placement.Monitors, s.Placement.Revision = s.Placement.Monitors[:1], s.Placement.Revision+1
+	s.Placement.Monitors = s.Placement.Monitors[:1]
+	s.Placement.Revision = s.Placement.Revision + 1
 	votes := s.Facts.Votes
 	s.Facts.Votes = nil
 	s.Converge()
 	s.Facts.Votes = votes
-	if s.Want("a b c"); s.Epoch != epoch {
+	s.Want("a b c")
+	if s.Epoch != epoch {
 		t.Errorf("the map changed:\n%s", strings.Join(s.Log, "\n"))
 	}
 }
@@ -142,11 +150,13 @@ func TestMonitorsConverge(t *testing.T) {
 		}
 		var voters []string
 		for _, v := range s.Facts.Votes {
-			if s.Nodes[v.Host].Up = true; v.State == api.Voter {
+			s.Nodes[v.Host].Up = true
+			if v.State == api.Voter {
 				voters = append(voters, v.Host)
 			}
 		}
-		if s.Converge(); len(voters) == 1 && len(s.MonitorMap) == 1 {
+		s.Converge()
+		if len(voters) == 1 && len(s.MonitorMap) == 1 {
 			voters = s.MonitorMap // one monitor does not follow the vote
 		}
 		s.Want(strings.Join(voters, " "))

@@ -15,13 +15,15 @@ import (
 func BeginRebuild(p *api.Placement, f *site.Facts, force bool) error {
 	if p.Rebuild != nil {
 		next := *p.Rebuild
-		next.Force, p.Rebuild = force, &next
+		p.Rebuild = &next
+		next.Force = force
 		return nil
 	}
 	if reason, hint := refuseRebuild(p, f, force); reason != "" {
 		return &api.Problem{Kind: api.Conflict, Detail: "cannot rebuild Ceph's monitors: " + reason, Hint: hint}
 	}
-	p.Founder, p.Rebuild = "", &api.Rebuild{ID: f.Now.UnixMilli(), State: api.Collecting, Since: f.Now, Force: force}
+	p.Founder = ""
+	p.Rebuild = &api.Rebuild{ID: f.Now.UnixMilli(), State: api.Collecting, Since: f.Now, Force: force}
 	for _, h := range daemonHosts(p, f) {
 		if h.Monitor.Running {
 			p.Rebuild.Survivors = append(p.Rebuild.Survivors, h.ID)
@@ -134,9 +136,13 @@ func stepRebuild(p *api.Placement, f *site.Facts) string {
 	if p.Rebuild == nil || f.Config == nil || f.Config.Ceph == nil {
 		return ""
 	}
-	r, hosts := *p.Rebuild, daemonHosts(p, f)
+	r := *p.Rebuild
+	hosts := daemonHosts(p, f)
 	if r.State == api.Restoring && len(p.Monitors) == 0 {
-		r.ID, r.State, r.Since, r.Source = r.ID+1, api.Collecting, f.Now, ""
+		r.ID = r.ID + 1
+		r.State = api.Collecting
+		r.Since = f.Now
+		r.Source = ""
 		p.Rebuild = &r
 		return "the rebuild of Ceph's monitors starts over, because its host was forgotten"
 	}
@@ -167,7 +173,8 @@ func chooseSource(p *api.Placement, f *site.Facts, hosts []*api.Host) string {
 	}
 	var sources []source
 	for _, h := range hosts {
-		found, preference := h.Monitor.Rebuild, 0
+		found := h.Monitor.Rebuild
+		preference := 0
 		for _, has := range []bool{h.Personality.RunsControlPlane(), p.Managers.Has(h.ID), h.ID == f.Active} {
 			if has {
 				preference++
@@ -193,10 +200,15 @@ func chooseSource(p *api.Placement, f *site.Facts, hosts []*api.Host) string {
 	}
 	in = f.Monitor(p, in)
 	p.Clustered = p.Clustered || !p.Monitors.Has(best.ID)
-	p.Monitors, p.Generation = api.Instances{in}, r.ID
-	r.State, r.Since, r.Source = api.Restoring, f.Now, best.kind
-	if p.Rebuild = &r; empty {
-		r.Source, p.Emptied = api.FromNothing, r.ID
+	p.Monitors = api.Instances{in}
+	p.Generation = r.ID
+	r.State = api.Restoring
+	r.Since = f.Now
+	r.Source = best.kind
+	p.Rebuild = &r
+	if empty {
+		r.Source = api.FromNothing
+		p.Emptied = r.ID
 		return "host " + best.Name + " starts an empty Ceph cluster"
 	}
 	return "host " + best.Name + " restores Ceph's monitor from its " +

@@ -40,7 +40,8 @@ func TestRebuildRefusals(t *testing.T) {
 		},
 		"on b has a database, but does not run": func(s *sitetest.Cluster) { s.Facts.Host("b").Monitor.Exists = true },
 		"no host has a disk": func(s *sitetest.Cluster) {
-			s.Facts.Host("w").Monitor.HasOSDs, s.Facts.Host("a").Monitor = false, &api.MonitorStatus{}
+			s.Facts.Host("w").Monitor.HasOSDs = false
+			s.Facts.Host("a").Monitor = &api.MonitorStatus{}
 		},
 	} {
 		s := lostCephSite(t, "a")
@@ -92,27 +93,33 @@ func TestRebuildSource(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, h := range s.Facts.Hosts {
-			if s.Decide(); s.Placement.Rebuild.State != api.Collecting {
+			s.Decide()
+			if s.Placement.Rebuild.State != api.Collecting {
 				t.Fatalf("%s: did not wait for %s", test.name, h.Name)
 			}
 			h.Monitor.Rebuild = &api.RebuildStatus{ID: s.Placement.Rebuild.ID, OSDEpoch: test.osds[h.ID],
 				Address: "10.0.0.9"}
 		}
 		s.Facts.Host("b").Monitor.Rebuild.MonitorEpoch = test.monitor
-		if s.Decide(); len(s.Placement.Monitors) != 1 || !s.Placement.Monitors.Has(test.host) ||
+		s.Decide()
+		if len(s.Placement.Monitors) != 1 || !s.Placement.Monitors.Has(test.host) ||
 			s.Placement.Rebuild.Source != test.source ||
 			s.Placement.Generation != s.Placement.Rebuild.ID {
 			t.Fatalf("%s: monitors %v, rebuild %+v", test.name, s.Placement.Monitors, s.Placement.Rebuild)
 		}
 		s.Facts.Host(test.host).Monitor.Rebuild.Restored = true
-		if s.Decide(); (s.Placement.Rebuild == nil) != (test.host == "b") {
+		s.Decide()
+		if (s.Placement.Rebuild == nil) != (test.host == "b") {
 			t.Fatalf("%s: with the former database on b: %+v", test.name, s.Placement.Rebuild)
 		}
 		s.Facts.Host("b").Monitor.Exists = test.host == "b"
 		s.Decide()
-		s.MonitorMap, s.Epoch = []string{test.host}, 1
+		s.MonitorMap = []string{test.host}
+		s.Epoch = 1
 		for name, n := range s.Nodes {
-			n.Database, n.Joined, n.Placement = name == test.host, name == test.host, s.Placement
+			n.Database = name == test.host
+			n.Joined = name == test.host
+			n.Placement = s.Placement
 		}
 		s.Want("a b c")
 	}
@@ -121,21 +128,24 @@ func TestRebuildSource(t *testing.T) {
 // TestRebuildAfterMove gives the monitor the address that its host has now.
 func TestRebuildAfterMove(t *testing.T) {
 	s := lostCephSite(t)
-	s.Placement.Managers.On("a").Address, s.Placement.Rebuild = "10.0.1.2", &api.Rebuild{ID: 5, State: api.Collecting}
+	s.Placement.Managers.On("a").Address = "10.0.1.2"
+	s.Placement.Rebuild = &api.Rebuild{ID: 5, State: api.Collecting}
 	for _, h := range s.Facts.Hosts {
 		h.Monitor.Rebuild = &api.RebuildStatus{ID: 5, OSDEpoch: 9}
 	}
-	if s.Decide(); !strings.Contains(s.Placement.MonHost(), "10.0.1.2") {
+	s.Decide()
+	if !strings.Contains(s.Placement.MonHost(), "10.0.1.2") {
 		t.Errorf("monitors %v", s.Placement.Monitors)
 	}
 }
 
 func TestRebuildStartsOver(t *testing.T) {
 	s := lostCephSite(t)
-	s.Placement.Rebuild, s.Placement.Monitors = &api.Rebuild{ID: 5, State: api.Restoring, Source: api.FromOSDs},
-		s.Placement.Monitors[2:]
+	s.Placement.Rebuild = &api.Rebuild{ID: 5, State: api.Restoring, Source: api.FromOSDs}
+	s.Placement.Monitors = s.Placement.Monitors[2:]
 	s.Forget("c")
-	if s.Converge(); s.Placement.Rebuild.ID != 6 || s.Placement.Rebuild.State != api.Collecting {
+	s.Converge()
+	if s.Placement.Rebuild.ID != 6 || s.Placement.Rebuild.State != api.Collecting {
 		t.Errorf("rebuild %+v", s.Placement.Rebuild)
 	}
 }

@@ -77,13 +77,15 @@ func stepManagers(p *api.Placement, f *site.Facts) string {
 			return change
 		// A manager waits for the coordinator, which must be a member.
 		case in.State == api.Joining && site.Online(h) && (!others || h.Placement == p.Revision && servesCeph(h)):
-			in.State, in.Since = api.Joined, f.Now
+			in.State = api.Joined
+			in.Since = f.Now
 			return "the Ceph manager on host " + in.Name + " is a member"
 		}
 	}
 	for _, c := range f.Candidates(p) {
 		if c.Personality.RunsControlPlane() && c.Monitor != nil && !p.Managers.Has(c.ID) {
-			p.Managers, p.Clustered = append(p.Managers, c.Instance), true
+			p.Managers = append(p.Managers, c.Instance)
+			p.Clustered = true
 			return "host " + c.Name + " starts a Ceph manager"
 		}
 	}

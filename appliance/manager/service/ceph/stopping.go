@@ -16,7 +16,8 @@ func stepStopping(p *api.Placement, f *site.Facts) string {
 	if name == p.CephStopping {
 		return ""
 	}
-	if p.CephStopping = name; name == "" {
+	p.CephStopping = name
+	if name == "" {
 		return "no server of Ceph stops by plan"
 	}
 	return "Ceph may continue without " + name + ", which stops by plan"

@@ -22,9 +22,11 @@ func stepStorage(p *api.Placement, f *site.Facts) string {
 	}
 	for i := range p.Storage {
 		own := &p.Storage[i]
-		in, role := own, spec.RoleStorage
+		in := own
+		role := spec.RoleStorage
 		if !f.Misplaced(*in, role) && !monitorLags(p, own) {
-			in, role = p.Managers.On(own.Host), spec.RoleManagement
+			in = p.Managers.On(own.Host)
+			role = spec.RoleManagement
 		}
 		if in == nil || !f.Misplaced(*in, role) {
 			continue
@@ -78,7 +80,9 @@ func monitorLags(p *api.Placement, own *api.Instance) bool {
 
 // arrived reports whether all daemons of a host run at the addresses of the placement.
 func arrived(p *api.Placement, f *site.Facts, own *api.Instance) bool {
-	h, monitor, manager := f.Host(own.Host), p.Monitors.On(own.Host), p.Managers.On(own.Host)
+	h := f.Host(own.Host)
+	monitor := p.Monitors.On(own.Host)
+	manager := p.Managers.On(own.Host)
 	return site.Online(h) && h.Bound[spec.RoleStorage] == own.Address && !monitorLags(p, own) &&
 		(monitor == nil || monitor.State == api.Joined && h.Monitor != nil && h.Monitor.InQuorum) &&
 		(manager == nil || h.Bound[spec.RoleManagement] == manager.Address)
@@ -135,7 +139,8 @@ func onlyMonitorBlocker(f *site.Facts) string {
 
 // Move returns the step of a host whose daemons are outside the subnets of their roles, and its blocker; or "".
 func Move(p *api.Placement, f *site.Facts, h *api.Host) (step, blocker string) {
-	own, manager := p.Storage.On(h.ID), p.Managers.On(h.ID)
+	own := p.Storage.On(h.ID)
+	manager := p.Managers.On(h.ID)
 	switch {
 	case own == nil || !f.RunsCeph(p):
 		return "", ""

@@ -53,10 +53,12 @@ func NextSeries(p *api.Placement, f *site.Facts) (images.Version, *api.Problem) 
 	}
 	series := held.CephSeries()
 	for _, h := range upgradeHosts(p, f) {
-		why, hint := "", "wait for it"
+		why := ""
+		hint := "wait for it"
 		switch s, c := h.Software, h.Component(api.Ceph); {
 		case !site.Online(h):
-			why, hint = "is not online", "start it, or remove it with roost host forget "+h.Name
+			why = "is not online"
+			hint = "start it, or remove it with roost host forget " + h.Name
 		case s.Updating() || s.Wanted != nil || s.Rollback != "":
 			why = "is changing its release"
 		case !p.ControlsCeph(h.ID):
@@ -64,7 +66,8 @@ func NextSeries(p *api.Placement, f *site.Facts) (images.Version, *api.Problem) 
 			why = fmt.Sprintf("has a monitor or a manager, and does not run Ceph %s yet", series)
 			hint = "continue or repeat the update, or go back with roost update undo"
 		case c == nil || c.State != api.Ready:
-			why, hint = "is not ready for it", "see roost host health "+h.Name
+			why = "is not ready for it"
+			hint = "see roost host health " + h.Name
 		}
 		if why != "" {
 			return "", &api.Problem{Detail: "host " + h.Name + " " + why, Hint: hint}
@@ -121,7 +124,8 @@ func stepUpgrade(p *api.Placement, f *site.Facts) string {
 	}
 	stages := api.CephStages()
 	if next := slices.Index(stages, p.Ceph.Stage) + 1; next < len(stages) {
-		p.Ceph.Stage, p.Ceph.Since = stages[next], f.Now
+		p.Ceph.Stage = stages[next]
+		p.Ceph.Since = f.Now
 		return fmt.Sprintf("the upgrade to Ceph %s is at the stage %s", p.Ceph.Series, p.Ceph.Stage)
 	}
 	p.Ceph = api.CephVersion{Series: p.Ceph.Series}

@@ -20,10 +20,11 @@ func heldSite(t *testing.T, controllers ...string) *sitetest.Cluster {
 	s.Approve("s", "storage")
 	s.Facts.Config.Ceph.Disks = []spec.CephDisk{{Path: "/dev/a"}}
 	for _, h := range s.Facts.Hosts {
-		h.Software.Running, h.Data = sitetest.WithCeph("20"), &api.DataStatus{OSDs: 1}
+		h.Software.Running = sitetest.WithCeph("20")
+		h.Data = &api.DataStatus{OSDs: 1}
 	}
-	s.Facts.Host("s").Software.Running, s.Facts.Host("s").Monitor = sitetest.WithCeph("18"),
-		&api.MonitorStatus{HasOSDs: true}
+	s.Facts.Host("s").Software.Running = sitetest.WithCeph("18")
+	s.Facts.Host("s").Monitor = &api.MonitorStatus{HasOSDs: true}
 	return s
 }
 
@@ -72,7 +73,8 @@ func TestUpgradeOrder(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 20))
 		s := heldSite(t, []string{"a", "b", "c"}[:1+2*random.IntN(2)]...)
 		s.Placement.Ceph = api.CephVersion{Series: "20", Stage: api.CephMonitors}
-		storage, stages := s.Facts.Host("s"), []api.State{api.CephMonitors}
+		storage := s.Facts.Host("s")
+		stages := []api.State{api.CephMonitors}
 		for n := 0; s.Placement.Ceph.Stage != ""; n++ {
 			switch h, choice := s.Facts.Hosts[random.IntN(len(s.Facts.Hosts))], random.IntN(10); {
 			case n > 5000:
@@ -80,13 +82,16 @@ func TestUpgradeOrder(t *testing.T) {
 			case choice == 0 && n < 300:
 				h.Availability = api.Offline
 			case choice < 5 && !site.Online(h):
-				h.Availability, h.CephStage = api.Available, ""
+				h.Availability = api.Available
+				h.CephStage = ""
 			case choice < 5 && h.CephSeries() == "20" && !h.Software.Trial:
 				h.CephStage = s.Placement.Ceph.Stage
 			case choice == 5 && h.Software.Trial:
-				h.Software.Running, h.Software.Trial = sitetest.WithCeph([]string{"18", "20"}[random.IntN(2)]), false
+				h.Software.Running = sitetest.WithCeph([]string{"18", "20"}[random.IntN(2)])
+				h.Software.Trial = false
 			case choice == 5 && h.CephSeries() == "18" && s.Placement.Ceph.Reached(api.CephOSDs):
-				h.Software.Running, h.Software.Trial = sitetest.WithCeph("20"), true
+				h.Software.Running = sitetest.WithCeph("20")
+				h.Software.Trial = true
 			case choice > 5:
 				next := s.Placement.Clone()
 				if stepUpgrade(next, s.Facts) == "" || choice == 9 {
@@ -101,7 +106,8 @@ func TestUpgradeOrder(t *testing.T) {
 					earlier && next.Ceph.Reached(api.CephMDS) {
 					t.Fatalf("seed %d: stage %q begins with %s", seed, next.Ceph.Stage, sitetest.Encode(s.Facts.Hosts))
 				}
-				s.Placement, stages = next, append(stages, next.Ceph.Stage)
+				s.Placement = next
+				stages = append(stages, next.Ceph.Stage)
 			}
 		}
 		got := fmt.Sprint(stages, s.Placement.CephSeries())
@@ -113,8 +119,9 @@ func TestUpgradeOrder(t *testing.T) {
 
 func TestStuckUpgrade(t *testing.T) {
 	s := heldSite(t, "a")
-	s.Placement.Ceph, s.Facts.Host("a").CephStage = api.CephVersion{Series: "20", Stage: api.CephOSDs,
-		Since: s.Facts.Now}, api.CephOSDs
+	s.Placement.Ceph = api.CephVersion{Series: "20", Stage: api.CephOSDs,
+		Since: s.Facts.Now}
+	s.Facts.Host("a").CephStage = api.CephOSDs
 	early := Upgrades(s.Placement, s.Facts)[0].Blocker
 	s.Facts.Now = s.Facts.Now.Add(2 * stageTimeout)
 	late := Upgrades(s.Placement, s.Facts)[0].Blocker
@@ -128,14 +135,17 @@ func TestStuckUpgrade(t *testing.T) {
 func TestSeriesOfNewCluster(t *testing.T) {
 	s := newCephSite(t, "a")
 	a := s.Facts.Host("a")
-	s.Placement.Founder, a.Monitor = "a", nil
+	s.Placement.Founder = "a"
+	a.Monitor = nil
 	for _, c := range [][2]images.Version{{"18", ""}, {"20", "20"}, {"18", "18"}} {
 		a.Software.Running = sitetest.WithCeph(string(c[0]))
-		if stepSeries(s.Placement, s.Facts); s.Placement.Ceph.Series != c[1] {
+		stepSeries(s.Placement, s.Facts)
+		if s.Placement.Ceph.Series != c[1] {
 			t.Errorf("a founder with Ceph %s gives %+v", c[0], s.Placement.Ceph)
 		}
 	}
-	a.Software.Running, a.Monitor = sitetest.WithCeph("20"), &api.MonitorStatus{Exists: true}
+	a.Software.Running = sitetest.WithCeph("20")
+	a.Monitor = &api.MonitorStatus{Exists: true}
 	if change := stepSeries(s.Placement, s.Facts); change != "" {
 		t.Errorf("with an existing cluster: %s", change)
 	}
@@ -146,8 +156,11 @@ func TestStageWaitsForBootingHost(t *testing.T) {
 		s := heldSite(t, "a", "b", "c")
 		s.Placement.Ceph = api.CephVersion{Series: "20", Stage: stage}
 		for _, h := range s.Facts.Hosts {
-			if h.CephStage = stage; h.Name == name {
-				h.CephStage, h.Monitor, h.Data = "", nil, nil
+			h.CephStage = stage
+			if h.Name == name {
+				h.CephStage = ""
+				h.Monitor = nil
+				h.Data = nil
 			}
 		}
 		if why, _ := stageBlocker(s.Placement, s.Facts); !strings.HasPrefix(why, "host "+name+" has not") {
@@ -162,7 +175,8 @@ func TestRestoredSiteLearnsOfConversion(t *testing.T) {
 		t.Errorf("before the confirmation: %s", change)
 	}
 	s.Facts.Host("a").CephStage = api.CephMonitors
-	if stepConverted(s.Placement, s.Facts); s.Placement.Ceph.Series != "20" ||
+	stepConverted(s.Placement, s.Facts)
+	if s.Placement.Ceph.Series != "20" ||
 		Upgrades(s.Placement, s.Facts)[0].Kind != api.Upgrade {
 		t.Errorf("with converted data: %+v", s.Placement.Ceph)
 	}
@@ -172,14 +186,16 @@ func TestSiteInheritsCeph(t *testing.T) {
 	for running, pending := range map[string]int{"19": 0, "20": 1} {
 		s := newCephSite(t, "a")
 		a := s.Facts.Host("a")
-		a.Software.Running, a.CephInherited = sitetest.WithCeph(running), "19"
+		a.Software.Running = sitetest.WithCeph(running)
+		a.CephInherited = "19"
 		for range 10 { // each makes one change
 			Step(s.Placement, s.Facts)
 		}
 		if s.Placement.Ceph != (api.CephVersion{Series: "19"}) || len(Upgrades(s.Placement, s.Facts)) != pending {
 			t.Errorf("with Ceph %s: %+v, %+v", running, s.Placement.Ceph, Upgrades(s.Placement, s.Facts))
 		}
-		if s.Placement.Ceph.Series = "20"; stepInherited(s.Placement, s.Facts) != "" {
+		s.Placement.Ceph.Series = "20"
+		if stepInherited(s.Placement, s.Facts) != "" {
 			t.Errorf("an outdated report gives %+v", s.Placement.Ceph)
 		}
 	}

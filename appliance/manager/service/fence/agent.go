@@ -65,8 +65,11 @@ const voterFile = "voter.json"
 // NewAgent returns an agent.
 func NewAgent(config AgentConfig) *Agent {
 	a := &Agent{config: config, files: guard.Files{Root: config.Root}, wake: make(chan struct{}, 1)}
-	a.loop.Site, a.loop.Topic, a.loop.BootID = config.Site, api.GuardTopic, config.BootID
-	a.loop.Status, a.loop.Apply = a.current, a.receive
+	a.loop.Site = config.Site
+	a.loop.Topic = api.GuardTopic
+	a.loop.BootID = config.BootID
+	a.loop.Status = a.current
+	a.loop.Apply = a.receive
 	return a
 }
 
@@ -74,8 +77,10 @@ func (a *Agent) current() api.GuardStatus {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	status := a.status
-	status.DiskFailed, status.Monitors = a.probes.hasDiskFailed(), a.probes.monitors
-	if status.Trial = a.trial.isActive(); a.orders.Voter != nil {
+	status.DiskFailed = a.probes.hasDiskFailed()
+	status.Monitors = a.probes.monitors
+	status.Trial = a.trial.isActive()
+	if a.orders.Voter != nil {
 		status.Secret = a.config.Secret
 	}
 	return status
@@ -94,7 +99,8 @@ func merge(have, next api.GuardOrders, bootID string) api.GuardOrders {
 		have.Voter = next.Voter
 		return have
 	}
-	next.Fenced, next.Peers = next.Fenced || have.Fenced, slices.Clone(next.Peers)
+	next.Fenced = next.Fenced || have.Fenced
+	next.Peers = slices.Clone(next.Peers)
 	for i, p := range next.Peers {
 		known := slices.IndexFunc(have.Peers, func(k api.GuardPeer) bool { return k.Host == p.Host })
 		if p.Key == nil && known >= 0 {
@@ -156,7 +162,9 @@ func (a *Agent) open() (*os.File, error) {
 	if err := errors.Join(os.MkdirAll(a.files.Path(""), 0o700), a.files.Read(guard.ConfigFile, &c)); err != nil {
 		return nil, err
 	}
-	if a.applied, a.lent = c.Orders, c.Host != ""; c.Host == "" {
+	a.applied = c.Orders
+	a.lent = c.Host != ""
+	if c.Host == "" {
 		if _, err := durable.ReadJSON(a.config.State.Read, voterFile, &c.Orders.Voter); err != nil {
 			c.Orders.Voter = nil // it answers no heartbeat until the site sends them again
 		}
@@ -187,7 +195,8 @@ func (a *Agent) applyOrders(ctx context.Context) (err error) {
 	if orders.Lease != nil && a.applied.Lease == nil {
 		a.lent = true
 		if failed := a.lend(ctx, true); failed != nil {
-			orders.Lease, err = nil, errors.Join(err, failed)
+			orders.Lease = nil
+			err = errors.Join(err, failed)
 		}
 	}
 	if reflect.DeepEqual(orders, a.applied) {
@@ -214,7 +223,8 @@ func (a *Agent) readStatus(ctx context.Context) (err error) {
 		return err
 	}
 	if status.Watchdog != "" { // the site disarms the host, which clears the error
-		a.failure, a.retryAfter = status.Watchdog, time.Now().Add(10*time.Minute)
+		a.failure = status.Watchdog
+		a.retryAfter = time.Now().Add(10 * time.Minute)
 	}
 	if missing := guard.CheckWatchdog(a.config.Root); missing != nil {
 		status.Watchdog = missing.Error()

@@ -22,7 +22,8 @@ func (l *lender) LendWatchdog(_ context.Context, lend bool) error { l.lent = len
 func TestAgent(t *testing.T) {
 	state, err := durable.Open(t.TempDir(), 0o600)
 	must(t, err)
-	files, systemd := guard.Files{Root: t.TempDir()}, &lender{}
+	files := guard.Files{Root: t.TempDir()}
+	systemd := &lender{}
 	start := func(boot string) *Agent {
 		a := NewAgent(AgentConfig{
 			Root: files.Root, Host: "a", BootID: boot, State: state, Machine: systemd,
@@ -42,7 +43,8 @@ func TestAgent(t *testing.T) {
 		}
 	}
 	voter := &api.VoterOrders{Revocations: map[string]api.Revocation{"b": {Fence: "f"}}}
-	a, orders := start("1"), api.GuardOrders{BootID: "1", Lease: &api.Lease{ID: "l"}, Voter: voter}
+	a := start("1")
+	orders := api.GuardOrders{BootID: "1", Lease: &api.Lease{ID: "l"}, Voter: voter}
 	a.receive(orders)
 	expect(a, true, true)
 	must(t, files.Write(guard.StatusFile, api.GuardStatus{Lease: orders.Lease}))

@@ -30,7 +30,8 @@ func conditions(h *host, g *api.Guard, f *api.Fence) (list []api.Condition) {
 		return list
 	}
 	if g.Failed != "" && !h.isFenced() && (!g.Expected || g.Failed != api.PartDaemon) {
-		text, next := g.Failed.Failure(), show+" --force"
+		text := g.Failed.Failure()
+		next := show + " --force"
 		if h.partial.blocker != "" {
 			text += "; the site does not fence it, because " + h.partial.blocker
 		}

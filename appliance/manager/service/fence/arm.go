@@ -21,12 +21,15 @@ func (s *site) nextGuard(h *host) *api.Guard {
 	if h.guard != nil && h.guard.BootID == h.BootID {
 		g = *h.guard
 	} else if h.guard != nil {
-		g.Fenced, g.FencedFor, g.Probation = h.guard.Fenced, h.guard.FencedFor, h.guard.Probation
+		g.Fenced = h.guard.Fenced
+		g.FencedFor = h.guard.FencedFor
+		g.Probation = h.guard.Probation
 	}
 	if s.date.Sub(g.Frozen).Abs() > frozenNotice {
 		g.Frozen = time.Time{}
 	}
-	g.Silent, g.Guarded = !h.silent.IsZero(), g.Guarded || h.services
+	g.Silent = !h.silent.IsZero()
+	g.Guarded = g.Guarded || h.services
 	g.Down = g.Silent && (g.Down || s.silence(h) >= downAfter)
 	if s.isImpaired(h) {
 		g.Failed = h.partial.part
@@ -44,8 +47,10 @@ func (s *site) nextGuard(h *host) *api.Guard {
 		return &g
 	}
 	status := &h.last.Status
-	if g.Paths = status.Paths; status.Freezes > g.Freezes {
-		g.Freezes, g.Frozen = status.Freezes, s.date
+	g.Paths = status.Paths
+	if status.Freezes > g.Freezes {
+		g.Freezes = status.Freezes
+		g.Frozen = s.date
 	}
 	s.arm(h, &g)
 	return &g
@@ -67,7 +72,10 @@ func (s *site) arm(h *host, g *api.Guard) {
 			return
 		}
 	}
-	h.changing, g.Guarded, g.Expected, g.Unarmed = time.Time{}, guarded, expected, blocker
+	h.changing = time.Time{}
+	g.Guarded = guarded
+	g.Expected = expected
+	g.Unarmed = blocker
 	g.UnarmedCode = code
 	switch {
 	case disarms:

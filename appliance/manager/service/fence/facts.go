@@ -65,13 +65,15 @@ func (s *site) isFresh(h *host) bool {
 // read collects the facts. It does not change the manager's memory, except for its caches.
 func (m *Manager) read(tx *store.Tx) *site {
 	s := &site{now: time.Now(), date: tx.Now(), hosts: map[string]*host{}, newID: rand.Text}
-	all, nodes := store.Hosts().Scan(tx), 0
+	all := store.Hosts().Scan(tx)
+	nodes := 0
 	isNode := func(h *api.Host) bool { return h.Component(api.Kubernetes) != nil && h.Lock == nil }
 	add := func(id string) *host {
 		if s.hosts[id] == nil {
 			h := &host{Host: store.Hosts().Peek(tx, id), memory: m.tracker.of(id)}
 			if h.Host == nil {
-				h.Host, h.forgotten = &api.Host{ID: id}, true
+				h.Host = &api.Host{ID: id}
+				h.forgotten = true
 			}
 			s.hosts[id] = h
 		}
@@ -90,7 +92,9 @@ func (m *Manager) read(tx *store.Tx) *site {
 	}
 	for _, f := range store.Fences().Scan(tx) {
 		h := add(f.Host)
-		h.fence, h.applied, h.undone = f, m.config.Applied(tx, f), m.config.Undone(tx, f)
+		h.fence = f
+		h.applied = m.config.Applied(tx, f)
+		h.undone = m.config.Undone(tx, f)
 	}
 	if len(s.hosts) == 0 {
 		return s
@@ -99,23 +103,29 @@ func (m *Manager) read(tx *store.Tx) *site {
 		s.voters = append(s.voters, v.Host)
 		add(v.Host).peer, _ = netip.ParseAddr(v.Address())
 	}
-	s.ids, s.config, s.active = slices.Sorted(maps.Keys(s.hosts)), settings(tx), m.config.Host
+	s.ids = slices.Sorted(maps.Keys(s.hosts))
+	s.config = settings(tx)
+	s.active = m.config.Host
 	var ceph *spec.Ceph
 	if last := store.SiteRevisions().Last(tx); last != nil && last.Config.Ceph != nil {
-		ceph, s.monitors = last.Config.Ceph, store.Placement(tx).Monitors.Members()
+		ceph = last.Config.Ceph
+		s.monitors = store.Placement(tx).Monitors.Members()
 	}
-	statuses, services := m.Polls.Statuses(), m.config.Services(tx)
+	statuses := m.Polls.Statuses()
+	services := m.config.Services(tx)
 	for id, h := range s.hosts {
 		if last := statuses[id]; last.BootID == h.BootID && !h.forgotten {
 			h.last = last
 		}
-		h.services, h.podsMove = len(services[id]) > 0, nodes > 1 || nodes == 1 && !isNode(h.Host)
+		h.services = len(services[id]) > 0
+		h.podsMove = nodes > 1 || nodes == 1 && !isNode(h.Host)
 		h.volumes = slices.ContainsFunc(services[id], func(name string) bool {
 			group := store.ServiceGroups().Peek(tx, name) // VMs have none
 			return group == nil || group.Spec.Volume != ""
 		})
 		if ceph.AllowsSingleCopy() && h.Data != nil && h.Data.OSDs > 0 && h.Lock == nil { // all I/O waits for its fence
-			h.services, h.volumes = true, true
+			h.services = true
+			h.volumes = true
 		}
 		h.bmc = s.config.ByPower() && m.config.BMCs.Usable(tx, id)
 		h.poweredOff = h.Restart != nil && h.Restart.Off || m.config.BMCs.PoweredOffByOperator(tx, id)
@@ -155,7 +165,8 @@ func (m *memory) cachePrefixes(c *spec.Config) {
 	if c == nil || c.Revision == m.revision {
 		return
 	}
-	m.revision, m.prefixes = c.Revision, nil
+	m.revision = c.Revision
+	m.prefixes = nil
 	for _, i := range c.Flat().Interfaces {
 		m.prefixes = append(m.prefixes, i.Prefixes()...)
 	}

@@ -11,7 +11,8 @@ func withOneVoter(hosts int) *world {
 	w := newWorld(1)
 	w.voters = w.voters[:1]
 	w.run(5 * time.Second)
-	w.machines, w.packets = w.machines[:hosts], nil
+	w.machines = w.machines[:hosts]
+	w.packets = nil
 	w.machines[1].record.bmc = true
 	w.run(time.Second)
 	return w
@@ -22,9 +23,11 @@ func TestLostLinkOfControllerIsNoPartialFailure(t *testing.T) {
 	w := withOneVoter(2)
 	m := w.machines[1]
 	w.cable(0, true, 0)
-	w.unlinked, m.stalled = true, true
+	w.unlinked = true
+	m.stalled = true
 	w.run(5 * time.Minute)
-	if w.expectUndisturbed(t); !strings.Contains(w.alarms["host-impaired"].Text, "lost its own link") {
+	w.expectUndisturbed(t)
+	if !strings.Contains(w.alarms["host-impaired"].Text, "lost its own link") {
 		t.Errorf("the alarm is %q", w.alarms["host-impaired"].Text)
 	}
 	w.cable(0, false, 0)
@@ -46,6 +49,7 @@ func TestLostLinkOfControllerAfterDeathOfHost(t *testing.T) {
 func TestLostLinkOfControllerWhileOthersRespond(t *testing.T) {
 	w := withOneVoter(3)
 	w.cable(0, true, 0)
-	w.unlinked, w.machines[1].off = true, true
+	w.unlinked = true
+	w.machines[1].off = true
 	w.expect(t, "cleared", 9*time.Second, 12*time.Second, w.machines[1].isCleared)
 }

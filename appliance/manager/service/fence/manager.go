@@ -151,7 +151,8 @@ func (m *Manager) commit(ctx context.Context, s *site) error {
 		h := s.hosts[id]
 		g, f := s.step(h)
 		if next := (change{g, f, conditions(h, g, f)}); !reflect.DeepEqual(next, change{h.guard, h.fence, h.alarms}) {
-			ids, changes[id] = append(ids, id), next
+			ids = append(ids, id)
+			changes[id] = next
 		}
 	}
 	err := m.config.Store.Each(ctx, ids, func(tx *store.Tx, id string) error {
@@ -163,7 +164,9 @@ func (m *Manager) commit(ctx context.Context, s *site) error {
 	for id, next := range changes {
 		h := s.hosts[id]
 		m.recoverHost(ctx, h, next, s.date)
-		h.guard, h.fence, h.alarms = next.guard, next.fence, next.alarms
+		h.guard = next.guard
+		h.fence = next.fence
+		h.alarms = next.alarms
 	}
 	return nil
 }

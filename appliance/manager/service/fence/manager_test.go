@@ -43,7 +43,8 @@ func TestManager(t *testing.T) {
 	})
 	put := func(id, boot string, offline bool) {
 		h := &api.Host{ID: id, Name: id}
-		h.Phase, h.BootID = api.InService, boot
+		h.Phase = api.InService
+		h.BootID = boot
 		if offline {
 			h.Availability = api.Offline
 		}
@@ -82,7 +83,8 @@ func TestManager(t *testing.T) {
 	undone = true
 	expect("unarmed")
 	for _, boot := range []string{"2", "3"} {
-		if m.actions.Wait(); locked {
+		m.actions.Wait()
+		if locked {
 			t.Fatalf("it is locked in boot %s", boot)
 		}
 		put("b", boot, true)
@@ -92,7 +94,8 @@ func TestManager(t *testing.T) {
 		expect("returning")
 		expect("unarmed")
 	}
-	if m.actions.Wait(); !locked {
+	m.actions.Wait()
+	if !locked {
 		t.Error("it is not locked after three fences")
 	}
 }

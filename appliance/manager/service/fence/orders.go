@@ -17,9 +17,11 @@ func (s *site) orders(h *host) api.GuardOrders {
 		out.Lease = &api.Lease{ID: lease.ID, Voters: lease.Voters}
 	}
 	out.Fenced = h.fence.IsProven() && h.fence.BootID == out.BootID
-	out.ProbeDisk, out.Monitors = h.guard.Guarded || h.guard.Failed != "", s.monitorsFor(h)
+	out.ProbeDisk = h.guard.Guarded || h.guard.Failed != ""
+	out.Monitors = s.monitorsFor(h)
 	for _, id := range s.voters {
-		voter, peer := s.hosts[id], api.GuardPeer{Host: id}
+		voter := s.hosts[id]
+		peer := api.GuardPeer{Host: id}
 		if secret := voter.last.Status.Secret; len(secret) > 0 {
 			peer.Key = guard.Key(secret, h.ID)
 		}

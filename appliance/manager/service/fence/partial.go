@@ -34,7 +34,8 @@ func (s *site) observePartial() {
 		if h.partial.part == "" {
 			continue
 		}
-		if h.partial.blocker = s.partialBlocker(h); h.partial.blocker != "" {
+		h.partial.blocker = s.partialBlocker(h)
+		if h.partial.blocker != "" {
 			h.partial.blocked = s.now
 		}
 	}

@@ -16,9 +16,11 @@ var parts = []api.HostPart{api.PartDaemon, api.PartDisk, api.PartStorage}
 // newCephWorld returns a site whose voters have monitors, and whose workloads have volumes. Its clock is fast.
 func newCephWorld(seed uint64, bmc bool) *world {
 	w := newWorld(seed)
-	w.monitors, w.haste = api.Instances{{Host: "h0"}, {Host: "h1"}, {Host: "h2"}}, 3
+	w.monitors = api.Instances{{Host: "h0"}, {Host: "h1"}, {Host: "h2"}}
+	w.haste = 3
 	for _, m := range w.machines {
-		m.record.volumes, m.record.bmc = true, bmc
+		m.record.volumes = true
+		m.record.bmc = bmc
 	}
 	w.run(time.Second)
 	return w
@@ -56,11 +58,13 @@ func (w *world) expectOnly(t *testing.T, victim *machine) {
 func TestPartialFailure(t *testing.T) {
 	for _, part := range parts {
 		for n := range 4 {
-			victim, bmc := n/2*3, n%2 == 0 // the active controller or a worker
+			victim := n / 2 * 3 // the active controller or a worker
+			bmc := n%2 == 0
 			t.Run(fmt.Sprint(part, "/", victim, bmc), func(t *testing.T) {
 				w := newCephWorld(1, bmc)
 				m := w.machines[victim]
-				w.haste, w.leader = 1, -1
+				w.haste = 1
+				w.leader = -1
 				m.fail(part, true)
 				w.expect(t, "cleared", 2*time.Minute, 200*time.Second, m.isCleared)
 				w.expectAlarm(t, "host-impaired")
@@ -102,14 +106,17 @@ func TestPartialFailuresThatAreLeftAlone(t *testing.T) {
 		"fencing.partial":       func(w *world, _ *machine) { w.config = &spec.Fencing{Partial: new(false)} },
 		"changing its network":  func(_ *world, m *machine) { m.trial = true },
 		"too few other voters": func(w *world, m *machine) {
-			m.diskFailed, w.machines[2].off, w.machines[2].bmcBroken = true, true, true
+			m.diskFailed = true
+			w.machines[2].off = true
+			w.machines[2].bmcBroken = true
 		},
 	} {
 		w := newCephWorld(1, true)
 		w.machines[1].fail(api.PartStorage, true)
 		prepare(w, w.machines[1])
 		w.run(90 * time.Second)
-		if w.expectOnly(t, nil); !strings.Contains(w.alarms["host-impaired"].Text, reason) {
+		w.expectOnly(t, nil)
+		if !strings.Contains(w.alarms["host-impaired"].Text, reason) {
 			t.Errorf("the alarm is %q, want %q in it", w.alarms["host-impaired"].Text, reason)
 		}
 	}
@@ -122,7 +129,8 @@ func TestPartialFailuresAreSafe(t *testing.T) {
 	for seed := range uint64(seeds / 2) {
 		w := newCephWorld(seed, seed%4 == 0)
 		for range 4 {
-			m, part := w.machines[w.random.IntN(5)], parts[w.random.IntN(3)]
+			m := w.machines[w.random.IntN(5)]
+			part := parts[w.random.IntN(3)]
 			m.fail(part, true)
 			m.stuck = w.random.IntN(4) == 0
 			for range 3 {
@@ -138,7 +146,8 @@ func TestPartialFailuresAreSafe(t *testing.T) {
 			}
 			m.fail(part, false)
 			clear(w.cut)
-			w.loss, w.delay = 0, 0
+			w.loss = 0
+			w.delay = 0
 			w.run(30 * time.Second)
 			m.powerOffs = 0
 			if seed%2 == 0 && slices.ContainsFunc(w.machines, func(m *machine) bool { return m.powerOffs > 0 }) {
@@ -171,10 +180,12 @@ func TestForcedFence(t *testing.T) {
 
 	m := w.machines[3]
 	w.config = &spec.Fencing{Lease: new(false)}
-	if w.run(time.Second); w.force(m) == nil {
+	w.run(time.Second)
+	if w.force(m) == nil {
 		t.Error("an order is accepted although no proof is possible")
 	}
-	m.record.bmc, m.bmcBroken = true, true
+	m.record.bmc = true
+	m.bmcBroken = true
 	must(t, w.force(m))
 	w.expect(t, "expired", forceTimeout, forceTimeout+time.Second, func() bool { return m.record.fence == nil })
 	w.expectOnly(t, w.machines[1])

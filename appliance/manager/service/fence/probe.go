@@ -41,7 +41,8 @@ func (a *Agent) probeDisk(ctx context.Context, write func(path string) error) {
 			err = write(a.config.ProbeFile)
 		}
 		a.mu.Lock()
-		a.probes.writing, a.probes.diskFailed = time.Time{}, errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS)
+		a.probes.writing = time.Time{}
+		a.probes.diskFailed = errors.Is(err, unix.EIO) || errors.Is(err, unix.EROFS)
 		a.mu.Unlock()
 	}
 }

@@ -14,18 +14,21 @@ import (
 
 func TestDiskProbe(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a, results := NewAgent(AgentConfig{}), make(chan error)
+		a := NewAgent(AgentConfig{})
+		results := make(chan error)
 		defer close(results)
 		go a.probeDisk(t.Context(), func(string) error { return <-results })
 		for _, ordered := range []bool{false, true} {
 			a.receive(api.GuardOrders{ProbeDisk: ordered})
-			if <-time.After(time.Minute); a.current().DiskFailed != ordered {
+			<-time.After(time.Minute)
+			if a.current().DiskFailed != ordered {
 				t.Errorf("a disk that hangs: probed %t, failed %t", ordered, !ordered)
 			}
 		}
 		for err, want := range map[error]bool{nil: false, unix.ENOSPC: false, unix.EIO: true, unix.EROFS: true} {
 			results <- err
-			if synctest.Wait(); a.current().DiskFailed != want {
+			synctest.Wait()
+			if a.current().DiskFailed != want {
 				t.Errorf("after %v, the disk has failed: %t", err, !want)
 			}
 		}
@@ -41,7 +44,8 @@ func TestStoppedMonitorIsReachable(t *testing.T) {
 	if !isReachable(t.Context(), endpoint) || isReachable(expired, endpoint) {
 		t.Error("an answer and a timeout are not distinguished")
 	}
-	if must(t, monitor.Close()); !isReachable(t.Context(), endpoint) {
+	must(t, monitor.Close())
+	if !isReachable(t.Context(), endpoint) {
 		t.Error("a refused connection counts as a failed network")
 	}
 }

@@ -84,9 +84,13 @@ func (m *Manager) Fence(
 		if h == nil {
 			h = &host{Host: found, memory: &memory{}}
 		}
-		check, next, action := s.checkSilent, s.confirmed, "fence host"
+		check := s.checkSilent
+		next := s.confirmed
+		action := "fence host"
 		if want.Force {
-			check, next, action = s.checkForce, s.forced, "force fence of host"
+			check = s.checkForce
+			next = s.forced
+			action = "force fence of host"
 		}
 		if err := check(h); err != nil {
 			return err
@@ -125,7 +129,10 @@ func (s *site) checkSilent(h *host) error {
 func (s *site) confirmed(h *host, by string) *api.Fence {
 	f := s.fenceOf(h)
 	prove(f, api.ProofPerson, strings.TrimPrefix(by, "operator/")+" confirmed that it is off")
-	if f.By, f.Since, f.PowerOff = by, s.date, false; h.fence.IsProven() {
+	f.By = by
+	f.Since = s.date
+	f.PowerOff = false
+	if h.fence.IsProven() {
 		f.State = h.fence.State
 	}
 	return f
@@ -165,6 +172,10 @@ const forcedReason = "an operator ordered its fence"
 // forced returns a host's fence with an operator's order.
 func (s *site) forced(h *host, by string) *api.Fence {
 	f := s.fenceOf(h)
-	f.State, f.Reason, f.Forced, f.By, f.Since = api.FenceProving, forcedReason, true, by, s.date
+	f.State = api.FenceProving
+	f.Reason = forcedReason
+	f.Forced = true
+	f.By = by
+	f.Since = s.date
 	return f
 }

@@ -18,7 +18,8 @@ func (w *world) injectFault() {
 		w.cable(m.n, r.IntN(2) == 0, 0, 1)
 	case 1: // in one direction
 		to := r.IntN(len(w.machines))
-		w.cut[[3]int{m.n, to, 0}], w.cut[[3]int{m.n, to, 1}] = true, true
+		w.cut[[3]int{m.n, to, 0}] = true
+		w.cut[[3]int{m.n, to, 1}] = true
 	case 2: // a host that the site cannot reach still reaches some voters
 		for network := range 2 {
 			other := r.IntN(len(w.machines))
@@ -26,7 +27,8 @@ func (w *world) injectFault() {
 			delete(w.cut, [3]int{other, m.n, network})
 		}
 	case 3:
-		w.loss, w.delay = r.Float64()*0.7, time.Duration(r.IntN(4000))*time.Millisecond
+		w.loss = r.Float64() * 0.7
+		w.delay = time.Duration(r.IntN(4000)) * time.Millisecond
 	case 4:
 		m.hangs = w.now + time.Duration(r.IntN(15000))*time.Millisecond
 	case 5:
@@ -41,14 +43,16 @@ func (w *world) injectFault() {
 			w.voters = append(w.voters, fmt.Sprint("h", n))
 		}
 	case 9:
-		m.record.bmc, m.bmcBroken = r.IntN(2) == 0, r.IntN(2) == 0
+		m.record.bmc = r.IntN(2) == 0
+		m.bmcBroken = r.IntN(2) == 0
 	}
 }
 
 // simulate isolates a host several times, with further faults meanwhile.
 func simulate(seed uint64, cheat time.Duration) *world {
 	w := newWorld(seed)
-	w.haste, w.cheat = 3, cheat
+	w.haste = 3
+	w.cheat = cheat
 	for range 4 {
 		victim := w.machines[w.random.IntN(len(w.machines))]
 		victim.stuck = w.random.IntN(2) == 0
@@ -60,7 +64,8 @@ func simulate(seed uint64, cheat time.Duration) *world {
 			}
 		}
 		clear(w.cut)
-		w.loss, w.delay = 0, 0
+		w.loss = 0
+		w.delay = 0
 		w.run(25 * time.Second)
 	}
 	return w
@@ -72,7 +77,8 @@ func TestNoWorkAfterProof(t *testing.T) {
 	leases := 0
 	for seed := range uint64(seeds) {
 		w := simulate(seed, 0)
-		if leases += w.proofs[api.ProofLease]; w.violation != nil {
+		leases += w.proofs[api.ProofLease]
+		if w.violation != nil {
 			t.Errorf("seed %d: %v", seed, w.violation)
 		}
 		for _, m := range w.machines {
@@ -80,7 +86,8 @@ func TestNoWorkAfterProof(t *testing.T) {
 				m.boot()
 			}
 		}
-		if w.until(w.isHealthy); !w.isHealthy() {
+		w.until(w.isHealthy)
+		if !w.isHealthy() {
 			t.Errorf("seed %d: the site does not recover", seed)
 		}
 	}
@@ -107,7 +114,8 @@ func TestNoFenceWhileOnePathWorks(t *testing.T) {
 				w.leader = -1
 			}
 			for range w.random.IntN(300) {
-				if w.run(simulationStep); !w.isHealthy() {
+				w.run(simulationStep)
+				if !w.isHealthy() {
 					t.Fatalf("seed %d: at %v, a host is frozen, fenced or disarmed: %v", seed, w.now, w.alarms)
 				}
 			}

@@ -53,7 +53,8 @@ func (s *site) votes(h *host) (receive, miss, failed int) {
 		if voter := s.hosts[id]; s.isFresh(voter) && voter.last.Status.Voter != nil {
 			switch seen := voter.last.Status.Voter; {
 			case slices.Contains(seen.Silent, h.ID):
-				miss, failed = miss+1, failed+1
+				miss = miss + 1
+				failed = failed + 1
 			case slices.Contains(seen.Awaited, h.ID):
 				miss++
 			default:
@@ -68,21 +69,26 @@ func (s *site) votes(h *host) (receive, miss, failed int) {
 // host remains as it is recorded.
 func (t *tracker) observe(s *site) {
 	maps.DeleteFunc(t.hosts, func(id string, _ *memory) bool { return s.hosts[id] == nil })
-	silent, all, restarted := 0, 0, false
+	silent := 0
+	all := 0
+	restarted := false
 	for _, h := range s.hosts {
 		if h.guard == nil || h.guard.BootID != h.BootID {
 			restarted = restarted || h.guard != nil && h.guard.Silent
-			h.missed, h.silent = time.Time{}, time.Time{}
+			h.missed = time.Time{}
+			h.silent = time.Time{}
 			continue
 		}
 		s.observe(h)
 		if !h.poweredOff && !h.guard.Expected && !h.isFenced() && !h.guard.Down {
-			if all++; !h.silent.IsZero() {
+			all++
+			if !h.silent.IsZero() {
 				silent++
 			}
 		}
 	}
-	if s.braked = silent > 1 && 2*silent >= all || silent > 0 && all <= 2 && s.unlinked; s.braked {
+	s.braked = silent > 1 && 2*silent >= all || silent > 0 && all <= 2 && s.unlinked
+	if s.braked {
 		t.braked = s.now
 	}
 	s.countFrom = t.braked.Add(brakeDelay)
@@ -111,7 +117,8 @@ func (s *site) observe(h *host) {
 	if miss <= len(s.voters)/2 || failed == 0 {
 		h.missed = time.Time{}
 	} else if h.missed.IsZero() {
-		h.missed, h.probed = s.now, s.now
+		h.missed = s.now
+		h.probed = s.now
 	}
 	timeout := probeTimeout
 	if h.last.At.After(h.missed) {
@@ -119,7 +126,8 @@ func (s *site) observe(h *host) {
 	}
 	switch {
 	case receive > len(s.voters)/2 || h.last.At.After(h.probed):
-		h.silent, h.probed = time.Time{}, s.now
+		h.silent = time.Time{}
+		h.probed = s.now
 	case !h.silent.IsZero():
 	case h.guard.Silent && h.last.At.IsZero(), !h.missed.IsZero() && s.now.Sub(h.probed) >= timeout:
 		h.silent = s.now

@@ -11,9 +11,12 @@ import (
 func TestDeadHostsEngageNoBrake(t *testing.T) {
 	for guarded, wait := range map[bool]time.Duration{true: time.Minute, false: 11 * time.Minute} {
 		w := newWorld(1)
-		w.machines, w.packets = w.machines[:4], nil
-		dead, m := w.machines[3], w.machines[1]
-		dead.record.services, m.record.bmc = guarded, true
+		w.machines = w.machines[:4]
+		w.packets = nil
+		dead := w.machines[3]
+		m := w.machines[1]
+		dead.record.services = guarded
+		m.record.bmc = true
 		w.run(time.Second)
 		dead.off = true
 		w.run(wait)
@@ -26,8 +29,10 @@ func TestDeadHostsEngageNoBrake(t *testing.T) {
 // cutPower makes hosts boot after the given numbers of minutes. A negative one keeps its power.
 func (w *world) cutPower(minutes ...int) {
 	for n, m := range w.machines {
-		if m.record.bmc = true; minutes[n] >= 0 {
-			m.off, m.post = true, w.now+30*time.Second+time.Duration(minutes[n])*time.Minute
+		m.record.bmc = true
+		if minutes[n] >= 0 {
+			m.off = true
+			m.post = w.now + 30*time.Second + time.Duration(minutes[n])*time.Minute
 		}
 	}
 }
@@ -62,9 +67,12 @@ func TestBootTimeEnds(t *testing.T) {
 
 func TestSlowRestartIsNotInterrupted(t *testing.T) {
 	w := newWorld(1)
-	guarded, idle := &w.machines[3].record, &w.machines[4].record
-	guarded.Restart, idle.Restart = &api.Restart{}, &api.Restart{}
-	idle.Stop, idle.services = &api.RestartImpact{}, false
+	guarded := &w.machines[3].record
+	idle := &w.machines[4].record
+	guarded.Restart = &api.Restart{}
+	idle.Restart = &api.Restart{}
+	idle.Stop = &api.RestartImpact{}
+	idle.services = false
 	w.run(time.Second)
 	w.cutPower(-1, -1, -1, 60, 60)
 	w.haste = 5
@@ -77,7 +85,8 @@ func TestToleratedSilence(t *testing.T) {
 	for _, bmc := range []bool{false, true} {
 		w := newWorld(1)
 		m := w.machines[3]
-		w.config, m.record.bmc = &spec.Fencing{Silence: "60s"}, bmc
+		w.config = &spec.Fencing{Silence: "60s"}
+		m.record.bmc = bmc
 		w.cable(3, true, 0, 1)
 		w.run(55 * time.Second)
 		clear(w.cut)

@@ -96,7 +96,12 @@ func (m *machine) Feed() (time.Duration, error) {
 func (m *machine) boot() {
 	m.boots++
 	m.post = 0
-	m.booted, m.off, m.frozen, m.hangs, m.stuck, m.resetAt = m.w.now, false, false, 0, false, 0
+	m.booted = m.w.now
+	m.off = false
+	m.frozen = false
+	m.hangs = 0
+	m.stuck = false
+	m.resetAt = 0
 	m.orders = api.GuardOrders{Voter: m.orders.Voter}
 	m.startGuard(api.GuardStatus{})
 }
@@ -120,7 +125,8 @@ func newWorld(seed uint64) *world {
 		haste: 1, proofs: map[api.Proof]int{}, alarms: map[string]api.Condition{},
 	}
 	for n := range 5 {
-		m, id := &machine{w: w, n: n, rate: 0.98 + 0.04*float64(w.random.IntN(2))}, fmt.Sprint("h", n)
+		m := &machine{w: w, n: n, rate: 0.98 + 0.04*float64(w.random.IntN(2))}
+		id := fmt.Sprint("h", n)
 		m.record = host{
 			Host:     &api.Host{ID: id, Name: id, Phase: api.InService},
 			services: true, applied: true, undone: true,
@@ -144,7 +150,8 @@ func (w *world) send(d datagram) {
 func (w *world) cable(n int, cut bool, networks ...int) {
 	for other := range w.machines {
 		for _, network := range networks {
-			w.cut[[3]int{n, other, network}], w.cut[[3]int{other, n, network}] = cut, cut
+			w.cut[[3]int{n, other, network}] = cut
+			w.cut[[3]int{other, n, network}] = cut
 		}
 	}
 }
@@ -223,7 +230,8 @@ func (w *world) activate(n int) {
 	w.leader = n
 	w.tracker = tracker{hosts: map[string]*memory{}}
 	for _, m := range w.machines {
-		m.record.last, m.record.memory = poll.Received[api.GuardStatus]{}, w.tracker.of(m.record.ID)
+		m.record.last = poll.Received[api.GuardStatus]{}
+		m.record.memory = w.tracker.of(m.record.ID)
 		for network := range 2 {
 			prefix := netip.MustParsePrefix(fmt.Sprintf("10.0.%d.%d/24", network, m.n))
 			m.record.prefixes = append(m.record.prefixes, prefix)
@@ -234,7 +242,8 @@ func (w *world) activate(n int) {
 func (w *world) site() *site {
 	now := time.Unix(1e9, 0).Add(w.now * w.haste)
 	s := &site{now: now, date: now, hosts: map[string]*host{}, voters: w.voters, config: w.config}
-	s.active, s.monitors = fmt.Sprint("h", w.leader), w.monitors
+	s.active = fmt.Sprint("h", w.leader)
+	s.monitors = w.monitors
 	s.newID = func() string { w.ids++; return fmt.Sprint(w.ids) }
 	for _, m := range w.machines {
 		s.hosts[m.record.ID] = &m.record
@@ -251,9 +260,11 @@ func (w *world) runSite() {
 	}
 	for _, m := range w.machines {
 		if h := &m.record; reaches(m) {
-			h.BootID, h.LastSeen = m.bootID(), s.date
+			h.BootID = m.bootID()
+			h.LastSeen = s.date
 			h.last = poll.Received[api.GuardStatus]{BootID: h.BootID, At: s.now, Status: m.guard.Status}
-			h.last.Status.Secret, h.last.Status.Trial = []byte(h.ID), m.trial
+			h.last.Status.Secret = []byte(h.ID)
+			h.last.Status.Trial = m.trial
 			m.probe(&h.last.Status)
 		}
 	}
@@ -270,7 +281,8 @@ func (w *world) runSite() {
 		if (change{guard: g, fence: f}).locks(h, s.date) {
 			m.locked = true
 		}
-		h.guard, h.fence = g, f
+		h.guard = g
+		h.fence = f
 	}
 	if h, on := s.nextPowerAction(); h != nil {
 		w.machines[slices.Index(s.ids, h.ID)].switchPower(s.now, on)
@@ -286,7 +298,8 @@ func (w *world) runSite() {
 }
 
 func (m *machine) probe(status *api.GuardStatus) {
-	status.DiskFailed, status.Monitors = m.diskFailed && m.orders.ProbeDisk, map[string]bool{}
+	status.DiskFailed = m.diskFailed && m.orders.ProbeDisk
+	status.Monitors = map[string]bool{}
 	for _, to := range m.w.machines {
 		if m.orders.Monitors[to.record.ID] != "" {
 			status.Monitors[to.record.ID] = !to.off && !m.w.cut[[3]int{m.n, to.n, 1}] && !m.w.cut[[3]int{to.n, m.n, 1}]
@@ -296,11 +309,14 @@ func (m *machine) probe(status *api.GuardStatus) {
 
 func (m *machine) switchPower(now time.Time, on bool) {
 	p := &m.record.power
-	switch *p = (powerState{fence: m.record.fence.ID, ended: now}); {
+	*p = (powerState{fence: m.record.fence.ID, ended: now})
+	switch {
 	case m.bmcBroken:
 		p.failure = "its BMC does not respond"
 	case !on:
-		p.off, m.off, m.post = true, true, 0
+		p.off = true
+		m.off = true
+		m.post = 0
 		m.powerOffs++
 		if m.n == m.w.leader && !m.record.guard.Silent {
 			m.w.violation = fmt.Errorf("at %v, the active controller powered itself off", m.w.now)

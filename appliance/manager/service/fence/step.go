@@ -63,7 +63,8 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 		*f = *h.fence
 	}
 	if f.Forced && s.date.Sub(f.Since).Abs() >= forceTimeout {
-		f.Forced, f.By = false, ""
+		f.Forced = false
+		f.By = ""
 	}
 	switch power := h.power.of(f); {
 	case power.off:
@@ -75,7 +76,8 @@ func (s *site) towardProof(h *host, g *api.Guard) *api.Fence {
 		return nil
 	}
 	if f.ID == "" {
-		f.ID, f.Addresses = s.newID(), h.addresses()
+		f.ID = s.newID()
+		f.Addresses = h.addresses()
 	}
 	immediate := f.Forced || !g.Silent
 	f.PowerOff = f.PowerOff || s.mayPowerOff(h, g, f)
@@ -100,7 +102,8 @@ func (s *site) hasLease(g *api.Guard) bool { return g.IsArmed() && s.config.ByLe
 
 // progress returns the state of a fence without a proof, and the reason for it.
 func (s *site) progress(h *host, g *api.Guard, f *api.Fence) (api.State, string) {
-	overdue, failure := s.unexcused(h, g)-s.config.SilenceLimit(), h.power.of(f).failure
+	overdue := s.unexcused(h, g) - s.config.SilenceLimit()
+	failure := h.power.of(f).failure
 	noLease := ", and " + cmp.Or(g.Unarmed, "the voters cannot confirm the expiry of a lease")
 	switch {
 	case f.Forced:
@@ -144,13 +147,17 @@ func (s *site) hasExpired(f *api.Fence, lease *api.Lease) bool {
 }
 
 func prove(f *api.Fence, proof api.Proof, reason string) *api.Fence {
-	f.State, f.Proof, f.Reason, f.Revoked = api.FenceProven, proof, reason, true
+	f.State = api.FenceProven
+	f.Proof = proof
+	f.Reason = reason
+	f.Revoked = true
 	return f
 }
 
 // afterProof advances a proven fence until the host has returned.
 func afterProof(h *host, f api.Fence) *api.Fence {
-	power, restarted := h.power.of(&f), !h.forgotten && h.BootID != f.BootID
+	power := h.power.of(&f)
+	restarted := !h.forgotten && h.BootID != f.BootID
 	if power.on || !power.busy && (h.forgotten || h.poweredOff || restarted && h.LastSeen.After(power.ended)) {
 		f.PowerOff = false
 	}

@@ -41,7 +41,8 @@ func TestFenceByLease(t *testing.T) {
 	for victim := range 4 { // the active controller, the other voters, a worker
 		w := newWorld(1)
 		m := w.machines[victim]
-		m.record.bmc, m.bmcBroken = true, true
+		m.record.bmc = true
+		m.bmcBroken = true
 		w.cable(victim, true, 0, 1)
 		w.expect(t, "silent", time.Second, 3*time.Second, func() bool { return m.record.guard.Silent })
 		w.expect(t, "cleared", 21*time.Second, 24*time.Second, m.isCleared)
@@ -68,7 +69,8 @@ func TestFenceByPowerSurvivesFailovers(t *testing.T) {
 		})
 		w.leader = -1
 		w.expect(t, "powered on", 0, 11*time.Second, func() bool { return m.boots == 2 })
-		if w.run(time.Minute); w.proofs[api.ProofPower] != 1 || m.boots != 2 {
+		w.run(time.Minute)
+		if w.proofs[api.ProofPower] != 1 || m.boots != 2 {
 			t.Errorf("failover in state %s: proofs %v, boot %d", state, w.proofs, m.boots)
 		}
 	}
@@ -80,17 +82,20 @@ func TestFenceByLeaseSurvivesFailovers(t *testing.T) {
 		api.FenceSuspect, api.FenceHeld, api.FenceProving, api.FenceProven, api.FenceCleared, api.FenceReturning,
 	} {
 		w := newWorld(1)
-		m, failovers := w.machines[3], 0
+		m := w.machines[3]
+		failovers := 0
 		until := func(what string, done func() bool) {
 			t.Helper()
 			w.expect(t, string(state)+": "+what, 0, 2*time.Minute, func() bool {
 				if failovers == 0 && m.record.fence != nil && m.record.fence.State == state {
-					w.leader, failovers = -1, 1
+					w.leader = -1
+					failovers = 1
 				}
 				return done()
 			})
 		}
-		if w.cable(3, true, 0, 1); state == api.FenceHeld {
+		w.cable(3, true, 0, 1)
+		if state == api.FenceHeld {
 			w.config = &spec.Fencing{Lease: new(false)}
 			until("held", func() bool { return failovers > 0 })
 			w.run(5 * time.Second)
@@ -109,7 +114,8 @@ func TestFenceByLeaseSurvivesFailovers(t *testing.T) {
 func TestPowerOnWithoutCeph(t *testing.T) {
 	w := newWorld(1)
 	m := w.machines[3]
-	m.record.bmc, m.record.applied = true, false
+	m.record.bmc = true
+	m.record.applied = false
 	w.cable(3, true, 0, 1)
 	w.expect(t, "powered off", 9*time.Second, 11*time.Second, func() bool { return m.off })
 	clear(w.cut)
@@ -121,7 +127,8 @@ func TestPowerOnWithoutCeph(t *testing.T) {
 func TestBlockedHeartbeats(t *testing.T) {
 	w := newWorld(1)
 	m := w.machines[3]
-	m.record.bmc, m.filtered = true, true
+	m.record.bmc = true
+	m.filtered = true
 	w.run(time.Minute)
 	w.expectAlarm(t, "path-down")
 	m.stalled = true
@@ -138,7 +145,8 @@ func TestOnePathSuffices(t *testing.T) {
 	w.cable(0, true, 0)
 	w.run(time.Minute)
 	w.expectAlarm(t, "path-down")
-	if w.expectUndisturbed(t); !w.isHealthy() || len(w.alarms) != 1 {
+	w.expectUndisturbed(t)
+	if !w.isHealthy() || len(w.alarms) != 1 {
 		t.Errorf("healthy: %t, alarms: %v", w.isHealthy(), w.alarms)
 	}
 }
@@ -177,7 +185,8 @@ func TestStormBrake(t *testing.T) {
 func TestNetworkTrialIsNoFailure(t *testing.T) {
 	w := newWorld(1)
 	m := w.machines[3]
-	m.record.bmc, m.trial = true, true
+	m.record.bmc = true
+	m.trial = true
 	w.config = &spec.Fencing{BootTime: "5m"}
 	w.expect(t, "excused", 0, time.Second, func() bool { return m.orders.Expected })
 	w.cable(3, true, 0, 1)
@@ -187,8 +196,11 @@ func TestNetworkTrialIsNoFailure(t *testing.T) {
 func TestSiteShutdownIsNoFailure(t *testing.T) {
 	w := newWorld(1)
 	m := w.machines[3]
-	m.record.bmc, m.record.Restart, m.off = true, &api.Restart{Off: true, Site: true}, true
-	if w.run(9 * time.Minute); m.record.fence.IsProven() || !m.off {
+	m.record.bmc = true
+	m.record.Restart = &api.Restart{Off: true, Site: true}
+	m.off = true
+	w.run(9 * time.Minute)
+	if m.record.fence.IsProven() || !m.off {
 		t.Errorf("a host that powered off at once has %+v", m.record.fence)
 	}
 }
@@ -207,8 +219,10 @@ func TestOperatorsProof(t *testing.T) {
 	if err := w.site().checkSilent(&m.record); err != nil || m.record.fence.State != api.FenceHeld {
 		t.Fatalf("a dead host has %+v: %v", m.record.fence, err)
 	}
-	m.record.fence, m.record.applied = w.site().confirmed(&m.record, "operator/anna"), false
-	if w.run(time.Minute); m.isCleared() {
+	m.record.fence = w.site().confirmed(&m.record, "operator/anna")
+	m.record.applied = false
+	w.run(time.Minute)
+	if m.isCleared() {
 		t.Error("it is cleared before Ceph has blocklisted it")
 	}
 	m.record.applied = true
@@ -217,16 +231,22 @@ func TestOperatorsProof(t *testing.T) {
 
 func TestHostsThatAreLeftAlone(t *testing.T) {
 	w := newWorld(1)
-	busy, idle := w.machines[3], w.machines[4]
+	busy := w.machines[3]
+	idle := w.machines[4]
 	w.config = &spec.Fencing{Lease: new(false), BootTime: "6m"}
-	busy.record.Stop, idle.record.Stop = &api.RestartImpact{Workloads: []string{"a VM"}}, &api.RestartImpact{}
-	busy.record.bmc, busy.record.services, idle.record.bmc, idle.record.services = true, false, true, false
+	busy.record.Stop = &api.RestartImpact{Workloads: []string{"a VM"}}
+	idle.record.Stop = &api.RestartImpact{}
+	busy.record.bmc = true
+	busy.record.services = false
+	idle.record.bmc = true
+	idle.record.services = false
 	w.run(time.Second)
 	w.cable(3, true, 0, 1)
 	w.cable(4, true, 0, 1)
 	w.expect(t, "reset", 5*time.Minute, 7*time.Minute, func() bool { return idle.record.guard.Reset })
 	w.run(time.Second)
-	if w.expectUndisturbed(t); busy.frozen || busy.record.guard.Reset || w.machines[0].record.guard.IsArmed() {
+	w.expectUndisturbed(t)
+	if busy.frozen || busy.record.guard.Reset || w.machines[0].record.guard.IsArmed() {
 		t.Errorf("the busy host has %+v, another %+v", busy.record.guard, w.machines[0].record.guard)
 	}
 }

@@ -22,7 +22,8 @@ func TestHangingBMCsTakeTurns(t *testing.T) {
 		if h == nil {
 			t.Fatalf("no attempt follows %q", tried)
 		}
-		tried, s.now = tried+h.ID, s.now.Add(powerRetry)
+		tried = tried + h.ID
+		s.now = s.now.Add(powerRetry)
 		h.power = powerState{fence: h.ID, failure: "timeout", ended: s.now}
 	}
 	if tried != "abcabc" {

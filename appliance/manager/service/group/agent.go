@@ -123,7 +123,9 @@ func (a *Agent) suspendWatchdogs(ctx context.Context) {
 			}
 			off = err == nil
 		case !frozen && linux.Exists(marker):
-			if off, err = false, a.config.Watchdogs(ctx, true); err == nil {
+			off = false
+			err = a.config.Watchdogs(ctx, true)
+			if err == nil {
 				err = os.Remove(marker)
 			}
 		}
@@ -185,7 +187,8 @@ func (a *Agent) Impact() (out api.RestartImpact) {
 		case s.Order.Spread:
 			out.Stops = append(out.Stops, "this host's instance of "+name)
 		default:
-			out.Stops, out.Workloads = append(out.Stops, name), append(out.Workloads, name)
+			out.Stops = append(out.Stops, name)
+			out.Workloads = append(out.Workloads, name)
 		}
 	}
 	return out

@@ -48,10 +48,12 @@ func short(unit string) string {
 func (b *bench) job(sign, unit string) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if unit = short(unit); unit != "check0" {
+	unit = short(unit)
+	if unit != "check0" {
 		b.jobs = append(b.jobs, sign+unit)
 	}
-	if b.active[unit] = sign == "+" && unit != b.failing; sign == "+" && unit == b.failing {
+	b.active[unit] = sign == "+" && unit != b.failing
+	if sign == "+" && unit == b.failing {
 		return errors.New(unit + " broke")
 	}
 	return nil
@@ -70,11 +72,13 @@ func (b *bench) State(_ context.Context, unit string) (string, error) {
 func (b *bench) breaks(unit string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.failing, b.active[unit] = unit, false
+	b.failing = unit
+	b.active[unit] = false
 }
 
 func (b *bench) must(err error) {
-	if b.Helper(); err != nil {
+	b.Helper()
+	if err != nil {
 		b.Fatal(err)
 	}
 }
@@ -131,8 +135,10 @@ func (b *bench) expect(state api.State, jobs string) status {
 	synctest.Wait()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s, got := b.polls.Statuses()["a"].Status.Groups["db"], strings.Join(b.jobs, " ")
-	if b.jobs = nil; s.State != state || got != jobs && jobs != "*" {
+	s := b.polls.Statuses()["a"].Status.Groups["db"]
+	got := strings.Join(b.jobs, " ")
+	b.jobs = nil
+	if s.State != state || got != jobs && jobs != "*" {
 		b.Fatalf("%+v after %q, want %s after %q", s, got, state, jobs)
 	}
 	return s
@@ -242,7 +248,8 @@ func TestStopIsNotConfirmedEarly(t *testing.T) {
 func TestNetworkChecks(t *testing.T) {
 	mux := http.NewServeMux()
 	mux.Handle("/good", http.RedirectHandler("/missing", http.StatusFound))
-	server, r := httptest.NewServer(mux), &runner{}
+	server := httptest.NewServer(mux)
+	r := &runner{}
 	defer server.Close()
 	for check, want := range map[*images.Check]bool{
 		{HTTP: server.URL + "/good"}: true, {HTTP: server.URL + "/missing"}: false,

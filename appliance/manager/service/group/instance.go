@@ -135,7 +135,11 @@ func (r *runner) stop(ctx context.Context, a assignment) error {
 			return err
 		}
 	}
-	return r.update(func(l *local) { l.State, l.Stuck, l.Faults = api.InstanceStopped, "", nil })
+	return r.update(func(l *local) {
+		l.State = api.InstanceStopped
+		l.Stuck = ""
+		l.Faults = nil
+	})
 }
 
 func (r *runner) tearDown(ctx context.Context, a assignment) error {
@@ -185,5 +189,8 @@ func (r *runner) leaveStandby(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.update(func(l *local) { l.Standby, l.Faults = false, nil })
+	return r.update(func(l *local) {
+		l.Standby = false
+		l.Faults = nil
+	})
 }

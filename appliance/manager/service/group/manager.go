@@ -133,14 +133,16 @@ func (m *Manager) reconcile(ctx context.Context) (used bool, err error) {
 func (m *Manager) read(tx *store.Tx, t *term) *facts {
 	f := &facts{now: tx.Now(), epoch: t.epoch, early: time.Since(t.since) < statusLifetime, load: map[string]int{}}
 	f.shutdown = tx.Shutdown() != nil || m.config.Halted != nil && m.config.Halted(tx)
-	statuses, byID := m.polls.Statuses(), map[string]*node{}
+	statuses := m.polls.Statuses()
+	byID := map[string]*node{}
 	f.awaitsData = store.AwaitsData(tx)
 	for _, h := range store.Hosts().Scan(tx) {
 		n := &node{Host: h}
 		if s, ok := statuses[h.ID]; ok && s.BootID == h.BootID && time.Since(s.At) < statusLifetime {
 			n.status = &s.Status
 		}
-		f.nodes, byID[h.ID] = append(f.nodes, n), n
+		f.nodes = append(f.nodes, n)
+		byID[h.ID] = n
 	}
 	for _, guard := range store.Guards().Scan(tx) {
 		if n := byID[guard.Host]; n != nil {
@@ -173,12 +175,15 @@ func siteConfig(tx *store.Tx) *spec.SiteConfig {
 
 // placeAll writes the records that change, and returns all.
 func placeAll(tx *store.Tx, f *facts) (groups []*api.ServiceGroup) {
-	have, want := map[string]*api.ServiceGroup{}, map[string]*spec.Service{}
+	have := map[string]*api.ServiceGroup{}
+	want := map[string]*spec.Service{}
 	for name, s := range siteConfig(tx).Services {
-		have[name], want[name] = &api.ServiceGroup{Name: name}, &s
+		have[name] = &api.ServiceGroup{Name: name}
+		want[name] = &s
 	}
 	if s := cloudSpec(tx, f); s != nil {
-		have[spec.CloudGroup], want[spec.CloudGroup] = &api.ServiceGroup{Name: spec.CloudGroup}, s
+		have[spec.CloudGroup] = &api.ServiceGroup{Name: spec.CloudGroup}
+		want[spec.CloudGroup] = s
 	}
 	for _, g := range store.ServiceGroups().Scan(tx) {
 		have[g.Name] = g

@@ -14,7 +14,8 @@ import (
 
 // TestManager connects a manager with a real store to an agent.
 func TestManager(t *testing.T) {
-	b, ctx := newBench(t), t.Context()
+	b := newBench(t)
+	ctx := t.Context()
 	s, err := store.Open(ctx, store.Config{Dir: t.TempDir(), Name: "c"})
 	b.must(err)
 	t.Cleanup(s.Close)

@@ -93,7 +93,8 @@ func (r *runner) examine(ctx context.Context, unit string, checks []checkState) 
 		s := &checks[i]
 		if c.Unit == unit && !time.Now().Before(s.due) {
 			s.failures++
-			if s.last = r.check(ctx, i); s.last == nil {
+			s.last = r.check(ctx, i)
+			if s.last == nil {
 				s.failures = 0
 			}
 			s.due = time.Now().Add(c.Every)

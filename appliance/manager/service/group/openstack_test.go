@@ -16,7 +16,8 @@ func TestControlPlaneLeavesLast(t *testing.T) {
 	for _, n := range w.nodes {
 		n.Supports = []string{api.GroupFeature + spec.CloudGroup}
 	}
-	a, b := w.nodes[0], w.nodes[1]
+	a := w.nodes[0]
+	b := w.nodes[1]
 	a.status.Groups = map[string]status{spec.CloudGroup: {Epoch: 11, State: api.InstanceActive}}
 	record := &api.ServiceGroup{Name: spec.CloudGroup, Instances: []api.ServiceInstance{
 		{Host: "a", HostName: "a", BootID: "a", Epoch: 11, State: api.InstanceActive},
@@ -30,7 +31,9 @@ func TestControlPlaneLeavesLast(t *testing.T) {
 		"no successor":  {&api.Lock{}, &api.Lock{}, false, false},
 		"forced":        {&api.Lock{Force: true}, &api.Lock{}, true, true},
 	} {
-		a.Lock, b.Lock, a.OpenStack = test.lock, test.other, &api.OpenStackStatus{Migrates: test.migrates}
+		a.Lock = test.lock
+		b.Lock = test.other
+		a.OpenStack = &api.OpenStackStatus{Migrates: test.migrates}
 		if in := place(record, &spec.Service{}, &w.facts).Instances[0]; in.Stop != test.stops {
 			t.Errorf("%s: %+v", name, in)
 		}
@@ -52,7 +55,9 @@ func TestControlPlaneFollowsTheSeries(t *testing.T) {
 	} {
 		w := newWorld("a", "b", "c")
 		for i, n := range w.nodes {
-			n.Personality, n.OpenStack, n.Software.Trial = "all-in-one", &api.OpenStackStatus{Ceph: true}, true
+			n.Personality = "all-in-one"
+			n.OpenStack = &api.OpenStackStatus{Ceph: true}
+			n.Software.Trial = true
 			n.Software.Running = &api.Release{Declaration: &images.Declaration{
 				Series: []images.Series{{Component: images.OpenStack, Name: images.Version(test.series[i : i+1])}},
 			}}

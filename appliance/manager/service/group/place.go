@@ -28,7 +28,9 @@ type placer struct {
 // newPlacer returns a placer with a copy of the record.
 func newPlacer(have *api.ServiceGroup, want *spec.Service, f *facts) *placer {
 	g := *have
-	g.Instances, g.Failures, g.Spec = slices.Clone(g.Instances), slices.Clone(g.Failures), want
+	g.Instances = slices.Clone(g.Instances)
+	g.Failures = slices.Clone(g.Failures)
+	g.Spec = want
 	return &placer{&g, f, *cmp.Or(want, &spec.Service{})}
 }
 
@@ -36,7 +38,10 @@ func newPlacer(have *api.ServiceGroup, want *spec.Service, f *facts) *placer {
 func place(have *api.ServiceGroup, want *spec.Service, f *facts) *api.ServiceGroup {
 	p := newPlacer(have, want, f)
 	if want == nil {
-		p.Stopped, p.Paused, p.Failures, p.Attempts = false, false, nil, 0
+		p.Stopped = false
+		p.Paused = false
+		p.Failures = nil
+		p.Attempts = 0
 	}
 	p.confirm()
 	p.expireFailures()
@@ -74,7 +79,8 @@ func (p *placer) confirm() {
 			list = append(list, n.ID)
 		}
 	}
-	p.SiteEpoch, p.Unconfirmed = p.epoch, list
+	p.SiteEpoch = p.epoch
+	p.Unconfirmed = list
 	p.each(true, func(in *api.ServiceInstance) {
 		if restored && in.State != api.InstanceActive {
 			orderStop(in, "", "the site was restored")
@@ -109,9 +115,12 @@ func release(in *api.ServiceInstance, cause string) {
 
 // orderStop orders the owner to stop an instance. The order is final for its epoch.
 func orderStop(in *api.ServiceInstance, target, cause string) {
-	in.Stop, in.Target, in.Cause = true, target, cause
+	in.Stop = true
+	in.Target = target
+	in.Cause = cause
 	if in.State != api.InstanceWaiting {
-		in.State, in.Reason = api.InstanceStopping, cause
+		in.State = api.InstanceStopping
+		in.Reason = cause
 	}
 }
 
@@ -135,14 +144,17 @@ func (p *placer) observe(in *api.ServiceInstance) {
 	case s.Epoch >= in.Epoch && !s.runs():
 		release(in, n.Name+" stopped it")
 	case in.Exclusive && n.fence.IsProven() && n.fence.BootID == n.BootID:
-		in.State, in.Reason = api.InstanceWaiting, n.Name+" is fenced; its access to storage is being revoked"
+		in.State = api.InstanceWaiting
+		in.Reason = n.Name + " is fenced; its access to storage is being revoked"
 	case n.silent() && in.Exclusive:
-		in.State, in.Reason = api.InstanceWaiting, n.Name+" is silent; it must return or be fenced"
+		in.State = api.InstanceWaiting
+		in.Reason = n.Name + " is silent; it must return or be fenced"
 	case n.silent() && (in.Stop || !p.Paused && p.successor(in) != nil):
 		p.Unconfirmed = append(p.Unconfirmed, n.ID)
 		release(in, n.Name+" was silent")
 	case n.silent():
-		in.State, in.Reason = api.InstanceWaiting, n.Name+" is silent, and the instance cannot move"
+		in.State = api.InstanceWaiting
+		in.Reason = n.Name + " is silent, and the instance cannot move"
 	case n.status != nil:
 		p.follow(in, s)
 	}
@@ -155,12 +167,16 @@ func (p *placer) follow(in *api.ServiceInstance, s status) {
 	}
 	switch {
 	case in.Stop || s.State == api.InstanceStopping:
-		in.State, in.Reason = api.InstanceStopping, api.Sanitize(cmp.Or(s.Stuck, s.Failure, in.Cause), maxText)
+		in.State = api.InstanceStopping
+		in.Reason = api.Sanitize(cmp.Or(s.Stuck, s.Failure, in.Cause), maxText)
 	case s.State == api.InstanceActive:
-		in.State, in.Reason, in.Probed = api.InstanceActive, in.Choice, true
+		in.State = api.InstanceActive
+		in.Reason = in.Choice
+		in.Probed = true
 		p.forgetFailure(in.HostName)
 	default:
-		in.State, in.Reason = api.Starting, in.Choice
+		in.State = api.Starting
+		in.Reason = in.Choice
 	}
 }
 
@@ -211,7 +227,8 @@ func (p *placer) evict(in *api.ServiceInstance) {
 
 // resize adds and removes instances that have no owner.
 func (p *placer) resize() {
-	count, all := p.spec.Instances(), p.spec.Active == spec.AllHosts
+	count := p.spec.Instances()
+	all := p.spec.Active == spec.AllHosts
 	p.Instances = slices.DeleteFunc(p.Instances, func(in api.ServiceInstance) bool {
 		return in.Host == "" && (all || p.surplus(&in))
 	})
@@ -231,44 +248,64 @@ func (p *placer) resize() {
 // assign gives an instance a new owner, or records why it has none.
 func (p *placer) assign(in *api.ServiceInstance) {
 	if address := p.spec.Address(in.Index); address != in.Address {
-		in.Address, in.Probed = address, false
+		in.Address = address
+		in.Probed = false
 	}
 	failedOn := func(n *node) bool { return p.unavailable(n, in.Address) == "" && !p.taken(n, in.Index) }
 	hasAddress := func(other api.ServiceInstance) bool { return other.Host != "" && other.Address == in.Address }
 	switch n := p.successor(in); {
 	case p.Stopped:
-		in.State, in.Reason = api.InstanceStopped, "an operator stopped it"
+		in.State = api.InstanceStopped
+		in.Reason = "an operator stopped it"
 		in.Cause = "an operator started it"
 	case p.shutdown:
-		in.State, in.Reason = api.InstanceStopped, "the site is shutting down"
+		in.State = api.InstanceStopped
+		in.Reason = "the site is shutting down"
 	case p.awaitsRestore():
-		in.State, in.Reason = api.InstanceWaiting, "Ceph has lost its volume; run roost backup restore --all"
+		in.State = api.InstanceWaiting
+		in.Reason = "Ceph has lost its volume; run roost backup restore --all"
 	case p.awaitsDirectories():
-		in.State, in.Reason = api.InstanceWaiting, "its host may have lost its data; run roost backup restore --all"
+		in.State = api.InstanceWaiting
+		in.Reason = "its host may have lost its data; run roost backup restore --all"
 	case p.Paused:
-		in.State, in.Reason = api.InstanceUnplaced, "the group is paused"
+		in.State = api.InstanceUnplaced
+		in.Reason = "the group is paused"
 	case p.spec.IsExclusive() && len(p.Unconfirmed) > 0:
 		in.State = api.InstanceWaiting
 		in.Reason = p.node(p.Unconfirmed[0]).Name + " may still run it; that host must report or be fenced"
 	case in.Address != "" && slices.ContainsFunc(p.Instances, hasAddress):
-		in.State, in.Reason = api.InstanceWaiting, "another instance still has its address"
+		in.State = api.InstanceWaiting
+		in.Reason = "another instance still has its address"
 	case n == nil && slices.ContainsFunc(p.nodes, failedOn):
-		in.State, in.Probed, in.Target = api.Failed, false, ""
+		in.State = api.Failed
+		in.Probed = false
+		in.Target = ""
 		in.Reason = "it failed on every eligible host: " + p.Failures[len(p.Failures)-1].Reason
 	case !slices.ContainsFunc(p.nodes, func(n *node) bool { return n.offers(p.Name) }):
-		in.State, in.Reason = api.InstanceUnplaced, "no host has a release with this group; check its name"
+		in.State = api.InstanceUnplaced
+		in.Reason = "no host has a release with this group; check its name"
 	case n == nil:
-		in.State, in.Reason, in.Target = api.InstanceUnplaced, "no eligible host is free", ""
+		in.State = api.InstanceUnplaced
+		in.Reason = "no eligible host is free"
+		in.Target = ""
 	case n.status == nil:
-		in.State, in.Reason = api.InstanceUnplaced, n.Name+" has not reported its service groups yet"
+		in.State = api.InstanceUnplaced
+		in.Reason = n.Name + " has not reported its service groups yet"
 	default:
 		p.Epoch = max(p.Epoch, p.epoch) + 1 // a restore raises the site's epoch above all that were used
-		in.Host, in.HostName, in.BootID, in.Epoch = n.ID, n.Name, n.BootID, p.Epoch
-		in.Volume, in.Exclusive = p.spec.VolumeBytes(), p.spec.IsExclusive()
-		if in.Choice = p.choice(in, n); in.Cause != "" {
+		in.Host = n.ID
+		in.HostName = n.Name
+		in.BootID = n.BootID
+		in.Epoch = p.Epoch
+		in.Volume = p.spec.VolumeBytes()
+		in.Exclusive = p.spec.IsExclusive()
+		in.Choice = p.choice(in, n)
+		if in.Cause != "" {
 			in.Choice = in.Cause + "; " + in.Choice
 		}
-		in.State, in.Reason, in.Target = api.Starting, in.Choice, ""
+		in.State = api.Starting
+		in.Reason = in.Choice
+		in.Target = ""
 	}
 }
 

@@ -34,12 +34,16 @@ type simulated struct {
 
 func newWorld(names ...string) *world {
 	w := &world{record: &api.ServiceGroup{Name: "db"}, hosts: map[string]*simulated{}}
-	w.now, w.epoch = time.Unix(1e9, 0), 10
+	w.now = time.Unix(1e9, 0)
+	w.epoch = 10
 	for _, name := range names {
 		n := &node{Host: &api.Host{ID: name, Name: name, Phase: api.InService}, status: &hostStatus{}}
-		n.BootID, n.Operational, n.Addresses = name, api.Enabled, []string{"192.0.2.1"}
+		n.BootID = name
+		n.Operational = api.Enabled
+		n.Addresses = []string{"192.0.2.1"}
 		n.Supports = []string{api.GroupFeature + "db", volumeFeature + "db"}
-		w.nodes, w.hosts[name] = append(w.nodes, n), &simulated{node: n}
+		w.nodes = append(w.nodes, n)
+		w.hosts[name] = &simulated{node: n}
 	}
 	return w
 }
@@ -63,7 +67,9 @@ func (h *simulated) act() {
 	case next == adopt:
 		h.adopt()
 	case h.broken && (next == start || next == monitor):
-		h.State, h.Failure, h.AtStart = api.InstanceStopping, "it broke", next == start
+		h.State = api.InstanceStopping
+		h.Failure = "it broke"
+		h.AtStart = next == start
 	case next == start:
 		h.State = api.InstanceActive
 	case next == stop:
@@ -96,14 +102,17 @@ func (w *world) do(command string) error {
 		return err
 	case "cut", "connect":
 		h.cut = verb == "cut"
-		h.guard.BootID, h.guard.Silent = h.BootID, h.cut
+		h.guard.BootID = h.BootID
+		h.guard.Silent = h.cut
 	case "proven", "cleared":
 		if !h.fenced() {
 			h.fence = &api.Fence{BootID: h.BootID, Proof: api.ProofLease, State: api.State(verb)}
 		}
 	case "reboot":
 		*h = simulated{node: h.node}
-		h.BootID, h.fence, h.node.status = h.BootID+"'", nil, nil
+		h.BootID = h.BootID + "'"
+		h.fence = nil
+		h.node.status = nil
 	case "probation":
 		h.guard.Probation = w.now.Add(time.Minute)
 	case "break", "fix":
@@ -123,7 +132,8 @@ func (w *world) do(command string) error {
 	case "backup":
 		w.backup = w.record
 	case "restore":
-		w.record, w.epoch = cmp.Or(w.backup, w.record), w.epoch+1_000_000
+		w.record = cmp.Or(w.backup, w.record)
+		w.epoch = w.epoch + 1_000_000
 		fallthrough
 	case "failover":
 		for _, n := range w.nodes {
@@ -166,7 +176,8 @@ func TestPlace(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		w, got := newWorld("a", "b", "c"), ""
+		w := newWorld("a", "b", "c")
+		got := ""
 		for line := range strings.Lines(string(want)) {
 			if line[0] == '\t' {
 				continue

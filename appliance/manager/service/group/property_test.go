@@ -12,12 +12,14 @@ import (
 // simulate interleaves faults, requests and late messages. It returns an error if an exclusive instance has two owners
 // or an epoch goes back, or if the group does not recover after the faults. tamper may change each record.
 func simulate(seed uint64, tamper func(*api.ServiceGroup)) error {
-	random, names := rand.New(rand.NewPCG(seed, 0)), []string{"a", "b", "c", "d"}
+	random := rand.New(rand.NewPCG(seed, 0))
+	names := []string{"a", "b", "c", "d"}
 	const usual = `configure {"active":2,"standby":1,"exclusive":true}`
 	commands := strings.Split("cut H|connect H|connect H|proven H|cleared H|reboot H|reboot H|break H|fix H|lock H|"+
 		"unlock H|unlock H|drain H|move H|move H|restart H|stop|start|start|pause|resume|resume|clear|wait 4m|"+
 		`backup|restore|failover|configure null|configure {"volume":"1GiB"}|`+usual+"|"+usual, "|")
-	w, latest := newWorld(names...), map[int]int64{}
+	w := newWorld(names...)
+	latest := map[int]int64{}
 	_ = w.do(usual)
 	w.reconcile()
 	for step := range 1000 {
@@ -42,12 +44,16 @@ func simulate(seed uint64, tamper func(*api.ServiceGroup)) error {
 					return fmt.Errorf("step %d: %s runs epoch %d after %d, beside %q:\n%s",
 						step, name, h.Epoch, latest[i], owners[i], w)
 				}
-				owners[i], latest[i] = name, h.Epoch
+				owners[i] = name
+				latest[i] = h.Epoch
 			}
 		}
 	}
 	for name, h := range w.hosts {
-		if h.Lock, h.broken, h.drains = nil, false, false; h.fence != nil {
+		h.Lock = nil
+		h.broken = false
+		h.drains = false
+		if h.fence != nil {
 			_ = w.do("reboot " + name)
 		}
 		_ = w.do("connect " + name)

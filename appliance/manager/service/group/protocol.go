@@ -68,7 +68,8 @@ func ordersOf(h *api.Host, groups []*api.ServiceGroup) hostOrders {
 		for _, in := range g.Instances {
 			if in.Host == h.ID && in.BootID == h.BootID {
 				o.Instance = assignment{in.Index, in.Epoch, in.Address, !in.Probed, in.Volume, in.Exclusive}
-				o.Stop, o.Movable = in.Stop, in.Successor != ""
+				o.Stop = in.Stop
+				o.Movable = in.Successor != ""
 				o.Spread = g.Spec != nil && g.Spec.Active == spec.AllHosts
 			}
 		}

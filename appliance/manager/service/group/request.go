@@ -71,7 +71,8 @@ func siteGroup(tx *store.Tx, active *store.Active) *api.ServiceGroup {
 		if h.ID == active.Host {
 			in.HostName = h.Name
 		} else if v := store.Votes().Peek(tx, h.ID); v != nil && v.State == api.Voter && h.Availability != api.Offline {
-			if others++; h.Personality.RunsControlPlane() {
+			others++
+			if h.Personality.RunsControlPlane() {
 				g.Standby = append(g.Standby, h.Name)
 			}
 		}
@@ -80,7 +81,11 @@ func siteGroup(tx *store.Tx, active *store.Active) *api.ServiceGroup {
 	if others >= 2 {
 		in.Successor = strings.Join(g.Standby, " or ")
 	}
-	g.State, g.Reason, g.Epoch, g.SiteEpoch, g.Instances = api.Up, "", in.Epoch, in.Epoch, []api.ServiceInstance{in}
+	g.State = api.Up
+	g.Reason = ""
+	g.Epoch = in.Epoch
+	g.SiteEpoch = in.Epoch
+	g.Instances = []api.ServiceInstance{in}
 	return g
 }
 
@@ -96,7 +101,8 @@ func (m *Manager) Request(
 		return nil, api.Invalid.Errorf("cannot %s service group %s: this request takes no such host", verb, name)
 	}
 	_, err = m.config.Store.Update(ctx, func(tx *store.Tx) error {
-		have, t := store.ServiceGroups().Get(tx, name), m.term.Load()
+		have := store.ServiceGroups().Get(tx, name)
+		t := m.term.Load()
 		if have == nil || have.Spec == nil {
 			return notFound(name)
 		}
@@ -135,7 +141,9 @@ func (p *placer) request(verb string, r api.ServiceRequest) error {
 	case "pause", "resume":
 		p.Paused = verb == "pause"
 	case "clear":
-		p.Failures, p.Retry, p.Attempts = nil, time.Time{}, 0
+		p.Failures = nil
+		p.Retry = time.Time{}
+		p.Attempts = 0
 	default:
 		return p.relocate(verb, r)
 	}
@@ -167,9 +175,11 @@ func (p *placer) relocate(verb string, r api.ServiceRequest) error {
 }
 
 func (p *placer) move(in *api.ServiceInstance, to string) error {
-	next, why := p.successor(in), "no other host can take it"
+	next := p.successor(in)
+	why := "no other host can take it"
 	if to != "" {
-		next, why = nil, fmt.Sprintf("the site has no host %q", to)
+		next = nil
+		why = fmt.Sprintf("the site has no host %q", to)
 	}
 	for _, n := range p.nodes {
 		switch blocker := p.ineligible(n, in.Address); {

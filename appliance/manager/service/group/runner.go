@@ -72,7 +72,9 @@ func (l *local) next(current bool) action {
 // adopt takes the assignment of the order. If that is a stop already, it only confirms it.
 func (l *local) adopt() {
 	if o := l.Order; l.next(true) == adopt {
-		if l.Instance, l.status = o.Instance, (status{Epoch: o.Instance.Epoch, State: api.Starting}); o.Stop {
+		l.Instance = o.Instance
+		l.status = (status{Epoch: o.Instance.Epoch, State: api.Starting})
+		if o.Stop {
 			l.State = api.InstanceStopped
 		}
 	}
@@ -142,7 +144,8 @@ func (r *runner) update(change func(*local)) error {
 func (r *runner) accept(o order) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.state.Order, r.current = o, true
+	r.state.Order = o
+	r.current = true
 	if err := r.save(r.state); err != nil { // the site repeats it after a restart of the daemon
 		r.log.Warn("cannot store the order", "error", err)
 	}
@@ -155,8 +158,10 @@ func (r *runner) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		step, cancel := context.WithCancel(ctx)
 		r.mu.Lock()
-		next, instance := r.state.next(r.current), r.state.Instance
-		r.doing, r.interrupt = next, cancel
+		next := r.state.next(r.current)
+		instance := r.state.Instance
+		r.doing = next
+		r.interrupt = cancel
 		r.mu.Unlock()
 		if err := r.perform(step, next, instance); err != nil && step.Err() == nil {
 			r.log.Warn("cannot follow the order; retrying", "error", err)
@@ -194,6 +199,8 @@ func (r *runner) fail(ctx context.Context, cause error) error {
 		return nil
 	}
 	return r.update(func(l *local) {
-		l.State, l.Failure, l.AtStart = api.InstanceStopping, cause.Error(), l.State == api.Starting
+		l.Failure = cause.Error()
+		l.AtStart = l.State == api.Starting
+		l.State = api.InstanceStopping
 	})
 }

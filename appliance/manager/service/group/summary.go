@@ -33,7 +33,8 @@ func (p *placer) summarize(before *api.ServiceGroup) {
 
 // predict records what the loss of its host would do to an instance.
 func (p *placer) predict(in *api.ServiceInstance) {
-	if in.Successor = ""; p.spec.Instances() == 0 && !in.Exclusive { // all hosts have one
+	in.Successor = ""
+	if p.spec.Instances() == 0 && !in.Exclusive { // all hosts have one
 		return
 	}
 	if n := p.successor(in); n != nil && !p.Paused {
@@ -45,7 +46,8 @@ func (p *placer) predict(in *api.ServiceInstance) {
 }
 
 func (p *placer) describeHosts() {
-	p.Ineligible, p.Faults = map[string]string{}, nil
+	p.Ineligible = map[string]string{}
+	p.Faults = nil
 	for _, name := range p.spec.Hosts {
 		p.Ineligible[name] = "is not a host of the site"
 	}

@@ -71,13 +71,19 @@ type peer struct {
 // Configure replaces the orders. The next step enforces them.
 func (g *Guard) Configure(c Config) {
 	known := g.peers
-	g.config, g.host, g.boot, g.peers, g.due = c, idOf(c.Host), idOf(c.Orders.BootID), nil, 0
+	g.config = c
+	g.host = idOf(c.Host)
+	g.boot = idOf(c.Orders.BootID)
+	g.peers = nil
+	g.due = 0
 	for _, want := range c.Orders.Peers {
 		p := &peer{id: idOf(want.Host), upUntil: map[netip.Addr]time.Duration{}}
 		if i := slices.IndexFunc(known, func(k *peer) bool { return k.id == p.id }); i >= 0 {
 			p = known[i]
 		}
-		if p.GuardPeer, p.mac = want, newMAC(want.Key); len(want.Key) > 0 {
+		p.GuardPeer = want
+		p.mac = newMAC(want.Key)
+		if len(want.Key) > 0 {
 			g.peers = append(g.peers, p)
 		}
 	}
@@ -100,9 +106,11 @@ func (g *Guard) Receive(b []byte) []byte {
 	if i < 0 || in.boot != g.boot || !authentic(g.peers[i].mac, b) {
 		return nil
 	}
-	p, path := g.peers[i], netip.AddrFrom16(in.path).Unmap()
+	p := g.peers[i]
+	path := netip.AddrFrom16(in.path).Unmap()
 	if in.sent > p.answered {
-		p.nonce, p.answered = in.nonce, in.sent
+		p.nonce = in.nonce
+		p.answered = in.sent
 	}
 	if in.kind != challenge {
 		p.upUntil[path] = max(p.upUntil[path], in.sent+PathTimeout)
@@ -148,7 +156,8 @@ func (g *Guard) sendHeartbeats(now time.Duration) {
 
 func (g *Guard) observePaths(now time.Duration) {
 	up := map[string]bool{}
-	g.Status.Paths, g.Status.Answering = nil, nil
+	g.Status.Paths = nil
+	g.Status.Answering = nil
 	for _, p := range g.peers {
 		maps.DeleteFunc(p.upUntil, func(_ netip.Addr, until time.Duration) bool { return now >= until })
 		if len(p.upUntil) > 0 {
@@ -165,7 +174,8 @@ func (g *Guard) observePaths(now time.Duration) {
 
 // majority reports whether a time is still ahead for a majority of a lease's voters.
 func (g *Guard) majority(lease *api.Lease, end func(*peer) time.Duration) bool {
-	count, now := 0, g.Now()
+	count := 0
+	now := g.Now()
 	for _, p := range g.peers {
 		if now < end(p) && slices.Contains(lease.Voters, p.Host) {
 			count++
@@ -200,7 +210,8 @@ func (g *Guard) enforce() (err error) {
 	if freeze && !g.Status.Frozen {
 		g.Status.Freezes++
 	}
-	if g.Status.Frozen = freeze; freeze {
+	g.Status.Frozen = freeze
+	if freeze {
 		g.thawed = false
 		if err := g.Workloads.Freeze(); err != nil {
 			return err
@@ -216,12 +227,14 @@ func (g *Guard) enforce() (err error) {
 		return errors.Join(err, errors.New("the lease is revoked; the watchdog will reset this host"))
 	}
 	if orders.Lease == nil {
-		g.Status.Lease, g.Status.Watchdog = nil, ""
+		g.Status.Lease = nil
+		g.Status.Watchdog = ""
 		return errors.Join(err, g.Watchdog.Stop())
 	}
 	timeout, failed := g.Watchdog.Feed()
 	if failed != nil {
-		g.Status.Lease, g.Status.Watchdog = nil, failed.Error()
+		g.Status.Lease = nil
+		g.Status.Watchdog = failed.Error()
 		return errors.Join(err, failed)
 	}
 	g.Status.Lease = &api.Lease{ID: orders.Lease.ID, WatchdogSeconds: int(timeout / time.Second)}

@@ -25,10 +25,13 @@ type pair struct {
 }
 
 func newPair(t testing.TB) *pair {
-	p, secret := &pair{}, []byte("secret")
+	p := &pair{}
+	secret := []byte("secret")
 	for _, g := range []*Guard{&p.host, &p.voter} {
-		g.Workloads, g.Watchdog = guarded.Registry{Root: t.TempDir()}, quietWatchdog{}
-		g.Now, g.Send = func() time.Duration { return p.now }, func(_ netip.Addr, b []byte) { p.heartbeat = b }
+		g.Workloads = guarded.Registry{Root: t.TempDir()}
+		g.Watchdog = quietWatchdog{}
+		g.Now = func() time.Duration { return p.now }
+		g.Send = func(_ netip.Addr, b []byte) { p.heartbeat = b }
 	}
 	p.voter.Configure(Config{Host: "v", Secret: secret, Orders: api.GuardOrders{
 		Peers: []api.GuardPeer{{Host: "v", Key: Key(secret, "v")}},
@@ -60,10 +63,12 @@ func TestReplayedPacketsProveNothing(t *testing.T) {
 	p := newPair(t)
 	recorded := p.heartbeat
 	replay := func() { p.host.Receive(p.answer); p.host.Receive(p.voter.Receive(recorded)) }
-	if p.run(t, PathTimeout, replay); !slices.Contains(p.voter.Status.Voter.Silent, "h") {
+	p.run(t, PathTimeout, replay)
+	if !slices.Contains(p.voter.Status.Voter.Silent, "h") {
 		t.Error("a replayed heartbeat keeps the host alive")
 	}
-	if p.run(t, LeaseTime-PathTimeout, replay); !p.host.Status.Frozen {
+	p.run(t, LeaseTime-PathTimeout, replay)
+	if !p.host.Status.Frozen {
 		t.Error("a replayed answer renews the lease")
 	}
 }
@@ -87,16 +92,19 @@ func TestForgedPacketsAreIgnored(t *testing.T) {
 
 func TestRevocationOutlastsRestartOfVoter(t *testing.T) {
 	p := newPair(t)
-	c, wait := p.voter.config, RevocationTime(10*time.Second)
+	c := p.voter.config
+	wait := RevocationTime(10 * time.Second)
 	c.Orders.Voter.Revocations = map[string]api.Revocation{"h": {Fence: "f", BootID: "1", Wait: wait}}
 	p.run(t, time.Minute, func() {})
 	p.voter.voter = voter{}
 	p.voter.Configure(c)
 	deliver := func() { p.host.Receive(p.voter.Receive(p.heartbeat)) }
-	if p.run(t, wait-Interval, deliver); !p.host.Status.Frozen || p.voter.Status.Voter.Expired != nil {
+	p.run(t, wait-Interval, deliver)
+	if !p.host.Status.Frozen || p.voter.Status.Voter.Expired != nil {
 		t.Errorf("the host has %+v, and the voter %+v", p.host.Status, p.voter.Status.Voter)
 	}
-	if p.run(t, Interval, deliver); p.voter.Status.Voter.Expired == nil {
+	p.run(t, Interval, deliver)
+	if p.voter.Status.Voter.Expired == nil {
 		t.Error("the lease never expires")
 	}
 }

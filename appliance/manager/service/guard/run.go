@@ -43,7 +43,9 @@ func Run(ctx context.Context, root string, log *slog.Logger) error {
 	if err := p.files.Read(StatusFile, &p.Status); err != nil {
 		return fmt.Errorf("cannot read the guard's last status: %w", err)
 	}
-	p.Workloads, p.Send, p.Now = guarded.Registry{Root: root}, s.send, uptime
+	p.Workloads = guarded.Registry{Root: root}
+	p.Send = s.send
+	p.Now = uptime
 	p.Watchdog = &device{
 		open: func() (timer, error) { return openTimer(root) }, now: uptime,
 		running: p.Status.Lease != nil, verified: p.Status.Lease != nil && p.Status.Lease.WatchdogSeconds > 0,

@@ -17,7 +17,8 @@ type socket struct {
 
 func listen() (s socket, err error) {
 	const flags = unix.SOCK_DGRAM | unix.SOCK_NONBLOCK | unix.SOCK_CLOEXEC
-	if s.fd, err = unix.Socket(unix.AF_INET6, flags, 0); errors.Is(err, unix.EAFNOSUPPORT) {
+	s.fd, err = unix.Socket(unix.AF_INET6, flags, 0)
+	if errors.Is(err, unix.EAFNOSUPPORT) {
 		s.onlyIPv4 = true
 		s.fd, err = unix.Socket(unix.AF_INET, flags, 0)
 	}

@@ -38,16 +38,19 @@ type client struct {
 
 func (v *voter) configure(now time.Duration, secret []byte, orders *api.VoterOrders) {
 	known := v.clients
-	if v.clients = nil; orders == nil {
+	v.clients = nil
+	if orders == nil {
 		return
 	}
-	v.clients, v.bootTime = map[id]*client{}, orders.BootTime
+	v.clients = map[id]*client{}
+	v.bootTime = orders.BootTime
 	for _, host := range orders.Hosts {
 		c := known[idOf(host)]
 		if c == nil {
 			c = &client{host: host, mac: newMAC(Key(secret, host)), added: now, granted: now, awaited: now + startGrace}
 		}
-		c.revocation, v.clients[idOf(host)] = orders.Revocations[host], c
+		v.clients[idOf(host)] = c
+		c.revocation = orders.Revocations[host]
 	}
 }
 
@@ -59,15 +62,20 @@ func (v *voter) answer(now time.Duration, p packet, b []byte) []byte {
 	}
 	fresh := p.nonce.process == v.process && now-p.nonce.issued < nonceLifetime
 	if fresh && (p.boot != c.boot || p.sent > c.sent) { // otherwise a replay, or the same one over another path
-		c.boot, c.sent, c.silentAt, c.awaited = p.boot, p.sent, now+PathTimeout, 0
+		c.boot = p.boot
+		c.sent = p.sent
+		c.silentAt = now + PathTimeout
+		c.awaited = 0
 	}
-	switch p.nonce = (nonce{v.process, now}); {
+	p.nonce = (nonce{v.process, now})
+	switch {
 	case !fresh:
 		p.kind = challenge
 	case c.revocation.Fence != "" && idOf(c.revocation.BootID) == p.boot:
 		p.kind = refused
 	default:
-		p.kind, c.granted = granted, now
+		p.kind = granted
+		c.granted = now
 	}
 	return p.seal(c.mac)
 }

@@ -72,12 +72,15 @@ func feed(t timer) error {
 }
 
 func (d *device) start() (err error) {
-	if d.timer, err = d.open(); err != nil {
+	d.timer, err = d.open()
+	if err != nil {
 		return err
 	}
-	d.running, d.defect = true, cmp.Or(d.configure(), feed(d.timer))
+	d.defect = cmp.Or(d.configure(), feed(d.timer))
+	d.running = true
 	d.fed = d.now()
-	if d.left, err = d.timer.get(unix.WDIOC_GETTIMELEFT); err != nil {
+	d.left, err = d.timer.get(unix.WDIOC_GETTIMELEFT)
+	if err != nil {
 		d.verified = true
 	}
 	return nil
@@ -91,7 +94,8 @@ func (d *device) configure() error {
 	refused := d.timer.set(unix.WDIOC_SETTIMEOUT, watchdogSeconds+early)
 	seconds, _ := d.timer.get(unix.WDIOC_GETTIMEOUT)
 	driver, options := d.timer.info()
-	d.driver, d.limit = driver, time.Duration(seconds)*time.Second
+	d.driver = driver
+	d.limit = time.Duration(seconds) * time.Second
 	// The TCO timer resets at its second expiry. A feed can reach a BMC just before the previous one expires.
 	if driver == driverTCO || driver == driverWDAT || driver == driverIPMI {
 		d.limit *= 2
@@ -133,7 +137,8 @@ func (d *device) feedBMC() (err error) {
 			return nil
 		}
 	}
-	d.fed, d.pending = d.now(), make(chan error, 1)
+	d.fed = d.now()
+	d.pending = make(chan error, 1)
 	go func(t timer, result chan<- error) { result <- feed(t) }(d.timer, d.pending)
 	return err
 }
@@ -152,7 +157,8 @@ func (d *device) Stop() (err error) {
 		_, err = d.timer.Write([]byte("V")) // the magic close of Linux's watchdog API
 		err = errors.Join(err, d.timer.Close())
 	}
-	if *d = (device{open: d.open, now: d.now, verified: d.verified}); err != nil {
+	*d = (device{open: d.open, now: d.now, verified: d.verified})
+	if err != nil {
 		return fmt.Errorf("cannot stop the watchdog: %w", err)
 	}
 	return nil

@@ -28,7 +28,8 @@ func (c *chip) Write(b []byte) (int, error) {
 	if c.busy != nil {
 		<-c.busy
 	}
-	c.fed, c.last = time.Now(), b[0]
+	c.fed = time.Now()
+	c.last = b[0]
 	return 1, nil
 }
 

@@ -28,7 +28,8 @@ func managementAddress(tx *store.Tx, host string) string {
 // until its host has confirmed another one, and it may restart.
 func peerAddress(tx *store.Tx, h *api.Host, members []store.Member) string {
 	configured := func(host string) string { return managementAddress(tx, host) }
-	desired, v := configured(h.ID), store.Votes().Get(tx, h.ID)
+	desired := configured(h.ID)
+	v := store.Votes().Get(tx, h.ID)
 	if desired == "" || v == nil {
 		return desired
 	}
@@ -64,7 +65,8 @@ func cancelMove(v *api.Member, configured string, members []store.Member) {
 	if !slices.ContainsFunc(members, func(m store.Member) bool { return m.Name == v.Host && m.URL == peerURL }) {
 		return
 	}
-	if v.Peer = peerURL; !v.Witness {
+	v.Peer = peerURL
+	if !v.Witness {
 		v.URL = apiURL
 	}
 }

@@ -26,7 +26,9 @@ func TestMembersMoveInTurn(t *testing.T) {
 			i := random.IntN(3)
 			switch v, m := votes[i], &members[i]; {
 			case !m.Reachable:
-				m.Reachable, m.URL, moved = true, v.Peer, append(moved, m.Name)
+				m.Reachable = true
+				m.URL = v.Peer
+				moved = append(moved, m.Name)
 			case m.URL != v.Peer:
 				if slices.ContainsFunc(members, func(m store.Member) bool { return !m.Reachable }) {
 					t.Fatalf("seed %d: a second member stops: %v", seed, members)
@@ -39,7 +41,8 @@ func TestMembersMoveInTurn(t *testing.T) {
 		if len(moved) != 3 || moved[2] != "2" {
 			t.Fatalf("seed %d: moved %v; want all, and the leader last", seed, moved)
 		}
-		if members[0].Reachable = false; mayMove("3", votes, members, configured) {
+		members[0].Reachable = false
+		if mayMove("3", votes, members, configured) {
 			t.Fatal("a member may restart while another is down")
 		}
 	}
@@ -49,7 +52,8 @@ func TestCancelMove(t *testing.T) {
 	members := []store.Member{{Name: "a", URL: "https://10.0.0.1:7444"}}
 	for configured, want := range map[string]string{"": "10.1.0.1", "10.1.0.1": "10.1.0.1", "10.0.0.1": "10.0.0.1"} {
 		v := &api.Member{Host: "a", Peer: "https://10.1.0.1:7444"}
-		if cancelMove(v, configured, members); v.Address() != want {
+		cancelMove(v, configured, members)
+		if v.Address() != want {
 			t.Errorf("with the address %q, the member is at %s", configured, v.Peer)
 		}
 	}

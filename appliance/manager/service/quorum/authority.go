@@ -59,7 +59,8 @@ func (Authority) EnsureSecrets(secrets component.Secrets, site *api.Site, _ time
 	if err != nil {
 		return false, err
 	}
-	secrets[authorityKey], secrets[authorityCertificate] = der, cert.Raw
+	secrets[authorityKey] = der
+	secrets[authorityCertificate] = cert.Raw
 	return true, nil
 }
 

@@ -48,7 +48,8 @@ func (r *resident) live(ctx context.Context) {
 		late()
 		if err == nil {
 			r.mu.Lock()
-			r.now, r.end = &now, end
+			r.now = &now
+			r.end = end
 			r.mu.Unlock()
 			err = r.serve(life, &now)
 			end()
@@ -58,7 +59,8 @@ func (r *resident) live(ctx context.Context) {
 			r.mu.Unlock()
 		}
 		end()
-		if left = errors.Is(err, store.ErrNotMember); left {
+		left = errors.Is(err, store.ErrNotMember)
+		if left {
 			if err := store.MoveAside(r.place.config.Dir, time.Now()); err != nil {
 				r.town.t.Error(err)
 			}
@@ -97,7 +99,8 @@ func (r *resident) ask(ctx context.Context, member string) bool {
 	granted := false
 	r.town.active(func(c *controller) {
 		place, err := c.votes.Join(ctx, r.place.host, join, r.place.address)
-		if granted = err == nil && place != nil; granted {
+		granted = err == nil && place != nil
+		if granted {
 			r.place.keep(r.town.t, key, place)
 		}
 	})
@@ -162,7 +165,8 @@ func (w *town) settles(want ...string) {
 			ctx, cancel := context.WithTimeout(w.t.Context(), 5*time.Second)
 			defer cancel()
 			var states []string
-			voters, followers := 0, 0
+			voters := 0
+			followers := 0
 			for _, m := range c.store.Members(ctx) {
 				switch {
 				case !m.Reachable || m.Name == "":
@@ -196,7 +200,8 @@ func TestInterruptedChanges(t *testing.T) {
 	t.Parallel()
 	w := &town{t: t, seen: map[string]bool{}}
 	for _, c := range newControllers(t, "a", "b", "c") {
-		c.grows, c.log = func() {}, slog.New(w)
+		c.grows = func() {}
+		c.log = slog.New(w)
 		w.all = append(w.all, &resident{town: w, place: *c})
 	}
 	ctx, cancel := context.WithCancel(t.Context())

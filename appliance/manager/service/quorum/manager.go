@@ -177,10 +177,13 @@ func (m *Manager) recordRequest(
 		next := *desired
 		if have := store.Votes().Get(tx, desired.Host); have != nil {
 			next = *have
-			next.URL, next.Peer, next.DataLost = desired.URL, desired.Peer, desired.DataLost
+			next.URL = desired.URL
+			next.Peer = desired.Peer
+			next.DataLost = desired.DataLost
 		}
 		next.Name = h.Name
-		if next.Witness = !h.Personality.RunsControlPlane(); next.Witness {
+		next.Witness = !h.Personality.RunsControlPlane()
+		if next.Witness {
 			next.URL = ""
 		}
 		put(tx, next)
@@ -290,7 +293,8 @@ func (m *Manager) measure(ctx context.Context, members []store.Member) error {
 		return err
 	}
 	if epoch != m.epoch {
-		m.epoch, m.unreachableSince = epoch, nil
+		m.epoch = epoch
+		m.unreachableSince = nil
 	}
 	before := m.unreachableSince
 	m.unreachableSince = map[string]time.Time{}
@@ -347,7 +351,8 @@ func (m *Manager) record(ctx context.Context, members []store.Member) (seats []s
 			cancelMove(v, managementAddress(tx, v.Host), members)
 			put(tx, observe(*v, members, tx.Now()))
 			next := seat{host: v.Host, peer: v.Peer, dataLost: v.DataLost, witness: v.Witness}
-			next.unreachable, next.neverStarted = m.lost(next, true, members), m.lost(next, false, members)
+			next.unreachable = m.lost(next, true, members)
+			next.neverStarted = m.lost(next, false, members)
 			next.networkTrial = triesNetwork(tx, h)
 			seats = append(seats, next)
 		}
@@ -390,13 +395,16 @@ func observe(v api.Member, members []store.Member, now time.Time) api.Member {
 		case member.Name == "":
 			observed = api.Invited
 		case member.Learner:
-			observed, unreachable = api.Learner, !member.Reachable
+			observed = api.Learner
+			unreachable = !member.Reachable
 		default:
-			observed, unreachable = api.Voter, !member.Reachable
+			observed = api.Voter
+			unreachable = !member.Reachable
 		}
 	}
 	if v.State != observed || v.Since.IsZero() || v.Since.After(now) { // a time in the future came from a wrong clock
-		v.State, v.Since = observed, now
+		v.State = observed
+		v.Since = now
 	}
 	if !unreachable {
 		v.UnreachableSince = time.Time{}
@@ -445,7 +453,8 @@ func (m *Manager) explain(ctx context.Context, host, reason string) error {
 	_, err := m.config.Store.Update(ctx, func(tx *store.Tx) error {
 		for _, v := range store.Votes().List(tx) {
 			next := *v
-			if next.Reason = ""; v.Host == host {
+			next.Reason = ""
+			if v.Host == host {
 				next.Reason = reason
 			}
 			put(tx, next)

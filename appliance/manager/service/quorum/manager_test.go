@@ -49,7 +49,8 @@ func newControllers(t *testing.T, hosts ...string) (all []*controller) {
 }
 
 func (c *controller) open(ctx context.Context) (err error) {
-	if c.store, err = store.Open(ctx, c.config); err != nil {
+	c.store, err = store.Open(ctx, c.config)
+	if err != nil {
 		return err
 	}
 	secrets := component.New(component.Config{Store: c.store, Authorities: []component.Authority{Authority{}}})
@@ -113,7 +114,8 @@ func (c *controller) keep(t *testing.T, key []byte, place *api.Membership) {
 			t.Error(err)
 		}
 	}
-	c.config.Name, c.config.Peer = place.Name, &store.Peer{URL: place.URL, Dir: dir, Join: place.Members}
+	c.config.Name = place.Name
+	c.config.Peer = &store.Peer{URL: place.URL, Dir: dir, Join: place.Members}
 }
 
 // await tries again until f has no error.
@@ -139,7 +141,8 @@ func settle(t *testing.T, active *controller, want string) *api.StoreStatus {
 	var status *api.StoreStatus
 	await(t, func() (err error) {
 		trouble := active.votes.Ensure(t.Context())
-		if status, err = active.votes.Status(t.Context()); err != nil {
+		status, err = active.votes.Status(t.Context())
+		if err != nil {
 			return err
 		}
 		var is []string
@@ -165,7 +168,9 @@ func change(t *testing.T, s *store.Store, f func(tx *store.Tx)) {
 func TestSiteGrowsAndShrinks(t *testing.T) {
 	t.Parallel()
 	all := newControllers(t, "a", "b", "c")
-	a, b, c := all[0], all[1], all[2]
+	a := all[0]
+	b := all[1]
+	c := all[2]
 	if err := a.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -188,7 +193,8 @@ func TestSiteGrowsAndShrinks(t *testing.T) {
 		t.Errorf("of two: %+v", status)
 	}
 	c.join(t, a)
-	if status = settle(t, a, "host-a voter, host-b voter, host-c voter"); status.Fragile {
+	status = settle(t, a, "host-a voter, host-b voter, host-c voter")
+	if status.Fragile {
 		t.Errorf("of three: %+v", status)
 	}
 	change(t, a.store, func(tx *store.Tx) {

@@ -16,7 +16,9 @@ import (
 func TestReplacedControllerReturns(t *testing.T) {
 	t.Parallel()
 	all := newSite(t, "a", "b", "c")
-	a, b, d := all[0], all[1], newControllers(t, "d")[0]
+	a := all[0]
+	b := all[1]
+	d := newControllers(t, "d")[0]
 	var passed atomic.Int64
 	a.votes.config.Now = func() time.Time { return time.Now().Add(time.Duration(passed.Load())) }
 	former := memberOf(t, a, "b")

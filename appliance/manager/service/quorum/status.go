@@ -101,13 +101,16 @@ func (m *Manager) Missing(ctx context.Context) (names []string, err error) {
 
 // fragile reports whether the loss of one more voter would break quorum, and why.
 func fragile(members []store.Member, hasWitness bool) (bool, string) {
-	voters, reachable, learners := 0, 0, 0
+	voters := 0
+	reachable := 0
+	learners := 0
 	for _, member := range members {
 		switch {
 		case member.Learner:
 			learners++
 		case member.Reachable:
-			voters, reachable = voters+1, reachable+1
+			voters = voters + 1
+			reachable = reachable + 1
 		default:
 			voters++
 		}

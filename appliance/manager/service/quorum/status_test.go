@@ -24,7 +24,8 @@ func TestFragileWithOneVoter(t *testing.T) {
 func TestStatusAgreesWithQuorumCheck(t *testing.T) {
 	t.Parallel()
 	all := newSite(t, "a", "b", "c")
-	a, c := all[0], all[2]
+	a := all[0]
+	c := all[2]
 	restartB := func() error {
 		return a.store.View(t.Context(), func(tx *store.Tx) error {
 			return store.Hosts().Get(tx, "b").CheckQuorum("restart", store.Hosts().Scan(tx), store.Votes().Scan(tx))

@@ -82,13 +82,20 @@ func (s state) removeObsolete() (first action, found bool) {
 		case held == nil:
 			a.reason = "its host is no longer a controller of the site"
 		case held.dataLost && m.Name != "":
-			a.host, a.reason = held.host, "it has lost its data"
+			a.host = held.host
+			a.reason = "it has lost its data"
 		case held.neverStarted && m.Name == "":
-			a.host, a.rejoin, a.reason = held.host, true, "it was invited, and did not start"
+			a.host = held.host
+			a.rejoin = true
+			a.reason = "it was invited, and did not start"
 		case held.witness && s.controllers() < fullVoters-1:
-			a.host, a.rejoin, a.reason = held.host, true, "one controller has no use for a witness"
+			a.host = held.host
+			a.rejoin = true
+			a.reason = "one controller has no use for a witness"
 		case held.witness && s.working() >= fullVoters:
-			a.host, a.rejoin, a.reason = held.host, true, "there is a third controller"
+			a.host = held.host
+			a.rejoin = true
+			a.reason = "there is a third controller"
 		default:
 			continue
 		}
@@ -97,7 +104,8 @@ func (s state) removeObsolete() (first action, found bool) {
 		}
 		if !found { // another member, such as a dead one, may have to be removed first
 			reason := fmt.Sprintf("member %s must leave first, and the others have no quorum without it", m.ID)
-			first, found = action{host: a.host, reason: reason}, true
+			first = action{host: a.host, reason: reason}
+			found = true
 		}
 	}
 	return first, found
@@ -265,7 +273,8 @@ func (s state) safeWithout(gone store.Member) bool {
 
 // hasQuorum reports whether most voters are reachable.
 func hasQuorum(members []store.Member) bool {
-	voters, reachable := 0, 0
+	voters := 0
+	reachable := 0
 	for _, m := range members {
 		if m.Learner {
 			continue

@@ -142,7 +142,9 @@ func TestStep(t *testing.T) {
 func TestStepEnds(t *testing.T) {
 	marks := []string{"-", "", "!", "~", "~!", "?"}
 	for n := range 2 * 6 * 6 * 6 * 8 {
-		members, seats, last := "a*", "a", "d"
+		members := "a*"
+		seats := "a"
+		last := "d"
 		if n >= 6*6*6*8 {
 			last = "w"
 		}
@@ -163,7 +165,8 @@ func TestStepEnds(t *testing.T) {
 			if a.remove == nil && a.invite == nil && a.promote == nil {
 				break
 			}
-			if s = apply(s, a); !quorate(s) || round > 12 {
+			s = apply(s, a)
+			if !quorate(s) || round > 12 {
 				t.Fatalf("members %s, seats %s: after %d steps, %s leads to %+v", members, seats, round, a, s)
 			}
 		}
@@ -210,7 +213,8 @@ func TestSilenceAfterWrongClock(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	late := now.AddDate(10, 0, 0)
 	v := api.Member{Host: "b", State: api.Voter, Since: late, UnreachableSince: late}
-	if v = observe(v, parse("a* b!", "").members, now); !v.UnreachableSince.Equal(now) || !v.Since.Equal(now) {
+	v = observe(v, parse("a* b!", "").members, now)
+	if !v.UnreachableSince.Equal(now) || !v.Since.Equal(now) {
 		t.Errorf("it is silent since %s, and votes since %s", v.UnreachableSince, v.Since)
 	}
 }

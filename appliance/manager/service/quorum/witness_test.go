@@ -13,8 +13,14 @@ import (
 func TestWitness(t *testing.T) {
 	t.Parallel()
 	all := newControllers(t, "a", "b", "w", "c")
-	a, b, w, c := all[0], all[1], all[2], all[3]
-	w.config.Host, w.config.URL, w.config.Unlock, w.config.Witness = "", "", nil, true
+	a := all[0]
+	b := all[1]
+	w := all[2]
+	c := all[3]
+	w.config.Host = ""
+	w.config.URL = ""
+	w.config.Unlock = nil
+	w.config.Witness = true
 	if err := a.open(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +59,8 @@ func TestWitness(t *testing.T) {
 	a.refuses = nil
 	settle(t, a, "host-a voter, host-b learner, host-w invited")
 	w.join(t, a)
-	if status = settle(t, a, "host-a voter, host-b voter, host-w voter"); status.Fragile {
+	status = settle(t, a, "host-a voter, host-b voter, host-w voter")
+	if status.Fragile {
 		t.Errorf("with a witness: %+v", status)
 	}
 	change(t, a.store, func(tx *store.Tx) {

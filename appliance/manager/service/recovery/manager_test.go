@@ -185,7 +185,8 @@ func TestWaitsForHosts(t *testing.T) {
 
 // TestAnySignOfLifeRefuses combines the sources at random.
 func TestAnySignOfLifeRefuses(t *testing.T) {
-	root, random := newRoot(t), rand.New(rand.NewPCG(1, 2))
+	root := newRoot(t)
+	random := rand.New(rand.NewPCG(1, 2))
 	rarely := func() bool { return random.IntN(5) == 0 }
 	for range 200 {
 		s := newSurvivor(t, root)
@@ -194,7 +195,8 @@ func TestAnySignOfLifeRefuses(t *testing.T) {
 		if rarely() {
 			s.askErr = errors.New("no route")
 		}
-		seen, witnessCalls := rarely(), rarely()
+		seen := rarely()
+		witnessCalls := rarely()
 		s.report("worker", map[string]bool{"b": seen, "unknown": true})
 		if witnessCalls {
 			s.report("w", nil)

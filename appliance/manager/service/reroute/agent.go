@@ -100,11 +100,13 @@ func (a *Agent) step() (status Status) {
 	if a.OnTrial() {
 		own.Alternatives = nil
 	}
-	choices, routes := a.probe(own), map[netip.Addr]netip.Addr{}
+	choices := a.probe(own)
+	routes := map[netip.Addr]netip.Addr{}
 	for peer, c := range choices {
 		status.Direct = status.Direct || c.missed < failRounds
 		if c.rerouted() {
-			status.Rerouted, routes[peer] = status.Rerouted || c.lost(), c.via.to
+			status.Rerouted = status.Rerouted || c.lost()
+			routes[peer] = c.via.to
 		}
 		switch {
 		case c.via == a.choices[peer].via:
@@ -114,14 +116,16 @@ func (a *Agent) step() (status Status) {
 			a.Log.Info("no longer rerouting the API and the store", "peer", peer)
 		}
 	}
-	if a.choices = choices; a.clean && len(routes) == 0 {
+	a.choices = choices
+	if a.clean && len(routes) == 0 {
 		return status
 	}
 	err := install(own.Main, routes)
 	if err != nil && !a.failing {
 		a.Log.Warn("cannot change the routes to other hosts; retrying", "error", err)
 	}
-	a.clean, a.failing = err == nil && len(routes) == 0, err != nil
+	a.clean = err == nil && len(routes) == 0
+	a.failing = err != nil
 	return status
 }
 
@@ -129,7 +133,8 @@ func (a *Agent) step() (status Status) {
 // The pings also resolve each next hop before it is used. An ARP request that rerouted traffic causes has the main
 // address as its sender, and rp_filter drops it on a peer that has no route there.
 func (a *Agent) probe(own Addresses) map[netip.Addr]choice {
-	choices, alternatives := map[netip.Addr]choice{}, map[netip.Addr][]path{}
+	choices := map[netip.Addr]choice{}
+	alternatives := map[netip.Addr][]path{}
 	var paths []path
 	for _, peer := range a.orders.Load().Peers {
 		others := own.alternativesTo(peer)
@@ -140,9 +145,11 @@ func (a *Agent) probe(own Addresses) map[netip.Addr]choice {
 		if !known {
 			c.missed = failRounds - 1 // decide in one round, to keep a route from before a restart
 		}
-		choices[peer.Main], paths = c, append(paths, path{own.Main, peer.Main})
+		choices[peer.Main] = c
+		paths = append(paths, path{own.Main, peer.Main})
 		if c.missed > 0 || c.rerouted() {
-			alternatives[peer.Main], paths = others, append(paths, others...)
+			alternatives[peer.Main] = others
+			paths = append(paths, others...)
 		}
 	}
 	answered := ping(paths)

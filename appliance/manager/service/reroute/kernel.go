@@ -47,10 +47,15 @@ func install(main netip.Addr, routes map[netip.Addr]netip.Addr) error {
 func setRules(main netip.Addr) (err error) {
 	ports := netlink.NewRulePortRange(api.Port, storePort)
 	for _, family := range []int{netlink.FAMILY_V4, netlink.FAMILY_V6} {
-		requests, responses := netlink.NewRule(), netlink.NewRule()
-		requests.Dport, responses.Sport = ports, ports
+		requests := netlink.NewRule()
+		responses := netlink.NewRule()
+		requests.Dport = ports
+		responses.Sport = ports
 		for _, r := range []*netlink.Rule{requests, responses} {
-			r.Family, r.Table, r.Priority, r.IPProto = family, table, table, unix.IPPROTO_TCP
+			r.Family = family
+			r.Table = table
+			r.Priority = table
+			r.IPProto = unix.IPPROTO_TCP
 			if !main.IsValid() || family != nl.GetIPFamily(main.AsSlice()) {
 				_ = netlink.RuleDel(r) // it is usually absent, and has no effect without routes
 			} else if failed := netlink.RuleAdd(r); !errors.Is(failed, unix.EEXIST) {

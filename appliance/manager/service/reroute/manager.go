@@ -46,7 +46,8 @@ func (m *Manager) Run(ctx context.Context) error {
 
 // publish sends each host with several networks its peers.
 func (m *Manager) publish(ctx context.Context) error {
-	hosts, members := map[string]Addresses{}, []string{m.Host}
+	hosts := map[string]Addresses{}
+	members := []string{m.Host}
 	err := m.Store.View(ctx, func(tx *store.Tx) error {
 		members = append(members, store.Votes().IDs(tx)...)
 		for _, id := range store.Hosts().IDs(tx) {

@@ -42,9 +42,13 @@ func ping(paths []path) map[path]bool {
 
 // pingFrom returns the targets that answer. Errors count as loss: a link without carrier has no address or route.
 func pingFrom(from netip.Addr, targets []netip.Addr) map[netip.Addr]bool {
-	network, request, reply := "ip4:1", icmp.Type(ipv4.ICMPTypeEcho), icmp.Type(ipv4.ICMPTypeEchoReply)
+	network := "ip4:1"
+	request := icmp.Type(ipv4.ICMPTypeEcho)
+	reply := icmp.Type(ipv4.ICMPTypeEchoReply)
 	if from.Is6() {
-		network, request, reply = "ip6:58", ipv6.ICMPTypeEchoRequest, ipv6.ICMPTypeEchoReply
+		network = "ip6:58"
+		request = ipv6.ICMPTypeEchoRequest
+		reply = ipv6.ICMPTypeEchoReply
 	}
 	conn, err := net.ListenIP(network, &net.IPAddr{IP: from.AsSlice()})
 	if err != nil {

@@ -47,10 +47,12 @@ func TestAddresses(t *testing.T) {
 // TestChoice fails and repairs three networks at random, for random times.
 func TestChoice(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	a, b := path{to: netip.MustParseAddr("10.2.0.2")}, path{to: netip.MustParseAddr("10.3.0.2")}
+	a := path{to: netip.MustParseAddr("10.2.0.2")}
+	b := path{to: netip.MustParseAddr("10.3.0.2")}
 	var c choice
 	for range 5000 {
-		direct, working := random.IntN(2) == 0, [][]path{nil, {a}, {b}, {a, b}}[random.IntN(4)]
+		direct := random.IntN(2) == 0
+		working := [][]path{nil, {a}, {b}, {a, b}}[random.IntN(4)]
 		for n := range 1 + random.IntN(2*holdRounds) {
 			before := c
 			c = c.next(direct, working)
@@ -88,7 +90,9 @@ func TestLost(t *testing.T) {
 }
 
 func TestBetterConnected(t *testing.T) {
-	now, cutOff, partly := time.Now(), Status{Rerouted: true}, Status{Direct: true, Rerouted: true}
+	now := time.Now()
+	cutOff := Status{Rerouted: true}
+	partly := Status{Direct: true, Rerouted: true}
 	for name, c := range map[string]struct {
 		own, other Status
 		age        time.Duration

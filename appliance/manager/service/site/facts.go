@@ -95,14 +95,16 @@ func (f *Facts) FirstInstance(p *api.Placement) (in api.Instance, found bool) {
 // Heir returns an instance for a role that no host has: on the first controller, or else on the active one, which sets
 // Clustered.
 func (f *Facts) Heir(p *api.Placement) (in api.Instance, found bool) {
-	if in, found = f.FirstInstance(p); found && (!p.Clustered || Online(f.Host(in.Host))) {
+	in, found = f.FirstInstance(p)
+	if found && (!p.Clustered || Online(f.Host(in.Host))) {
 		return in, true
 	}
 	h := f.Host(f.Active)
 	if h == nil || p.Departure(h.ID) != nil {
 		return in, false
 	}
-	if in, found = f.Instance(h); found {
+	in, found = f.Instance(h)
+	if found {
 		p.Clustered = true
 	}
 	return in, found

@@ -33,7 +33,8 @@ func (f *Facts) Misplaced(in api.Instance, role string) bool {
 
 // Move gives an instance its address in the subnet of a role, once its host has confirmed that. It returns the change.
 func (f *Facts) Move(in *api.Instance, role string) string {
-	h, address := f.Host(in.Host), f.Address(in.Host, role)
+	h := f.Host(in.Host)
+	address := f.Address(in.Host, role)
 	if h == nil || !f.Misplaced(*in, role) || !h.Holds(address) {
 		return ""
 	}

@@ -46,7 +46,8 @@ func (a *Agent) Run(ctx context.Context) error {
 		cancel = stop
 		tasks.Go(func() {
 			out, err := a.run(running, t, &tasks)
-			if out.ID = t.ID; err != nil {
+			out.ID = t.ID
+			if err != nil {
 				out.Error = err.Error()
 			}
 			if running.Err() == nil {

@@ -57,7 +57,8 @@ func TestResetOfAnotherBoot(t *testing.T) {
 
 func TestLatency(t *testing.T) {
 	out, err := worstLatency(t.Context(), 200*time.Millisecond)
-	if t.Log(out.Value, "us in", out.Text, err); !errors.Is(err, unix.EPERM) && (err != nil || out.Value <= 0) {
+	t.Log(out.Value, "us in", out.Text, err)
+	if !errors.Is(err, unix.EPERM) && (err != nil || out.Value <= 0) {
 		t.Error("no measurement, although real-time priorities are allowed")
 	}
 }

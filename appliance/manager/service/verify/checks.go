@@ -114,7 +114,8 @@ func (m *Manager) checkHosts(ctx context.Context, by string, hosts []*subject) {
 func (m *Manager) checkHost(ctx context.Context, by string, s *subject) {
 	defer m.release(s.ID)
 	ask := func(kind string) outcome { return m.ask(ctx, s.ID, task{Kind: kind}, taskTimeout) }
-	if s.responds = s.Availability != api.Offline && ask(kindClock).Error == ""; !s.responds {
+	s.responds = s.Availability != api.Offline && ask(kindClock).Error == ""
+	if !s.responds {
 		s.add(failed("host", "not checked, because it does not respond", "Run roost host health "+s.Name+"."))
 		return
 	}
@@ -135,7 +136,8 @@ func measureOffset(read func() outcome) (offset, uncertainty time.Duration) {
 			break
 		}
 		if half := time.Since(sent) / 2; half < uncertainty {
-			offset, uncertainty = out.Time.Sub(sent.Add(half)), half
+			offset = out.Time.Sub(sent.Add(half))
+			uncertainty = half
 		}
 	}
 	return offset, uncertainty
@@ -194,13 +196,15 @@ func (m *Manager) checkPath(ctx context.Context, from, to endpoint) {
 	}
 	listening := m.ask(ctx, to.ID, t, taskTimeout)
 	ask := func(kind string) outcome {
-		if t.Kind = kind; listening.Error != "" {
+		t.Kind = kind
+		if listening.Error != "" {
 			return outcome{Error: to.Name + " cannot listen: " + listening.Error}
 		}
 		return m.ask(ctx, from.ID, t, taskTimeout)
 	}
 	for _, r := range []api.CheckResult{judgeMTU(ask(kindMTU), t.MTU), judgeThroughput(ask(kindThroughput))} {
-		r.Peer, r.Detail = to.address.String(), fmt.Sprintf("to %s (%s): %s", to.Name, to.address, r.Detail)
+		r.Peer = to.address.String()
+		r.Detail = fmt.Sprintf("to %s (%s): %s", to.Name, to.address, r.Detail)
 		from.add(r)
 	}
 }

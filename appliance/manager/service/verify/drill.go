@@ -93,7 +93,8 @@ type facts struct {
 
 // drill advances a drill until it has ended. Each order follows the commit of its stage.
 func (m *Manager) drill(ctx context.Context, v *api.Verification) error {
-	host, by := v.Drill.Host, store.Actor{Name: v.By}
+	host := v.Drill.Host
+	by := store.Actor{Name: v.By}
 	var refusal error
 	for v.State == api.Running && sleep.For(ctx, drillInterval) {
 		var p progress
@@ -113,7 +114,8 @@ func (m *Manager) drill(ctx context.Context, v *api.Verification) error {
 		if err != nil {
 			return err
 		}
-		if v = &p.Verification; v.State != api.Running || v.Drill.Stage != api.DrillResetting {
+		v = &p.Verification
+		if v.State != api.Running || v.Drill.Stage != api.DrillResetting {
 			m.release(host)
 		} else {
 			_ = m.polls.Publish(host, &task{ID: v.ID, Kind: kindReset, BootID: v.Drill.BootID}) // a plain struct
@@ -193,16 +195,22 @@ func step(v api.Verification, f facts) progress {
 func (p *progress) elapsed() time.Duration { return p.facts.now.Sub(p.Drill.Since) }
 
 func (p *progress) enter(stage api.DrillStage, step string) {
-	p.Drill.Stage, p.Drill.Since, p.Step = stage, p.facts.now, step
+	p.Drill.Stage = stage
+	p.Drill.Since = p.facts.now
+	p.Step = step
 }
 
 func (p *progress) end(state api.State, step string, results ...api.CheckResult) {
-	p.State, p.Step, p.Ended, p.results = state, step, p.facts.now, append(p.results, results...)
+	p.State = state
+	p.Step = step
+	p.Ended = p.facts.now
+	p.results = append(p.results, results...)
 }
 
 // prepare waits until the site can do without the host, before the reset and again before the fence.
 func (p *progress) prepare() {
-	f, first := p.facts, p.Drill.Stage == api.DrillPreparing
+	f := p.facts
+	first := p.Drill.Stage == api.DrillPreparing
 	reason := api.Reasons(f.blockers)
 	if f.fence != nil || first && f.guard != nil && f.guard.Lease != nil {
 		reason = "it still has a lease or a fence"
@@ -233,11 +241,14 @@ func (p *progress) awaitReset() {
 			"a lease is no proof without it.",
 		fails: took < earliestReset || took > out.Limit+resetTolerance,
 	}
-	if p.results = append(p.results, m.judge(*out)); out.Error != "" {
+	p.results = append(p.results, m.judge(*out))
+	if out.Error != "" {
 		p.enter(api.DrillRecovering, "preparing the fence")
 		return
 	}
-	p.Drill.Stage, p.Drill.Since, p.Step = api.DrillBooting, p.Drill.Since.Add(took), "waiting for the host's health"
+	p.Drill.Stage = api.DrillBooting
+	p.Drill.Since = p.Drill.Since.Add(took)
+	p.Step = "waiting for the host's health"
 }
 
 // awaitReturn waits for a healthy new boot, after the reset and after the fence.
@@ -245,13 +256,15 @@ func (p *progress) awaitReturn() {
 	f := p.facts
 	m := measurement{check: checkReturn, unit: "s", detail: "from the fence until it is healthy"}
 	if p.Drill.Stage == api.DrillBooting {
-		m.check, m.detail = checkBoot, "from the reset until it is healthy"
+		m.check = checkBoot
+		m.detail = "from the reset until it is healthy"
 	}
 	if f.host.BootID == p.Drill.BootID || f.host.Operational != api.Enabled || f.fence != nil {
 		p.checkBootTime(m.check)
 		return
 	}
-	if p.results = append(p.results, m.judge(outcome{Value: p.elapsed().Seconds()})); m.check == checkBoot {
+	p.results = append(p.results, m.judge(outcome{Value: p.elapsed().Seconds()}))
+	if m.check == checkBoot {
 		p.enter(api.DrillRecovering, "preparing the fence")
 	} else {
 		p.end(api.Done, "")

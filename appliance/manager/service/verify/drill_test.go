@@ -19,7 +19,10 @@ func TestStep(t *testing.T) {
 	fence := func(state api.State) func(*facts) {
 		return func(f *facts) { f.fence = &api.Fence{BootID: "1", State: state} }
 	}
-	blocked := func(f *facts) { f.blockers, f.guard = []api.Blocker{{Reason: "no quorum"}}, &api.Guard{Unarmed: "x"} }
+	blocked := func(f *facts) {
+		f.blockers = []api.Blocker{{Reason: "no quorum"}}
+		f.guard = &api.Guard{Unarmed: "x"}
+	}
 	restarted := func(f *facts) { f.host.BootID = "2" }
 	for i, c := range []struct {
 		stage api.DrillStage

@@ -66,7 +66,8 @@ func worstLatency(ctx context.Context, d time.Duration) (outcome, error) {
 	defer cancel()
 	n := allowed.Count()
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(n + 1)) // each thread keeps its P while it sleeps
-	worst, failures := make([]time.Duration, n), make([]error, n)
+	worst := make([]time.Duration, n)
+	failures := make([]error, n)
 	var threads sync.WaitGroup
 	for i, cpu := 0, 0; i < n; cpu++ {
 		if at := i; allowed.IsSet(cpu) {

@@ -159,7 +159,10 @@ const maxDetail = 300 // bytes
 // stamp completes the results of a host, whose texts may come from that host.
 func stamp(tx *store.Tx, h *api.Host, list []api.CheckResult) (out []api.CheckResult) {
 	for _, r := range list {
-		r.Host, r.Name, r.Time, r.Detail = h.ID, h.Name, tx.Now(), api.Sanitize(r.Detail, maxDetail)
+		r.Host = h.ID
+		r.Name = h.Name
+		r.Time = tx.Now()
+		r.Detail = api.Sanitize(r.Detail, maxDetail)
 		out = append(out, r)
 	}
 	return out

@@ -51,7 +51,8 @@ func newManager(t *testing.T, fill func(*store.Tx)) *Manager {
 
 func putHost(tx *store.Tx, name string, edit func(*api.Host)) {
 	h := &api.Host{ID: name, Name: name, Phase: api.InService}
-	h.Availability, h.Administrative = api.Available, api.Unlocked
+	h.Availability = api.Available
+	h.Administrative = api.Unlocked
 	edit(h)
 	store.Hosts().Put(tx, h)
 }
@@ -101,7 +102,8 @@ func TestChecks(t *testing.T) {
 	var got []string
 	for _, r := range v.Results {
 		t.Log(r.Name, r.Check, r.Status, r.Detail)
-		if got = append(got, r.Name+" "+r.Check+" "+string(r.Status)); r.Value != nil {
+		got = append(got, r.Name+" "+r.Check+" "+string(r.Status))
+		if r.Value != nil {
 			got = append(got, r.Name+" "+r.Check+" measured")
 		}
 		if (r.Remedy != "") != (r.Status == api.CheckFailed || r.Status == api.CheckWarning) {
@@ -141,7 +143,8 @@ func TestWorkloads(t *testing.T) {
 		h.Components = []api.Component{{Name: "kubernetes"}}
 		hosts = append(hosts, &subject{Host: h, config: &spec.Config{}, placement: placement, responds: true})
 	}
-	hosts[1].Lock, hosts[2].Personality = &api.Lock{}, "witness"
+	hosts[1].Lock = &api.Lock{}
+	hosts[2].Personality = "witness"
 	hosts[3].Components = append(hosts[3].Components, api.Component{Name: "openstack-compute"})
 	hosts[3].OpenStack = &api.OpenStackStatus{Hypervisor: true}
 	m.polls.Reset(1)
@@ -167,7 +170,10 @@ func TestWorkloads(t *testing.T) {
 }
 
 func TestDrillIsRefused(t *testing.T) {
-	lock := func(h *api.Host) { h.Lock, h.Administrative = &api.Lock{}, api.Locked }
+	lock := func(h *api.Host) {
+		h.Lock = &api.Lock{}
+		h.Administrative = api.Locked
+	}
 	m := newManager(t, func(tx *store.Tx) {
 		putHost(tx, "unlocked", func(*api.Host) {})
 		putHost(tx, "draining", func(h *api.Host) { h.Lock = &api.Lock{} })

@@ -116,9 +116,13 @@ func measureThroughput(ctx context.Context, t *task) (outcome, error) {
 
 // measureMTU returns the size of the largest IP packet that reaches the peer unfragmented, up to the link's MTU.
 func measureMTU(ctx context.Context, t *task) (outcome, error) {
-	headers, level, option := 28, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER
+	headers := 28
+	level := unix.IPPROTO_IP
+	option := unix.IP_MTU_DISCOVER
 	if t.From.Is6() {
-		headers, level, option = 48, unix.IPPROTO_IPV6, unix.IPV6_MTU_DISCOVER
+		headers = 48
+		level = unix.IPPROTO_IPV6
+		option = unix.IPV6_MTU_DISCOVER
 	}
 	dialer := net.Dialer{LocalAddr: net.UDPAddrFromAddrPort(netip.AddrPortFrom(t.From, 0))}
 	dialer.Control = func(_, _ string, c syscall.RawConn) (err error) {

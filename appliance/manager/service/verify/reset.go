@@ -57,7 +57,8 @@ func (a *Agent) starve(ctx context.Context, out *outcome) (err error) {
 	fed := time.Now() // only the first call feeds; the others wait for the timer to count down
 	for out.Limit == 0 || time.Since(fed) < out.Limit+resetGrace {
 		if out.Limit == 0 {
-			if out.Limit, err = watchdog.Feed(); err != nil {
+			out.Limit, err = watchdog.Feed()
+			if err != nil {
 				return err
 			}
 		}

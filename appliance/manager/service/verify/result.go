@@ -53,11 +53,14 @@ func (m measurement) judge(out outcome) api.CheckResult {
 	}
 	value := math.Round(out.Value*10) / 10
 	r := passed(m.check, strings.TrimSpace(fmt.Sprintf("%.10g %s %s", value, m.unit, m.detail)))
-	r.Value, r.Unit = &value, m.unit
+	r.Value = &value
+	r.Unit = m.unit
 	if m.fails {
-		r.Status, r.Remedy = api.CheckFailed, m.remedy
+		r.Status = api.CheckFailed
+		r.Remedy = m.remedy
 	} else if m.warns {
-		r.Status, r.Remedy = api.CheckWarning, m.remedy
+		r.Status = api.CheckWarning
+		r.Remedy = m.remedy
 	}
 	return r
 }
@@ -95,7 +98,8 @@ func judgeIOMMU(s *subject) api.CheckResult {
 	for _, d := range s.inventory.PCI {
 		groups[d.Group] = true
 	}
-	switch delete(groups, ""); {
+	delete(groups, "")
+	switch {
 	case len(groups) > 0:
 		return passed(check, fmt.Sprintf("%d groups", len(groups)))
 	case !slices.ContainsFunc(s.config.Devices, spec.Device.VFIO):
@@ -141,7 +145,8 @@ func judgeClock(s *subject, offset, uncertainty time.Duration) api.CheckResult {
 		warns:  certain > clockWarning || uncertainty.Milliseconds() > clockFailure, fails: certain > clockFailure,
 	}
 	if text := cmp.Or(s.alarms["clock-unsynchronised"], s.alarms["clock-source-lost"]); text != "" {
-		m.detail, m.warns = m.detail+"; "+text, true
+		m.detail = m.detail + "; " + text
+		m.warns = true
 	}
 	return m.judge(outcome{Value: offset.Seconds() * 1e3})
 }
@@ -167,7 +172,8 @@ const blockedRemedy = "Check the cables and VLANs, and allow TCP and UDP port 74
 func judgeMTU(out outcome, want int) api.CheckResult {
 	m := measurement{check: kindMTU, unit: "bytes", remedy: blockedRemedy}
 	if out.Error == "" && int(out.Value) < want {
-		m.fails, m.detail = true, fmt.Sprintf("arrive, but the link's MTU is %d", want)
+		m.fails = true
+		m.detail = fmt.Sprintf("arrive, but the link's MTU is %d", want)
 		m.remedy = "Give all hosts of the subnet the same MTU, and their switch ports at least that."
 	}
 	return m.judge(out)
@@ -178,7 +184,8 @@ func judgeThroughput(out outcome) api.CheckResult {
 		check: kindThroughput, unit: "Mbit/s", remedy: blockedRemedy,
 		warns: out.Value < throughputWarning, fails: out.Value < throughputFailure,
 	}
-	if out.Value = math.Round(out.Value); out.Error == "" {
+	out.Value = math.Round(out.Value)
+	if out.Error == "" {
 		m.remedy = "Check the MTU, the speed in roost host links, and the switch ports for errors and other traffic."
 	}
 	return m.judge(out)

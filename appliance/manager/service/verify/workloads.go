@@ -107,7 +107,8 @@ func (m *Manager) checkWorkload(ctx context.Context, c workloadCheck, hosts []*s
 
 // testWorkloads tests the hosts of a task at the same time. Their values are the seconds that this takes.
 func (a *Agent) testWorkloads(ctx context.Context, t *task) (outcome, error) {
-	component, config := a.Components[t.Component], a.Config()
+	component := a.Components[t.Component]
+	config := a.Config()
 	if component == nil || config == nil {
 		return outcome{}, errors.New(t.Component + " is not configured on the host of its control plane")
 	}

@@ -30,7 +30,8 @@ func ISO(t testing.TB, r *depot.Release) string {
 		t.Fatal(err)
 	}
 	const start = 40 << 10
-	d, size := r.Document, int64(len(archive))
+	d := r.Document
+	size := int64(len(archive))
 	n, err := f.Write(slices.Concat(make([]byte, start), archive, make([]byte, medium.SettingsSize+512)))
 	h := medium.Header{
 		Release: d.Name + " " + string(d.Version), RootHash: d.RootHash, Size: int64(n),

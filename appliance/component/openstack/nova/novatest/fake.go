@@ -48,8 +48,10 @@ type Cloud struct {
 func New(free ...int) *Cloud {
 	n := &Cloud{Service: nova.ComputeService{ID: "s", Status: "enabled"}, Disks: map[string]int{},
 		Now: time.Unix(1e9, 0)}
-	n.Running, n.Placement = map[string]time.Time{deployment.UnitOf("nova-compute"): n.Now}, openstacktest.Placement()
-	n.Placement.Cloud, n.Nodes = &api.Cloud{Ceph: true}, NodesWith(free...)
+	n.Running = map[string]time.Time{deployment.UnitOf("nova-compute"): n.Now}
+	n.Placement = openstacktest.Placement()
+	n.Placement.Cloud = &api.Cloud{Ceph: true}
+	n.Nodes = NodesWith(free...)
 	return n
 }
 
@@ -156,8 +158,12 @@ func (c *Cloud) Attach(t *testing.T, h *deployment.Part, name string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h.Root, h.Machine, h.Node, h.Keys = t.TempDir(), c, name, openstacktest.Keys{deployment.SecretsFile: text}
-	h.Now, h.Placement = func() time.Time { return c.Now }, func() *api.Placement { return c.Placement }
+	h.Root = t.TempDir()
+	h.Machine = c
+	h.Node = name
+	h.Keys = openstacktest.Keys{deployment.SecretsFile: text}
+	h.Now = func() time.Time { return c.Now }
+	h.Placement = func() *api.Placement { return c.Placement }
 	h.InspectQueues = func(queues []string) (list []deployment.Backlog, err error) {
 		for _, name := range queues {
 			list = append(list, deployment.Backlog{Queue: name})

@@ -42,7 +42,8 @@ func New(t *testing.T) *Glance {
 func (g *Glance) Set(free float64, used string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.free, g.used = free, used
+	g.free = free
+	g.used = used
 }
 
 // Images returns the records of the images that are not hidden.
@@ -89,13 +90,16 @@ func (g *Glance) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.Method == http.MethodPost:
 		image := map[string]any{"id": fmt.Sprint(g.created), "status": "queued"}
 		_ = json.Unmarshal(body, &image)
-		g.images, g.created = append(g.images, image), g.created+1
+		g.images = append(g.images, image)
+		g.created = g.created + 1
 		w.WriteHeader(http.StatusCreated)
 		json.NewEncoder(w).Encode(image)
 	case at < 0:
 		w.WriteHeader(http.StatusNotFound)
 	case r.Method == http.MethodPut:
-		g.images[at]["status"], g.images[at]["size"], g.data[id] = "active", len(body), body
+		g.images[at]["status"] = "active"
+		g.images[at]["size"] = len(body)
+		g.data[id] = body
 		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPatch:
 		patch(g.images[at], body)
@@ -115,7 +119,8 @@ func patch(image map[string]any, body []byte) {
 	}
 	_ = json.Unmarshal(body, &changes)
 	for _, c := range changes {
-		if image[c.Path[1:]] = c.Value; c.Op == "remove" {
+		image[c.Path[1:]] = c.Value
+		if c.Op == "remove" {
 			delete(image, c.Path[1:])
 		}
 	}

@@ -44,7 +44,8 @@ func New(t *testing.T, step func(*api.Placement, *site.Facts) string, hosts ...s
 	for _, name := range hosts {
 		s.Approve(name, "controller")
 	}
-	s.Nodes["a"].Database, s.Nodes["a"].Joined = true, true
+	s.Nodes["a"].Database = true
+	s.Nodes["a"].Joined = true
 	s.Converge()
 	return s
 }
@@ -53,8 +54,9 @@ func New(t *testing.T, step func(*api.Placement, *site.Facts) string, hosts ...s
 func (s *Cluster) Approve(name string, personality api.Personality) {
 	h := &api.Host{ID: name, Name: name, Phase: api.InService, Personality: personality,
 		Components: []api.Component{{Name: "ceph", State: api.Ready}}}
-	s.Facts.Hosts, s.Facts.Configs[name], s.Nodes[name] = append(s.Facts.Hosts, h), s.Facts.Config,
-		&Node{Up: true, Placement: s.Placement}
+	s.Facts.Hosts = append(s.Facts.Hosts, h)
+	s.Facts.Configs[name] = s.Facts.Config
+	s.Nodes[name] = &Node{Up: true, Placement: s.Placement}
 	s.Facts.Votes = append(s.Facts.Votes,
 		&api.Member{Host: name, Name: name, Peer: fmt.Sprintf("https://10.0.0.%d:7444", name[0])})
 	s.elect()
@@ -62,7 +64,8 @@ func (s *Cluster) Approve(name string, personality api.Personality) {
 
 func (s *Cluster) elect() {
 	for i, v := range s.Facts.Votes {
-		if v.State = api.Learner; i == 0 || i < 3 && len(s.Facts.Votes) >= 3 {
+		v.State = api.Learner
+		if i == 0 || i < 3 && len(s.Facts.Votes) >= 3 {
 			v.State = api.Voter
 		}
 	}
@@ -96,26 +99,34 @@ func (s *Cluster) Quorum() []string {
 
 // Act lets a host take one step by the placement that it has.
 func (s *Cluster) Act(name string) {
-	n, quorum := s.Nodes[name], s.Quorum()
+	n := s.Nodes[name]
+	quorum := s.Quorum()
 	own := n.Placement.Monitors.On(name)
-	keeps, inMap := own != nil && own.State != api.Leaving, slices.Contains(s.MonitorMap, name)
+	keeps := own != nil && own.State != api.Leaving
+	inMap := slices.Contains(s.MonitorMap, name)
 	leaves := func(name string) bool {
 		return slices.ContainsFunc(n.Placement.Monitors, func(in api.Instance) bool {
 			return in.Name == name && in.State == api.Leaving
 		})
 	}
-	i, left := slices.IndexFunc(s.MonitorMap, leaves), slices.DeleteFunc(slices.Clone(quorum), leaves)
+	i := slices.IndexFunc(s.MonitorMap, leaves)
+	left := slices.DeleteFunc(slices.Clone(quorum), leaves)
 	switch {
 	case !n.Up:
 	case quorum != nil && keeps && !n.Database:
-		n.Database, n.Joined = true, inMap
+		n.Database = true
+		n.Joined = inMap
 	case quorum != nil && !keeps && !inMap && (n.Joined || !n.Database || s.Epoch%2 == 0):
-		n.Database, n.Joined = false, false
+		n.Database = false
+		n.Joined = false
 	case quorum != nil && n.Database && !n.Joined && !inMap:
-		s.MonitorMap, n.Joined, s.Epoch = append(s.MonitorMap, name), true, s.Epoch+1
+		s.MonitorMap = append(s.MonitorMap, name)
+		n.Joined = true
+		s.Epoch = s.Epoch + 1
 	case i >= 0 && keeps && inMap && n.Database && (len(s.MonitorMap) == 2 && s.stalled(name) ||
 		len(left) > (len(s.MonitorMap)-1)/2 && left[0] == name):
-		s.MonitorMap, s.Epoch = slices.Delete(slices.Clone(s.MonitorMap), i, i+1), s.Epoch+1
+		s.MonitorMap = slices.Delete(slices.Clone(s.MonitorMap), i, i+1)
+		s.Epoch = s.Epoch + 1
 		if s.Quorum() == nil {
 			s.T.Fatalf("%s removes a monitor that the quorum needs: %s", name, strings.Join(s.Log, "\n"))
 		}
@@ -128,8 +139,10 @@ func (s *Cluster) stalled(name string) bool {
 
 // Heartbeat reports a host's state, and gives it the placement.
 func (s *Cluster) Heartbeat(name string) {
-	n, h := s.Nodes[name], s.Facts.Host(name)
-	if h.Availability = api.Offline; !n.Up {
+	n := s.Nodes[name]
+	h := s.Facts.Host(name)
+	h.Availability = api.Offline
+	if !n.Up {
 		return
 	}
 	m := &api.MonitorStatus{Exists: n.Database, Running: n.Database &&
@@ -137,9 +150,14 @@ func (s *Cluster) Heartbeat(name string) {
 		Eligible: h.Personality.RunsControlPlane() || s.Facts.Configs[name].Ceph.Monitor,
 		InQuorum: slices.Contains(s.Quorum(), name), HasOSDs: h.Monitor != nil && h.Monitor.HasOSDs}
 	if m.Running {
-		m.Map, m.Epoch, m.Stalled = s.MonitorMap, s.Epoch, s.stalled(name)
+		m.Map = s.MonitorMap
+		m.Epoch = s.Epoch
+		m.Stalled = s.stalled(name)
 	}
-	h.Availability, h.Monitor, h.Placement, n.Placement = api.Available, m, n.Placement.Revision, s.Placement
+	h.Availability = api.Available
+	h.Monitor = m
+	h.Placement = n.Placement.Revision
+	n.Placement = s.Placement
 }
 
 func (s *Cluster) Decide() {
@@ -153,7 +171,8 @@ func (s *Cluster) Decide() {
 		return
 	}
 	next.Revision++
-	s.Placement, s.Log = next, append(s.Log, change)
+	s.Placement = next
+	s.Log = append(s.Log, change)
 	joining := slices.DeleteFunc(slices.Clone(next.Monitors),
 		func(in api.Instance) bool { return in.State != api.Joining })
 	if len(joining) > 1 || len(next.Monitors) > 1 && !next.Clustered {
@@ -166,11 +185,13 @@ func (s *Cluster) Until(done func() bool) {
 	for range 360 {
 		for _, h := range s.Facts.Hosts {
 			s.Heartbeat(h.ID)
-			if s.Act(h.ID); done() {
+			s.Act(h.ID)
+			if done() {
 				return
 			}
 		}
-		if s.Decide(); done() {
+		s.Decide()
+		if done() {
 			return
 		}
 	}
