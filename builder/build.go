@@ -32,7 +32,7 @@ type Request struct {
 	// the release is not published.
 	Depot string
 
-	Programs RemoteCache // where compiled programs are shared
+	Programs RemoteCache // cache where compiled programs are shared
 }
 
 // Result is a built release.

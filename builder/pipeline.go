@@ -41,7 +41,7 @@ type pipeline struct {
 	cores  *cores.Pool
 
 	shared   *programCache    // remote cache of compiled programs
-	compiler program.Compiler // for published modules
+	compiler program.Compiler // compiler for published modules
 	meter    *program.Meter   // progress of all compilers
 
 	compiled   chan struct{}     // closed once the following fields are set

@@ -60,7 +60,7 @@ type Port struct {
 	Last     int    `json:"last,omitempty"` // end of the range that starts at Number; 0 for a single port
 	Protocol string `json:"protocol"`       // tcp, udp
 	Unit     string `json:"unit,omitempty"`
-	Local    bool   `json:"local,omitempty"` // on the loopback interface only
+	Local    bool   `json:"local,omitempty"` // the port listens on the loopback interface only
 	From     string `json:"from,omitempty"`  // clients that the host firewall admits; empty: FromAny
 }
 

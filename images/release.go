@@ -26,7 +26,7 @@ type Release struct {
 	Lock         Digest    `json:"lock"`         // digest of the lock file the release was built from
 
 	Kernel      string `json:"kernel"`      // kernel release, as uname -r prints it
-	CommandLine string `json:"commandLine"` // as signed into the UKI, roothash= included
+	CommandLine string `json:"commandLine"` // command line as signed into the UKI, roothash= included
 	RootHash    string `json:"rootHash"`    // dm-verity root digest, 64 hexadecimal digits
 
 	UKI    Part `json:"uki"`
@@ -47,7 +47,7 @@ type Release struct {
 	Addons Addons `json:"addons,omitempty"` // kernel arguments that a host can select
 
 	Signers    *Signers    `json:"signers,omitempty"`    // nil in releases of earlier builders
-	KeyUpdates []KeyUpdate `json:"keyUpdates,omitempty"` // from all rotations of the Secure Boot key
+	KeyUpdates []KeyUpdate `json:"keyUpdates,omitempty"` // updates from all rotations of the Secure Boot key
 }
 
 // Part is one file of a release. Size and Digest describe the file as used (uncompressed); the descriptor in the
@@ -81,6 +81,6 @@ type Gate struct {
 	// "unit": the unit is active; "units": no unit has failed; "controller": the site is reachable; "component": the
 	// component named like the gate is ready, if enabled on the host; "program": the program exits with 0
 	Kind string   `json:"kind"`
-	Unit string   `json:"unit,omitempty"` // for kind unit
+	Unit string   `json:"unit,omitempty"` // unit for kind unit
 	Exec []string `json:"exec,omitempty"` // for kind program: argv, run as an unprivileged transient unit
 }

@@ -8,33 +8,33 @@ const ServicesPath = "/usr/lib/roost/services.json"
 // Service is a release's definition of a service group: units that the site starts, monitors and moves together.
 type Service struct {
 	Name         string        `json:"name"`
-	Units        []ServiceUnit `json:"units"` // in start order
+	Units        []ServiceUnit `json:"units"` // units in start order
 	StandbyUnits []string      `json:"standbyUnits,omitempty"`
 	Checks       []Check       `json:"checks,omitempty"`
 	Data         ServiceData   `json:"data,omitzero"`
 
-	StartTimeout  time.Duration `json:"startTimeout"` // of each unit
+	StartTimeout  time.Duration `json:"startTimeout"` // timeout of each unit
 	StopTimeout   time.Duration `json:"stopTimeout"`
-	Restarts      int           `json:"restarts"` // of each unit within RestartWindow
+	Restarts      int           `json:"restarts"` // restarts of each unit within RestartWindow
 	RestartWindow time.Duration `json:"restartWindow"`
 }
 
 // ServiceUnit is a unit of an active instance.
 type ServiceUnit struct {
 	Unit   string `json:"unit"`
-	Impact string `json:"impact"` // of its failure: minor, major or critical
+	Impact string `json:"impact"` // impact of its failure: minor, major or critical
 }
 
 // Check is a periodic health check of a unit. It has one of Exec, TCP and HTTP.
 type Check struct {
 	Unit     string        `json:"unit"`
 	Exec     []string      `json:"exec,omitempty"`
-	User     string        `json:"user,omitempty"` // of Exec; empty: a dynamic one
+	User     string        `json:"user,omitempty"` // user of Exec; empty: a dynamic one
 	TCP      int           `json:"tcp,omitempty"`  // port on the loopback interface
 	HTTP     string        `json:"http,omitempty"` // URL on the loopback interface
 	Every    time.Duration `json:"every"`
 	Timeout  time.Duration `json:"timeout"`
-	Failures int           `json:"failures"` // in a row, after which the unit has failed
+	Failures int           `json:"failures"` // failures in a row, after which the unit has failed
 }
 
 // ServiceData is the directory at which an instance's volume is mounted.

@@ -32,13 +32,13 @@ type Config struct {
 	Leases    string        // lease log directory, exclusive to this server; "" = no persistence
 	Records   lease.Records // replaces the log; leases still in Leases are migrated
 	Lease     time.Duration // lease time for installed hosts; 0 = 10 min
-	BootLease time.Duration // for firmware and initrd; extended during downloads; 0 = 5 min
+	BootLease time.Duration // lease time for firmware and initrd; extended during downloads; 0 = 5 min
 
 	IPXE         []byte // undionly.kpxe, for BIOS machines; nil = they are refused
 	Ports        Ports
 	Transfers    int           // total concurrent TFTP transfers; 0 = 1024
 	PerHost      int           // concurrent HTTP requests per host; 0 = 8. TFTP allows half as many
-	Probe        time.Duration // between probes of a foreign DHCP server, a fifth while there is none; 0 = 5 min
+	Probe        time.Duration // pause between probes of a foreign DHCP server, a fifth while there is none; 0 = 5 min
 	WaitForPorts bool          // wait for ports that are in use instead of failing
 
 	OnEvent func(Event)  // called for each boot step, in order, from one goroutine; may be nil
@@ -48,7 +48,7 @@ type Config struct {
 // Interface is one network interface to serve.
 type Interface struct {
 	Name    string
-	MAC     string // if set, identifies the NIC, because systemd may rename it during boot
+	MAC     string // address that identifies the NIC if set, because systemd may rename it during boot
 	Mode    Mode
 	Address netip.Addr // server address; zero = the interface's first that CanUse accepts
 	Network Network    // Own mode: the on-link network

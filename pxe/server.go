@@ -30,7 +30,7 @@ type Server struct {
 	clients *clientTable
 	events  chan *Event
 	lost    atomic.Int64
-	limiter limiter // for HTTP requests
+	limiter limiter // rate limit for HTTP requests
 
 	mu      sync.Mutex           // guards the fields below
 	errs    map[string]error     // why an interface is not served, by name
@@ -225,7 +225,7 @@ func find(iface Interface) (*net.Interface, error) {
 // service serves one interface with one binding.
 type service struct {
 	*Server
-	ctx       context.Context // for the DHCP engine's callbacks, which take no context
+	ctx       context.Context // context for the DHCP engine's callbacks, which take no context
 	iface     Interface
 	binding   binding
 	authority atomic.Int32 // dhcp.Authority

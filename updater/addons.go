@@ -22,9 +22,10 @@ const addonTimeout = 10 * time.Minute
 
 // Addons connects an [Updater] to the kernel add-ons of its host.
 type Addons struct {
-	Available   images.Addons            // of the running release
-	Selected    func() ([]string, error) // names in the host's configuration
-	CommandLine string                   // of the running kernel; empty in a container, where it is not checked
+	Available images.Addons            // add-ons of the running release
+	Selected  func() ([]string, error) // names in the host's configuration
+	// Command line of the running kernel; empty in a container, where it is not checked.
+	CommandLine string
 }
 
 // AddonFailure is a selection of add-ons that failed its trial. It is not tried again until the selection changes.
@@ -92,7 +93,7 @@ func (u *Updater) usesAddons(facts Facts) bool {
 type addonRound struct {
 	*Updater
 	esp   boot.ESP
-	uki   boot.UKI // of the running release
+	uki   boot.UKI // UKI of the running release
 	facts Facts
 
 	rejected bool // this boot failed its trial

@@ -26,7 +26,7 @@ type Loaders struct {
 
 // LoaderStatus is the state of a host's boot loader.
 type LoaderStatus struct {
-	Version string        // of the installed loader; empty if none is intact
+	Version string        // version of the installed loader; empty if none is intact
 	Digest  images.Digest // likewise
 	Pending bool          // the running release has another loader, which needs a trial
 	Refused images.Digest // that loader, if it has failed
@@ -44,7 +44,7 @@ type loaderPhase string
 const (
 	loaderArming loaderPhase = "arming" // BootNext may be set
 	loaderArmed  loaderPhase = "armed"  // BootNext is set, so any other boot is a failure
-	loaderProven loaderPhase = "proven" // it has booted: install it
+	loaderProven loaderPhase = "proven" // the loader has booted: install it
 	loaderFailed loaderPhase = "failed" // not tried again until it is cleared
 )
 
@@ -53,8 +53,8 @@ type loaderTrial struct {
 	Phase    loaderPhase   `json:"phase,omitempty"`
 	Loader   images.Digest `json:"loader,omitempty"`
 	Boot     string        `json:"boot,omitempty"`     // ID of the boot that armed it
-	Measured bool          `json:"measured,omitempty"` // it can change PCR 7 or 14
-	Reason   string        `json:"reason,omitempty"`   // for loaderFailed
+	Measured bool          `json:"measured,omitempty"` // the loader can change PCR 7 or 14
+	Reason   string        `json:"reason,omitempty"`   // reason for loaderFailed
 }
 
 // decide returns the trial as it continues in a boot whose release has the loader want. unproven is nil if that loader
@@ -141,7 +141,7 @@ func (u *Updater) ClearLoader(digest images.Digest) error {
 type loaderRound struct {
 	*Updater
 	esp        boot.ESP
-	uki        boot.UKI // of the running release
+	uki        boot.UKI // UKI of the running release
 	facts      Facts
 	trial      loaderTrial
 	have, want *loader.Loader // have is nil if no copy is intact

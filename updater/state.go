@@ -51,7 +51,7 @@ const (
 // State is the stored and reported state of the updater. The zero value is Idle.
 type State struct {
 	Phase  Phase           `json:"phase"`
-	Since  time.Time       `json:"since"`            // when the phase was entered
+	Since  time.Time       `json:"since"`            // time when the phase was entered
 	Target *Target         `json:"target,omitempty"` // the release being installed or rolled back
 	From   *slot.Installed `json:"from,omitempty"`   // the fallback release; nil if there is none
 	Slot   slot.ID         `json:"slot,omitempty"`   // the target's slot; empty if only the UKI changes

@@ -66,7 +66,7 @@ type Damaged struct{}
 // Round is one check of all gates of the target.
 type Round struct {
 	Results []Result
-	Uptime  time.Duration // since boot
+	Uptime  time.Duration // time since boot
 }
 
 // BootLogs holds the logs of a failed boot.

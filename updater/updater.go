@@ -127,7 +127,7 @@ type Updater struct {
 	// Expect, if set, is called whenever Run makes progress, with the deadline for the next call. 0 means that Run is
 	// idle.
 	Expect func(within time.Duration)
-	Pause  time.Duration // between rounds of gates, and before a retry; 0 means 2 s
+	Pause  time.Duration // pause between rounds of gates, and before a retry; 0 means 2 s
 
 	written     atomic.Int64 // see State.Written
 	saved       atomic.Int64 // see State.Saved

@@ -21,7 +21,7 @@ type Accounts struct {
 
 // KubernetesAccount is the account of an operator in Kubernetes. Their certificates have a group with its user's name.
 type KubernetesAccount struct {
-	User string `json:"user"` // as in Keystone
+	User string `json:"user"` // user name, as in Keystone
 	// Role of the operator.
 	Role string `json:"role" enum:"reader,operator,admin"`
 	// Name of the operator, while they have a valid certificate from release 0.4, which does not have that group.

@@ -46,7 +46,7 @@ type DataBackupDisk struct {
 
 // DataBackups lists backups of data.
 type DataBackups struct {
-	Items []DataBackup `json:"items"` // by item, the newest of each first
+	Items []DataBackup `json:"items"` // backups by item, the newest of each first
 	// Cursor of the next page, for the parameter after; absent on the last page, and without a limit.
 	Next string `json:"next,omitempty"`
 	// Damage at the target that may hide further backups; absent if the list is complete.
@@ -107,7 +107,7 @@ type BackupJob struct {
 	ID      string              `json:"id"`                // ID of the job
 	By      string              `json:"by"`                // operator/NAME, or manager/backup for the schedule
 	Backup  string              `json:"backup,omitempty"`  // the only backup to verify or to restore
-	Sample  bool                `json:"sample,omitempty"`  // it is the weekly test, which verifies one item
+	Sample  bool                `json:"sample,omitempty"`  // the job is the weekly test, which verifies one item
 	Restore *DataRestoreRequest `json:"restore,omitempty"` // request of a restore, without its credentials
 
 	State   State     `json:"state" enum:"running,done,failed"` // a job fails if any of its items does
@@ -155,7 +155,7 @@ type MissingItem struct {
 type DataBackupStatus struct {
 	Target   string     `json:"target"`            // location, without credentials
 	Since    time.Time  `json:"since"`             // time at which it became the target
-	Created  bool       `json:"created,omitempty"` // it has had a repository, so a missing one is an error
+	Created  bool       `json:"created,omitempty"` // the target has had a repository, so a missing one is an error
 	Complete time.Time  `json:"complete,omitzero"` // start of the last run without any failure
 	Failure  string     `json:"failure,omitempty"` // reason why the last run that has ended was not complete
 	Run      *BackupJob `json:"run,omitempty"`     // last run
@@ -163,7 +163,7 @@ type DataBackupStatus struct {
 	Unsaved  []string   `json:"unsaved,omitempty"` // data that the last run could not cover
 	// The same data by part and item, without the last entry of unsaved if that only counts further data.
 	UnsavedParts []UnsavedPart `json:"unsavedParts,omitempty"`
-	ReadOnly     bool          `json:"readOnly,omitempty"`  // as in the setting
+	ReadOnly     bool          `json:"readOnly,omitempty"`  // the target is read-only, as in the setting
 	Tested       time.Time     `json:"tested,omitzero"`     // start of the last weekly test
 	Recovered    int64         `json:"recovered,omitempty"` // last cephEmptied of the placement that was restored
 
@@ -200,7 +200,7 @@ type DataRestoreRequest struct {
 // DataRepository is the location of backups of data, with their password.
 type DataRepository struct {
 	Target   spec.BackupTarget `json:"target"`             // directory, s3 or smb
-	Password string            `json:"password,omitempty"` // as roost backup export --show-password prints it
+	Password string            `json:"password,omitempty"` // password, as roost backup export --show-password prints it
 }
 
 // DataRestores lists the recent restores of data.

@@ -16,10 +16,10 @@ var ErrPowerUntouched = errors.New("no power command was sent")
 const (
 	BMCOK             State = "ok"
 	BMCUnreachable    State = "unreachable"
-	BMCDenied         State = "denied"          // it refuses the user or the password
+	BMCDenied         State = "denied"          // the BMC refuses the user or the password
 	BMCNewCertificate State = "new-certificate" // its certificate is not the pinned one
 	BMCWrongMachine   State = "wrong-machine"   // its UUID and serial number do not identify the host
-	BMCInconsistent   State = "inconsistent"    // it reports "off" while the host sends heartbeats
+	BMCInconsistent   State = "inconsistent"    // the BMC reports "off" while the host sends heartbeats
 )
 
 // Power is a power state or a power action.

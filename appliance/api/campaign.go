@@ -8,7 +8,7 @@ import (
 
 // States of a campaign, in addition to Running, Paused and Done.
 const (
-	Stopped State = "stopped" // it stopped by itself after failures; a person resumes or aborts it
+	Stopped State = "stopped" // the campaign stopped by itself after failures; a person resumes or aborts it
 	Aborted State = "aborted"
 )
 
@@ -50,7 +50,7 @@ type CampaignRequest struct {
 // Campaign is a rollout of a version or of orders to many sites, in waves.
 type Campaign struct {
 	ID       string       `json:"id"`                           // sorts by time
-	Kind     string       `json:"kind" enum:"update,configure"` // what it rolls out
+	Kind     string       `json:"kind" enum:"update,configure"` // kind of change that the campaign rolls out
 	Releases []ReleaseRef `json:"releases,omitempty"`           // one release for each recipe
 	Select   string       `json:"select,omitempty"`             // selector of its sites
 	// Groups that it is limited to; the default is all. Only people with access to all of them can see it.

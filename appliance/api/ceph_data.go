@@ -22,7 +22,7 @@ type DataStatus struct {
 	// Why the replicas are fewer than configured or are not spread over hosts yet, and what helps.
 	Waiting string `json:"waiting,omitempty"`
 
-	Encryption CephEncryption `json:"encryption,omitzero"` // of the traffic; absent until an OSD has started
+	Encryption CephEncryption `json:"encryption,omitzero"` // encryption of the traffic; absent until an OSD has started
 
 	Drained     []string `json:"drained,omitempty"`     // IDs of draining hosts that hold no more data
 	Blocklisted []string `json:"blocklisted,omitempty"` // IDs of departed hosts whose addresses are blocklisted

@@ -56,7 +56,7 @@ type Rebuild struct {
 	// Stage of the rebuild.
 	State State     `json:"state" enum:"collecting,restoring"`
 	Since time.Time `json:"since,omitzero"`  // time of the last state change
-	Force bool      `json:"force,omitempty"` // as in the request
+	Force bool      `json:"force,omitempty"` // force option, as in the request
 
 	Survivors []string `json:"survivors,omitempty"` // IDs of the hosts whose monitors were running at the request
 	// Source of the new monitor's database; absent while collecting.

@@ -51,7 +51,7 @@ type CephRepair struct {
 	// Kind of the repair.
 	Action string    `json:"action" enum:"restart-osd,recreate-osd,reset-monitor,prune"`
 	Host   string    `json:"host"`          // host ID
-	OSD    string    `json:"osd,omitempty"` // as in the request
+	OSD    string    `json:"osd,omitempty"` // OSD, as in the request
 	Until  time.Time `json:"until"`         // time at which the request expires
 }
 

@@ -101,8 +101,9 @@ type OpenStackStatus struct {
 	// Disks of VMs that are on its system disk, although the cloud has its disks in Ceph.
 	LocalDisks LocalDisks `json:"localDisks,omitzero"`
 
-	Movable  bool         `json:"movable,omitempty"`  // it has the control plane's local files, and they fit the volume
-	Moved    bool         `json:"moved,omitempty"`    // it has copied them to the volume
+	// The host has the control plane's local files, and they fit the volume.
+	Movable  bool         `json:"movable,omitempty"`
+	Moved    bool         `json:"moved,omitempty"`    // the host has copied them to the volume
 	Finished []Evacuation `json:"finished,omitempty"` // stages that its control plane has finished
 
 	// Databases as its control plane has them: their series, their last restore, and the restore that has failed.

@@ -113,7 +113,7 @@ type SealedHost struct {
 	SecureBoot string `json:"secureBoot"`       // state of Secure Boot
 	Escrow     []byte `json:"escrow,omitempty"` // its recovery keys, encrypted for the site's root key
 
-	Address     string `json:"address,omitempty"`     // at which it responds; set by the caller
+	Address     string `json:"address,omitempty"`     // address at which it responds; set by the caller
 	Fingerprint string `json:"fingerprint,omitempty"` // its recovery identity, as on its screen; likewise
 }
 

@@ -74,7 +74,7 @@ type Assignment struct {
 	JoinAuthority string `json:"joinAuthority,omitempty"`
 	Later         bool   `json:"later,omitempty"` // see Host.Later
 
-	Fleet *FleetMembership `json:"fleet,omitempty"` // of a first controller that is installed through a hub
+	Fleet *FleetMembership `json:"fleet,omitempty"` // membership of a first controller that is installed through a hub
 }
 
 // Adoption is a host's request for readmission without reinstallation, after the site was restored from a backup that
@@ -146,7 +146,8 @@ type HostReport struct {
 	Locked    string         `json:"locked,omitempty"`    // ID of the lock in effect
 	Left      []string       `json:"left,omitempty"`      // workloads that remain on the host despite the lock
 
-	Encryption *Encryption `json:"encryption,omitempty"` // of the state partition; absent if it is not supported
+	// Encryption of the state partition; absent if it is not supported.
+	Encryption *Encryption `json:"encryption,omitempty"`
 	ResetArmed bool        `json:"resetArmed,omitempty"` // the host erases its disks once the site has forgotten it
 
 	// Last stage of a shutdown of the site that the host has completed in this boot.

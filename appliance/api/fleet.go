@@ -41,7 +41,7 @@ type Charter struct {
 	Name   string   `json:"name"`   // name of the fleet
 	URLs   []string `json:"urls"`   // base URLs of the hub, in the order in which sites try them
 	HubKey string   `json:"hubKey"` // public key of the hub
-	Admins []Person `json:"admins"` // they sign the list of people and admissions
+	Admins []Person `json:"admins"` // people who sign the list of people and admissions
 
 	// The replacements of the fleet key, oldest first. Each names the signer of the next, and the last the fleet key.
 	Successions []SignedDocument `json:"successions,omitempty"`

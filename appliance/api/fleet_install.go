@@ -9,13 +9,14 @@ import (
 
 // SitePlan describes how a site is installed through its hub. It is part of the site's admission.
 type SitePlan struct {
-	Serial      string      `json:"serial,omitempty"`      // serial number that the machine must report
-	Address     string      `json:"address,omitempty"`     // with prefix length; the default is the machine's lease
+	Serial string `json:"serial,omitempty"` // serial number that the machine must report
+	// Address with prefix length; the default is the machine's lease.
+	Address     string      `json:"address,omitempty"`
 	Gateway     string      `json:"gateway,omitempty"`     // default gateway for that address
 	DNS         []string    `json:"dns,omitempty"`         // name servers, unless config has some
 	Disk        string      `json:"disk,omitempty"`        // system disk; the default is the smallest that fits
 	Wipe        bool        `json:"wipe,omitempty"`        // the disk may be erased if it has data
-	Personality Personality `json:"personality,omitempty"` // of the first controller
+	Personality Personality `json:"personality,omitempty"` // personality of the first controller
 	// Merge patch of the site configuration, without the sections that have passwords.
 	Config json.RawMessage `json:"config,omitempty"`
 

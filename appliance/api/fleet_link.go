@@ -157,7 +157,7 @@ type Desired struct {
 	Update    *Task            `json:"update,omitempty"`    // update to stage and begin
 	Configure *Task            `json:"configure,omitempty"` // order to apply
 	Calls     []Call           `json:"calls,omitempty"`     // calls that wait for the site
-	Backup    time.Time        `json:"backup,omitzero"`     // when the site last uploaded a backup
+	Backup    time.Time        `json:"backup,omitzero"`     // time when the site last uploaded a backup
 }
 
 // Call is a connection that a person wants to a site.

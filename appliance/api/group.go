@@ -59,12 +59,13 @@ type ServiceInstance struct {
 	Address   string `json:"address,omitempty"`   // virtual IP with prefix length
 	Probed    bool   `json:"probed,omitempty"`    // no other machine had the address, so a move skips the probe
 	Volume    int64  `json:"volume,omitempty"`    // size of its volume in bytes
-	Exclusive bool   `json:"exclusive,omitempty"` // it moves only after a confirmed stop or a fence
+	Exclusive bool   `json:"exclusive,omitempty"` // the instance moves only after a confirmed stop or a fence
 
 	Stop      bool   `json:"stop,omitempty"`      // its host has been ordered to stop it
 	Target    string `json:"target,omitempty"`    // name of the host that is preferred for its next start
 	Successor string `json:"successor,omitempty"` // name of the host that would take it over now
-	Guarded   bool   `json:"guarded,omitempty"`   // it is exclusive, and another host is configured to take it over
+	// The instance is exclusive, and another host is configured to take it over.
+	Guarded bool `json:"guarded,omitempty"`
 }
 
 // UnitFault is a unit of a service group that has failed more often than it may be restarted.
@@ -75,11 +76,12 @@ type UnitFault struct {
 
 // InstanceFailure is the failure of an instance on a host.
 type InstanceFailure struct {
-	HostName string    `json:"hostName"`          // name of the host
-	BootID   string    `json:"bootID"`            // its boot; a restart clears the failure
-	Reason   string    `json:"reason"`            // one sentence on the cause
-	Until    time.Time `json:"until"`             // time until which the host gets no instance of the group
-	AtStart  bool      `json:"atStart,omitempty"` // it did not start; this remains until it does, or is cleared
+	HostName string    `json:"hostName"` // name of the host
+	BootID   string    `json:"bootID"`   // its boot; a restart clears the failure
+	Reason   string    `json:"reason"`   // one sentence on the cause
+	Until    time.Time `json:"until"`    // time until which the host gets no instance of the group
+	// The instance did not start; this remains until it does, or is cleared.
+	AtStart bool `json:"atStart,omitempty"`
 }
 
 // ServiceRequest has the options of an operator's request for a service group.

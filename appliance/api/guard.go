@@ -17,7 +17,8 @@ type Guard struct {
 	// Part of the host that has failed, although it is not silent.
 	Failed HostPart `json:"failed,omitempty" enum:"daemon,disk,storage"`
 
-	Guarded  bool   `json:"guarded,omitempty"`  // it has workloads that another host would take over after a fence
+	// The host has workloads that another host would take over after a fence.
+	Guarded  bool   `json:"guarded,omitempty"`
 	Expected bool   `json:"expected,omitempty"` // a restart or a network trial is about to interrupt its heartbeats
 	Lease    *Lease `json:"lease,omitempty"`    // lease with which the site has armed it
 	Unarmed  string `json:"unarmed,omitempty"`  // why it is not armed, or would not be with guarded workloads
@@ -104,7 +105,7 @@ type GuardPeer struct {
 // VoterOrders lists the hosts whose heartbeats a voter answers, and the leases that it must not renew.
 type VoterOrders struct {
 	Hosts       []string              `json:"hosts"`
-	Revocations map[string]Revocation `json:"revocations,omitempty"` // by host ID
+	Revocations map[string]Revocation `json:"revocations,omitempty"` // revocations by host ID
 	BootTime    time.Duration         `json:"bootTime,omitempty"`    // see [VoterStatus].Booting
 }
 
@@ -112,7 +113,7 @@ type VoterOrders struct {
 type Revocation struct {
 	Fence  string        `json:"fence"` // ID of the fence
 	BootID string        `json:"bootID"`
-	Wait   time.Duration `json:"wait"` // from the voter's last renewal until it reports the lease as expired
+	Wait   time.Duration `json:"wait"` // time from the voter's last renewal until it reports the lease as expired
 }
 
 // GuardStatus is the observed state of a host's guard.
@@ -125,7 +126,7 @@ type GuardStatus struct {
 	Freezes   int          `json:"freezes,omitempty"`
 	Watchdog  string       `json:"watchdog,omitempty"` // why the host has no usable watchdog
 	Trial     bool         `json:"trial,omitempty"`    // a network trial is in progress, or waits to begin
-	Secret    []byte       `json:"secret,omitempty"`   // of a voter; the keys of its hosts derive from it
+	Secret    []byte       `json:"secret,omitempty"`   // secret of a voter; the keys of its hosts derive from it
 	Voter     *VoterStatus `json:"voter,omitempty"`
 
 	DiskFailed bool            `json:"diskFailed,omitempty"` // a write to the system disk has failed, or hangs

@@ -16,8 +16,8 @@ type Phase string
 // The phases of a host, in order.
 const (
 	Discovered Phase = "discovered" // enrolled, and waiting for approval
-	Approved   Phase = "approved"   // has a personality and a release, but has not fetched its grant
-	Installing Phase = "installing" // has a certificate and is writing its disk
+	Approved   Phase = "approved"   // the host has a personality and a release, but has not fetched its grant
+	Installing Phase = "installing" // the host has a certificate and is writing its disk
 	Installed  Phase = "installed"  // the disk is written; the reboot from it is pending
 	InService  Phase = "in-service" // booted from its own disk and joined with its own certificate
 )
@@ -33,8 +33,8 @@ const (
 	Enabled   State = "enabled"
 	Offline   State = "offline"   // sends no heartbeats
 	Online    State = "online"    // sends heartbeats, but is not in service
-	Available State = "available" // in service, and all health gates pass
-	Degraded  State = "degraded"  // in service and working, but needs attention
+	Available State = "available" // the host in service, and all health gates pass
+	Degraded  State = "degraded"  // the host in service and working, but needs attention
 	Failed    State = "failed"    // a health gate or the installation fails; Starting while a component starts
 )
 
@@ -129,7 +129,8 @@ type HostStatus struct {
 	Restart *Restart       `json:"restart,omitempty"` // pending restart or shutdown request
 	Lock    *Lock          `json:"lock,omitempty"`    // administrative lock; absent if workloads may run
 
-	Encryption *Encryption `json:"encryption,omitempty"` // of the state partition; absent if it is not supported
+	// Encryption of the state partition; absent if it is not supported.
+	Encryption *Encryption `json:"encryption,omitempty"`
 	// Pending change of that encryption.
 	EncryptionRequest *EncryptionRequest `json:"encryptionRequest,omitempty"`
 

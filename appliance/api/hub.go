@@ -12,7 +12,7 @@ const (
 	SiteCalling   = "calling"   // planned, and a machine that has booted its medium waits for the installation
 	SiteConnected = "connected" // its link is up
 	SiteSilent    = "silent"    // its link is down, so its report may be out of date
-	SiteOffline   = "offline"   // it has no link, and reports by file
+	SiteOffline   = "offline"   // the site has no link, and reports by file
 	SiteRemoved   = "removed"   // returned only on request
 )
 

@@ -77,9 +77,9 @@ type Disk struct {
 	WWN    string   `json:"wwn,omitempty"`    // World Wide Name
 	// Bus type: nvme, sata, scsi, virtio, usb, mmc, xen, pmem, fc or iscsi.
 	Bus        string `json:"bus,omitempty"`
-	Rotational bool   `json:"rotational,omitempty"` // it is a spinning disk
-	Removable  bool   `json:"removable,omitempty"`  // it is removable, or a memory card
-	ReadOnly   bool   `json:"readOnly,omitempty"`   // it is write-protected
+	Rotational bool   `json:"rotational,omitempty"` // the disk is a spinning disk
+	Removable  bool   `json:"removable,omitempty"`  // the disk is removable, or a memory card
+	ReadOnly   bool   `json:"readOnly,omitempty"`   // the disk is write-protected
 
 	Controllers []string `json:"controllers,omitempty"` // PCI addresses of the functions through which it is attached
 	Content     string   `json:"content,omitempty"`     // type of its partition table or file system, as udev found it
@@ -117,7 +117,7 @@ type Device struct {
 	NUMA    int    `json:"numa"`             // NUMA node, or -1 if there is none
 
 	Group  string `json:"group,omitempty"`  // IOMMU group; absent without an IOMMU
-	Parent string `json:"parent,omitempty"` // of a virtual function: the PCI address of its physical function
+	Parent string `json:"parent,omitempty"` // PCI address of the physical function, if this is a virtual function
 	// Maximum number of SR-IOV virtual functions.
 	MaxFunctions int `json:"maxFunctions,omitempty"`
 	Functions    int `json:"functions,omitempty"` // current number of virtual functions

@@ -21,7 +21,7 @@ type Isolation struct {
 const (
 	Blocklisted State = "blocklisted" // no OSD serves its clients
 	Evicting    State = "evicting"    // its node is out of service, and its pods are deleted
-	Lifting     State = "lifting"     // it has restarted, and Ceph removes the blocklist entries
+	Lifting     State = "lifting"     // the host has restarted, and Ceph removes the blocklist entries
 	Untainting  State = "untainting"  // its node returns to service
 	Undone      State = "undone"      // Ceph still removes an entry that a former coordinator adds late
 )

@@ -22,7 +22,7 @@ type LoaderState string
 // States of a boot loader.
 const (
 	LoaderChecking LoaderState = "checking" // not examined in this boot yet
-	LoaderCurrent  LoaderState = "current"  // it is that of the running release
+	LoaderCurrent  LoaderState = "current"  // the loader is that of the running release
 	LoaderPending  LoaderState = "pending"  // the next planned restart tries the loader of the running release
 	LoaderTrial    LoaderState = "trial"    // the host is restarting for that trial as part of an update
 	LoaderFailed   LoaderState = "failed"   // the host keeps the installed loader

@@ -28,7 +28,8 @@ type Operation struct {
 	Blocker  string `json:"blocker,omitempty"`  // why it cannot continue, and the command that helps
 
 	Cancelable bool `json:"cancelable,omitempty"` // the current step can be canceled
-	Canceled   bool `json:"canceled,omitempty"`   // it was canceled; it keeps running until it has cleaned up
+	// The operation was canceled; it keeps running until it has cleaned up.
+	Canceled bool `json:"canceled,omitempty"`
 
 	Started time.Time `json:"started,omitzero"` // time of the request
 	Ended   time.Time `json:"ended,omitzero"`   // absent while it runs

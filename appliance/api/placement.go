@@ -212,7 +212,7 @@ const (
 	Draining     State = "draining"     // its workloads, data and roles move to other hosts
 	Blocklisting State = "blocklisting" // Ceph blocklists its addresses, so that its volumes can move
 	Removing     State = "removing"     // its node and OSDs are removed
-	Removed      State = "removed"      // it stays blocklisted until another host has its addresses
+	Removed      State = "removed"      // the host stays blocklisted until another host has its addresses
 )
 
 // Departure returns the departure of a host, or nil.

@@ -7,9 +7,10 @@ type QuorumState struct {
 	HasQuorum bool          `json:"hasQuorum,omitempty"` // a controller is active
 	Others    []OtherMember `json:"others,omitempty"`    // the members that a recovery would remove from the store
 	// Random value for one recovery request; absent with quorum. A restart or a return of the quorum invalidates it.
-	Challenge  string `json:"challenge,omitempty"`
-	Restarting bool   `json:"restarting,omitempty"` // it has accepted a recovery, and is about to perform it
-	Failure    string `json:"failure,omitempty"`    // why the last accepted recovery has failed
+	Challenge string `json:"challenge,omitempty"`
+	// The controller has accepted a recovery, and is about to perform it.
+	Restarting bool   `json:"restarting,omitempty"`
+	Failure    string `json:"failure,omitempty"` // why the last accepted recovery has failed
 }
 
 // OtherMember is a controller or witness other than the responding controller.

@@ -49,5 +49,5 @@ type Restart struct {
 	Time time.Time `json:"time,omitzero"` // time of the request; set by the server
 
 	Force bool `json:"force,omitempty"` // proceed even if data becomes unavailable; set by the server
-	Site  bool `json:"site,omitempty"`  // it is part of a shutdown of the site; set by the server
+	Site  bool `json:"site,omitempty"`  // the restart is part of a shutdown of the site; set by the server
 }

@@ -17,6 +17,6 @@ const (
 	RestoreRemoves = "removed"       // exists now, but not after the restore
 	RestoreReturns = "restored"      // comes back from the backup
 	RestoreChanges = "changed"       // exists before and after, with different values
-	RestoreOmits   = "stays removed" // is in the backup, but was removed since
+	RestoreOmits   = "stays removed" // the record is in the backup, but was removed since
 	RestoreKeeps   = "kept"          // keeps its current state, although the backup differs
 )

@@ -41,10 +41,11 @@ type SecretRotation struct {
 // Stages of a rotation of secrets.
 const (
 	SecretsDistributing State = "distributing" // the components also accept the new secrets
-	SecretsSwitching    State = "switching"    // they use them, except where running processes need the old ones
-	SecretsRestarting   State = "restarting"   // the hosts restart in turn, which ends those processes
-	SecretsReissuing    State = "reissuing"    // the certificates of Kubernetes come from the new CAs
-	SecretsRevoking     State = "revoking"     // the components refuse the old secrets
+	// The services use them, except where running processes need the old ones.
+	SecretsSwitching  State = "switching"
+	SecretsRestarting State = "restarting" // the hosts restart in turn, which ends those processes
+	SecretsReissuing  State = "reissuing"  // the certificates of Kubernetes come from the new CAs
+	SecretsRevoking   State = "revoking"   // the components refuse the old secrets
 )
 
 // SecretStages returns the stages of a rotation in order.
@@ -90,7 +91,7 @@ type SecretRotationRequest struct {
 // SecretsStatus is the state of the components' secrets, with the plan of the rotation in progress or of a new one.
 type SecretsStatus struct {
 	Secrets
-	Waiting  string   `json:"waiting,omitempty"`  // what the rotation in progress is waiting for
+	Waiting  string   `json:"waiting,omitempty"`  // condition that the rotation in progress is waiting for
 	Blockers []string `json:"blockers,omitempty"` // reasons why a rotation cannot start
 
 	Replaces  []string          `json:"replaces,omitempty"`  // secrets that the rotation replaces
@@ -101,5 +102,5 @@ type SecretsStatus struct {
 // RemainingSecret is a secret that a stolen host may have, and that a rotation cannot replace.
 type RemainingSecret struct {
 	Name string `json:"name"` // description of the secret
-	Next string `json:"next"` // what an admin can do about it
+	Next string `json:"next"` // next step for an admin
 }

@@ -36,7 +36,7 @@ func (r *Release) SeriesOf(component string) images.Version {
 // SiteData is the state of a site that restricts which releases can run in it.
 type SiteData struct {
 	Auth   bool                      // a NIC uses 802.1X
-	Series map[string]images.Version // of the stored data, by component
+	Series map[string]images.Version // series of the stored data, by component
 }
 
 // Check returns why a release cannot run in the site, or nil. The caller prefixes the action and the release. The hint

@@ -19,8 +19,8 @@ const (
 type Topology struct {
 	Placement *Placement // nil: no roles
 	Hosts     []*Host
-	Members   []Member     // of the store; empty on a site that has always had one controller
-	Config    *spec.Config // of a controller; may be nil
+	Members   []Member     // members of the store; empty on a site that has always had one controller
+	Config    *spec.Config // configuration of a controller; may be nil
 
 	// The store has no quorum. The hosts' records are then outdated, and an unreachable member counts as offline.
 	Stale bool
@@ -54,7 +54,8 @@ type Service struct {
 	Remedy string `json:"remedy,omitempty"` // one sentence on the next step
 	Next   string `json:"next,omitempty"`   // command for that step
 
-	Encryption CephEncryption `json:"encryption,omitzero"` // of Ceph's traffic; only for the service ceph-data
+	// Encryption of Ceph's traffic; only for the service ceph-data.
+	Encryption CephEncryption `json:"encryption,omitzero"`
 }
 
 // Risk describes in a few words what the loss of one more host would do to the service.

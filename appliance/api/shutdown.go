@@ -51,7 +51,7 @@ type ShutdownHost struct {
 	BootID string `json:"bootID"` // the boot that ends; a later one is not affected
 	// Stage in which it powers off.
 	Stage ShutdownStage `json:"stage" enum:"power-off-workers,power-off-all"`
-	Voter bool          `json:"voter,omitempty"` // it is a voter of the store
+	Voter bool          `json:"voter,omitempty"` // the host is a voter of the store
 }
 
 // Member returns the entry of a host's current boot, or nil. The shutdown may be nil.

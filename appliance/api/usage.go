@@ -41,7 +41,7 @@ type Unit string
 
 // The units.
 const (
-	Ratio          Unit = "ratio" // from 0 to 1
+	Ratio          Unit = "ratio" // a fraction from 0 to 1
 	Bytes          Unit = "bytes"
 	BytesPerSecond Unit = "bytesPerSecond"
 	Celsius        Unit = "celsius"

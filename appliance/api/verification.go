@@ -25,8 +25,9 @@ type Verification struct {
 	Ended   time.Time `json:"ended,omitzero"`   // time at which it ended
 	Drill   *Drill    `json:"drill,omitempty"`  // absent unless the run is a drill
 
-	Results  []CheckResult `json:"results"`            // by host name; each host keeps those of its last drill
-	Blockers []Blocker     `json:"blockers,omitempty"` // that a dry run found, or that a forced request overrode
+	Results []CheckResult `json:"results"` // results by host name; each host keeps those of its last drill
+	// Blockers that a dry run found, or that a forced request overrode.
+	Blockers []Blocker `json:"blockers,omitempty"`
 }
 
 // LastResults returns the results of the last run only.
@@ -42,8 +43,8 @@ type DrillStage string
 // The stages of a drill, in order.
 const (
 	DrillPreparing  DrillStage = "preparing"  // the host gives up its lease
-	DrillResetting  DrillStage = "resetting"  // it no longer feeds its watchdog
-	DrillBooting    DrillStage = "booting"    // it is back from the reset, and not healthy yet
+	DrillResetting  DrillStage = "resetting"  // the host no longer feeds its watchdog
+	DrillBooting    DrillStage = "booting"    // the host is back from the reset, and not healthy yet
 	DrillRecovering DrillStage = "recovering" // the site becomes redundant again
 	DrillArming     DrillStage = "arming"     // the host gets a lease, as if it had guarded workloads
 	DrillFencing    DrillStage = "fencing"    // the site obtains a proof
@@ -54,7 +55,7 @@ const (
 type Drill struct {
 	Host   string `json:"host"`            // host ID
 	Name   string `json:"name"`            // host name
-	Force  bool   `json:"force,omitempty"` // it does not wait for blockers
+	Force  bool   `json:"force,omitempty"` // the drill does not wait for blockers
 	BootID string `json:"bootID"`          // boot of the host that is reset or fenced
 	// Current stage.
 	Stage DrillStage `json:"stage" enum:"preparing,resetting,booting,recovering,arming,fencing,returning"`
@@ -69,7 +70,7 @@ const (
 	CheckPassed  CheckStatus = "passed"
 	CheckWarning CheckStatus = "warning"
 	CheckFailed  CheckStatus = "failed"
-	CheckSkipped CheckStatus = "skipped" // it does not apply to the host, or the host's release does not have it
+	CheckSkipped CheckStatus = "skipped" // the check does not apply to the host, or the host's release does not have it
 )
 
 // CheckResult is the result of one check of one host. It contains no secrets.
@@ -80,11 +81,11 @@ type CheckResult struct {
 	Check string `json:"check"`
 	// Outcome of the check.
 	Status CheckStatus `json:"status" enum:"passed,warning,failed,skipped"`
-	Peer   string      `json:"peer,omitempty"`   // of a network check: the address of the other host
+	Peer   string      `json:"peer,omitempty"`   // address of the other host in a network check
 	Value  *float64    `json:"value,omitempty"`  // measured value, if there is one
 	Unit   string      `json:"unit,omitempty"`   // unit of the value: us, ms, s, bytes or Mbit/s
-	Detail string      `json:"detail"`           // what was observed, without a period
-	Remedy string      `json:"remedy,omitempty"` // what to do about a warning or a failure
+	Detail string      `json:"detail"`           // observation, without a period
+	Remedy string      `json:"remedy,omitempty"` // next step after a warning or a failure
 	Time   time.Time   `json:"time"`             // time at which the result was recorded
 }
 

@@ -32,7 +32,7 @@ type VM struct {
 	Memory int64  `json:"memory,omitempty"` // memory in bytes
 	Image  string `json:"image,omitempty"`  // name of the image or ISO from which Roost created it
 	OS     string `json:"os,omitempty"`     // profile with which Roost created it
-	TPM    bool   `json:"tpm,omitempty"`    // it has an emulated TPM 2.0
+	TPM    bool   `json:"tpm,omitempty"`    // the VM has an emulated TPM 2.0
 	// Position in the order in which VMs start after a power cut, the lowest first; absent if none is set.
 	StartOrder *int `json:"startOrder,omitempty"`
 
@@ -47,7 +47,7 @@ const (
 	VMCreating   = "creating"
 	VMRunning    = "running"
 	VMStopped    = "stopped"
-	VMInstalling = "installing" // it has a local disk, and boots from an ISO until that is removed
+	VMInstalling = "installing" // the VM has a local disk, and boots from an ISO until that is removed
 	VMFailed     = "failed"
 )
 
@@ -110,7 +110,7 @@ type VMRequest struct {
 
 	NIC        VMNICRequest `json:"nic,omitzero"`         // its network interface
 	SSHKey     string       `json:"sshKey,omitempty"`     // public key for the image's default user
-	UserData   []byte       `json:"userData,omitempty"`   // for cloud-init; at most 48,000 bytes
+	UserData   []byte       `json:"userData,omitempty"`   // user data for cloud-init; at most 48,000 bytes
 	StartOrder *int         `json:"startOrder,omitempty"` // position in the order of starts after a power cut
 }
 

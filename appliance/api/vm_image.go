@@ -30,10 +30,10 @@ type VMImage struct {
 	Format   string    `json:"format,omitempty"`
 	Size     int64     `json:"size,omitempty"`     // bytes of the disk
 	UEFI     bool      `json:"uefi,omitempty"`     // its VMs boot with UEFI instead of BIOS
-	Declared bool      `json:"declared,omitempty"` // it was created from the site's configuration
+	Declared bool      `json:"declared,omitempty"` // the image was created from the site's configuration
 	Source   string    `json:"source,omitempty"`   // file name, catalog name, or URL without credentials and query
-	SHA256   string    `json:"sha256,omitempty"`   // of the imported file, in hexadecimal
-	SHA512   string    `json:"sha512,omitempty"`   // of the imported file, in hexadecimal
+	SHA256   string    `json:"sha256,omitempty"`   // checksum of the imported file, in hexadecimal
+	SHA512   string    `json:"sha512,omitempty"`   // checksum of the imported file, in hexadecimal
 	Created  time.Time `json:"created"`            // start of the import, or creation in glance
 	// Bytes that the current state has processed. For a failed import, the bytes that were kept to resume it.
 	Done  int64  `json:"done,omitempty"`

@@ -60,7 +60,7 @@ type Manifest struct {
 	OpenStack *api.CloudDump `json:"openstack,omitempty"` // dump in store.age; nil: none
 
 	Size   int64         `json:"size"`   // bytes of store.age
-	Digest images.Digest `json:"digest"` // of store.age
+	Digest images.Digest `json:"digest"` // digest of store.age
 	// Keys holds the sealed key of store.age, by the fingerprint of each recipient's public key.
 	Keys map[images.Digest][]byte `json:"keys"`
 }

@@ -13,13 +13,14 @@ import (
 
 // Origin describes the controller that has made a backup, so that a computer without a store can replace it.
 type Origin struct {
-	Hosts int `json:"hosts"` // of the site; with more than one, release 0.4 leaves the other fields empty
+	// Number of hosts of the site; with more than one, release 0.4 leaves the other fields empty.
+	Hosts int `json:"hosts"`
 
 	URL     string `json:"url,omitempty"`     // its entry in [Manifest.Controllers]; empty: the first one
-	BootMAC string `json:"bootMAC,omitempty"` // of the NIC from which it was installed, if that is known
+	BootMAC string `json:"bootMAC,omitempty"` // MAC address of the NIC from which it was installed, if that is known
 
 	Personality api.Personality `json:"personality,omitempty"`
-	Config      *spec.Config    `json:"config,omitempty"`   // with its passwords
+	Config      *spec.Config    `json:"config,omitempty"`   // configuration with its passwords
 	Release     *api.Release    `json:"release,omitempty"`  // the committed one; nil before the host's first report
 	Hardware    api.Inventory   `json:"hardware,omitzero"`  // only its model, disks and NICs
 	Disk        string          `json:"disk,omitempty"`     // system disk

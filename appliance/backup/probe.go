@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	probeTimeout = 45 * time.Second // below the minute after which proxies end a request
+	probeTimeout = 45 * time.Second // a timeout below the minute after which proxies end a request
 
 	// A probe has a fixed name, so that the next one removes what a missing permission has left.
 	probeName    = "roost.probe"

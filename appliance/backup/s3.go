@@ -48,7 +48,7 @@ type s3Error struct {
 	Code, Message string // empty if the response has none
 
 	status int
-	date   time.Time // of the service; zero if the response has none
+	date   time.Time // time of the service; zero if the response has none
 }
 
 func (e *s3Error) Error() string {

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	sendRetry   = 10 * time.Minute // after a failed upload
+	sendRetry   = 10 * time.Minute // pause after a failed upload
 	sendTimeout = time.Hour        // per backup; the link may be slow
 )
 

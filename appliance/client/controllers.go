@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	fallbackDelay    = 300 * time.Millisecond // before the next controller is dialed in parallel
+	fallbackDelay    = 300 * time.Millisecond // delay before the next controller is dialed in parallel
 	connectTimeout   = 10 * time.Second
 	handshakeTimeout = 15 * time.Second
 	maxControllers   = 16 // per site
@@ -27,7 +27,7 @@ const (
 
 // controllers tracks the endpoints of a site: the initial one, and the list in every response.
 type controllers struct {
-	connect func(ctx context.Context, network, address string) (net.Conn, error) // without TLS
+	connect func(ctx context.Context, network, address string) (net.Conn, error) // connects without TLS
 	persist func(urls []string) error                                            // may be nil
 	spare   string                                                               // see [Config]
 	tunnel  bool                                                                 // see [Config]

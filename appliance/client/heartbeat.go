@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	http1Timeout = 2 * time.Second        // for a response over HTTP/1.1
+	http1Timeout = 2 * time.Second        // timeout for a response over HTTP/1.1
 	fastResponse = 500 * time.Millisecond // a faster response switches back to HTTP/1.1
 )
 

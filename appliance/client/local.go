@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	localTimeout = 10 * time.Second // for a response, unless the context ends sooner
+	localTimeout = 10 * time.Second // timeout for a response, unless the context ends sooner
 	localRetry   = 100 * time.Millisecond
 )
 

@@ -11,7 +11,7 @@ type Program struct {
 	Name      string `json:"name"`
 	Version   string `json:"version"`            // module version: a tag, a pseudo-version, or devel
 	Revision  string `json:"revision,omitempty"` // commit of its sources
-	Time      string `json:"time,omitempty"`     // of that commit, RFC 3339
+	Time      string `json:"time,omitempty"`     // time of that commit, RFC 3339
 	Modified  bool   `json:"modified,omitempty"` // the sources had changes that were not committed
 	Toolchain string `json:"toolchain"`
 	Platform  string `json:"platform"`

@@ -19,7 +19,7 @@ import (
 
 const (
 	searchTimeout = 10 * time.Second // limits the search for the active controller
-	electionTime  = 3 * time.Second  // after it, a controller that names no leader may be isolated
+	electionTime  = 3 * time.Second  // after this time, a controller that names no leader may be isolated
 
 	// Exponential backoff between requests for the active controller: a switchover is fast, an election takes longer,
 	// and all hosts ask at once.

@@ -21,8 +21,8 @@ import (
 
 const (
 	maxConcurrentSites = 64               // sites that are queried concurrently
-	siteTimeout        = 20 * time.Second // for all requests to one site
-	dialTimeout        = 4 * time.Second  // for connecting to a controller
+	siteTimeout        = 20 * time.Second // timeout for all requests to one site
+	dialTimeout        = 4 * time.Second  // timeout for connecting to a controller
 )
 
 // siteResult is the response of one site.

@@ -29,7 +29,7 @@ type settingEdit struct {
 	files []string // PATH=FILE
 	steps []func(config any) error
 
-	setsMode bool // it sets firewall.mode, or the entire section
+	setsMode bool // the edit sets firewall.mode, or the entire section
 }
 
 func (e *settingEdit) define(c *cobra.Command) {

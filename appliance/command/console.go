@@ -74,7 +74,7 @@ func Console() *cobra.Command {
 type linkOptions struct {
 	role, root, format string
 	code, device       bool
-	query              string // of the link, with its question mark; it selects the first page
+	query              string // query of the link, with its question mark; it selects the first page
 }
 
 // run prints a new link. Through the hub, it then serves the console until it is interrupted.

@@ -22,7 +22,7 @@ type adminVerb struct {
 	now      string                          // help for --now; if empty, there is no such flag
 	already  string                          // the state of a host for which the request changes nothing
 	wait     string                          // help for --wait
-	kind     string                          // of its operation; empty: it has none
+	kind     string                          // kind of its operation; empty: it has none
 	effects  func(*api.Host) [][]string      // returns the impact of the request as table rows
 	accepted func(*api.Host) string          // returns the message to print without --wait
 	done     func(*api.Host) follow.Progress // reports whether the request is complete, or has failed

@@ -30,7 +30,7 @@ type hostRecovery struct {
 	c                             *cobra.Command
 	root                          rootFlags
 	name, address, words, keyFile string
-	keys                          []string // of keyFile
+	keys                          []string // contents of keyFile
 	dry, yes                      bool
 	format                        *string
 }

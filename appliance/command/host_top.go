@@ -80,7 +80,7 @@ func repeatTop(ctx context.Context, stderr io.Writer, show func() error) error {
 }
 
 type topOptions struct {
-	hosts              []string // at most one
+	hosts              []string // at most one host
 	period, by, format string
 }
 

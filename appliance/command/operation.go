@@ -28,12 +28,12 @@ type operationAPI interface {
 
 // operationNoun is the part of the verbs for operations that differs between a site and a hub.
 type operationNoun struct {
-	path     string // of the noun, such as roost operation
-	covers   string // what the list shows
+	path     string // command of the noun, such as roost operation
+	covers   string // description of what the list shows
 	kinds    []string
 	hasSites bool // the list has the flag --all-sites
 	connect  func(*cobra.Command) (operationAPI, error)
-	complete func(selects func(api.Operation) bool) cobra.CompletionFunc // of IDs
+	complete func(selects func(api.Operation) bool) cobra.CompletionFunc // completion of IDs
 }
 
 func (n operationNoun) verbs() []*cobra.Command {

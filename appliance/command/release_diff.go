@@ -68,7 +68,7 @@ type vulnerabilityDiff struct {
 	Fixed       []vulnerability.Finding  `json:"fixed"`
 	Introduced  []vulnerability.Finding  `json:"introduced"`
 	Remaining   int                      `json:"remaining"`   // issues of the second release, without unimportant ones
-	NotAssessed []vulnerability.Omission `json:"notAssessed"` // in the second release
+	NotAssessed []vulnerability.Omission `json:"notAssessed"` // omissions in the second release
 }
 
 // addVulnerabilities compares the issues of the releases, or records why it did not. Only bad data is an error.

@@ -14,7 +14,7 @@ import (
 type knownSite struct {
 	Name       string    `json:"name"`
 	Controller string    `json:"controller"`
-	Expires    time.Time `json:"expires,omitzero"` // of the certificate; access does not end with it
+	Expires    time.Time `json:"expires,omitzero"` // expiry of the certificate; access does not end with it
 	Context    string    `json:"context"`          // path of the context file
 }
 

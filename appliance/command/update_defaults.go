@@ -27,8 +27,8 @@ import (
 type formerSite struct {
 	config      *spec.SiteConfig
 	controllers []api.Host
-	components  spec.Config  // of a controller, whose own configuration may enable them
-	hosts       []formerHost // those in service
+	components  spec.Config  // configuration of a controller, whose own configuration may enable them
+	hosts       []formerHost // hosts in service
 	placement   api.Placement
 	alarms      []api.Alarm // including those that are shelved, and those that are pending because they are disabled
 
@@ -156,7 +156,7 @@ func readFormerSite(
 type defaultChange struct {
 	text    string
 	setting string // FIELD=VALUE that prevents it; may be empty
-	purpose string // of the setting, unless that keeps the present behavior
+	purpose string // purpose of the setting, unless that keeps the present behavior
 }
 
 // serverNotes names the configured servers to which the site no longer connects.
@@ -331,7 +331,7 @@ const kubernetesNotReady = "kubernetes-not-ready"
 
 // Only a cluster that was created before release 0.4 raises these alarms. Nothing else in the API shows its age.
 const (
-	unprotectedHosts   = "kubernetes-hosts-unprotected" // as long as kubernetes.protectHosts is unset
+	unprotectedHosts   = "kubernetes-hosts-unprotected" // raised as long as kubernetes.protectHosts is unset
 	unprotectedIngress = "kubernetes-ingress-unprotected"
 	podSecurityOff     = "kubernetes-pod-security-off"
 )

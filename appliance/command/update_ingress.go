@@ -31,12 +31,12 @@ const (
 	ingressEventsPath = "/api/v1/events?fieldSelector=involvedObject.kind%3DIngress%2Creason%3DNotRouted" +
 		"&watch=true&timeoutSeconds=15"
 
-	clusterTimeout = 30 * time.Second // for each request to an API server
+	clusterTimeout = 30 * time.Second // timeout for each request to an API server
 )
 
 // affectedIngresses has sorted lines of the form "NAMESPACE/NAME: REASON".
 type affectedIngresses struct {
-	refused []string // those that cannot be served as written
+	refused []string // Ingresses that cannot be served as written
 	// Others with one of their hosts. A missing certificate closes all plain HTTP of a host, and a faulty path may
 	// cover theirs. An event has only the first fault, so it does not show whether that is the case.
 	sharing []string

@@ -20,7 +20,7 @@ import (
 // releaseArg is the release that the command line names for an update, for staging or for new machines.
 type releaseArg struct {
 	ref      string // NAME:VERSION or a digest in the site's depot, or another depot
-	selector string // of a release in that other depot
+	selector string // selector of a release in that other depot
 	push     pushOptions
 }
 

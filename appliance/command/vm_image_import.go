@@ -26,9 +26,10 @@ import (
 )
 
 const (
-	minImagePart     = 64 << 10
-	imageTimeout     = 2 * time.Minute  // of one request
-	imageRetryPeriod = 10 * time.Minute // without progress; it covers a failover of the controller and of OpenStack
+	minImagePart = 64 << 10
+	imageTimeout = 2 * time.Minute // timeout of one request
+	// Time without progress; it covers a failover of the controller and of OpenStack.
+	imageRetryPeriod = 10 * time.Minute
 )
 
 type vmImageOptions struct {
@@ -132,7 +133,7 @@ type imageTransfer struct {
 	stderr  io.Writer
 
 	image     *api.VMImage // as the site has reported it last
-	succeeded time.Time    // of the last request
+	succeeded time.Time    // time of the last successful request
 	lost      bool         // the last request has failed
 }
 

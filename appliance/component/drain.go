@@ -25,7 +25,7 @@ type Mover interface {
 	Move(ctx context.Context, config *spec.Config) (left []string)
 }
 
-const drainTimeout = time.Minute // for one round
+const drainTimeout = time.Minute // timeout for one round
 
 // Drain drains all configured components in parallel. An unresponsive component counts as still having workloads.
 func (a *Agent) Drain(ctx context.Context, force bool) []string {

@@ -21,13 +21,13 @@ import (
 type SANRenewal struct {
 	mu        sync.Mutex    // guards the fields below
 	requested time.Time     // time of the last certificate request
-	addresses []string      // of that request
-	wait      time.Duration // before it is repeated
+	addresses []string      // addresses of that request
+	wait      time.Duration // pause before it is repeated
 }
 
 const (
-	sanRetryInterval = 10 * time.Minute // after an unsuccessful request
-	sanTimeout       = 10 * time.Second // of one request
+	sanRetryInterval = 10 * time.Minute // pause after an unsuccessful request
+	sanTimeout       = 10 * time.Second // timeout of one request
 )
 
 // Steps returns the steps that renew the certificate named cert, which is stored as cert.crt and cert.key. There are

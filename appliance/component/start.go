@@ -17,12 +17,12 @@ const startGracePeriod = 2 * time.Minute
 type start struct {
 	config *spec.Config
 	step   int       // highest step index reached
-	since  time.Time // when it was reached
+	since  time.Time // time when it was reached
 	done   bool      // the component became ready, is serving, or failed
-	failed bool      // it has not been ready since it failed, so a retry is not a new start
+	failed bool      // the component has not been ready since it failed, so a retry is not a new start
 
 	ready    bool // the component is ready
-	changing bool // it was ready before this start, and has neither become ready again nor failed
+	changing bool // the component was ready before this start, and has neither become ready again nor failed
 }
 
 // advance returns the start's state at a new position, and whether the component has failed there.

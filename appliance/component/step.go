@@ -58,7 +58,7 @@ type Component interface {
 
 const (
 	stepTimeout     = 30 * time.Second
-	minPollInterval = 50 * time.Millisecond // after Apply; doubles with each poll
+	minPollInterval = 50 * time.Millisecond // interval after Apply; doubles with each poll
 	maxPollInterval = time.Second
 )
 

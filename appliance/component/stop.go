@@ -25,10 +25,10 @@ type StopChecker interface {
 }
 
 const (
-	stopInterval     = 30 * time.Second // between two rounds of calls
+	stopInterval     = 30 * time.Second // pause between two rounds of calls
 	blockedInterval  = 10 * time.Second // likewise while there are blockers, because an update waits for their end
-	stopTimeout      = 10 * time.Second // for one call
-	checkStopTimeout = time.Minute      // for one call of a StopChecker, to which a timeout is a blocker
+	stopTimeout      = 10 * time.Second // timeout for one call
+	checkStopTimeout = time.Minute      // timeout for one call of a StopChecker, to which a timeout is a blocker
 )
 
 // Stop returns the effects of a restart of this host, at most half a minute old. Before the first round they do not

@@ -98,7 +98,7 @@ func (b backupView) value(key string) string {
 type backupList struct {
 	pagination
 	Rows   []backupView
-	Damage string // as in [foundBackups]
+	Damage string // damage, as in [foundBackups]
 }
 
 func (p *page) listOf(found foundBackups) *backupList {
@@ -157,7 +157,7 @@ func (p *page) DataBackup() (backupView, error) {
 type backupsOfVM struct {
 	Own     []backupView // the newest
 	Earlier []backupView // the newest of each deleted VM that had its name
-	Damage  string       // as in [foundBackups]
+	Damage  string       // damage, as in [foundBackups]
 }
 
 // VMBackups returns the backups of the page's VM. A restored VM has a new UUID, so those from before its restore are

@@ -44,8 +44,8 @@ func (c *Console) handleBackups() {
 
 // backupSetup is the data of the form, or of its result.
 type backupSetup struct {
-	Kind    string   // of the location: smb, s3 or directory
-	Inputs  []input  // for that kind
+	Kind    string   // kind of the location: smb, s3 or directory
+	Inputs  []input  // fields for that kind
 	Present []string // places of the site's targets
 	Replace bool     // the user allows another location
 

@@ -27,7 +27,7 @@ type quorum struct {
 type memberView struct {
 	api.Member
 	Role      badge
-	Candidate bool // it can be asked to become active
+	Candidate bool // the member can be asked to become active
 }
 
 // Quorum returns the controllers and the fault tolerance of the site's store.

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	plotHeight  = 200 // in the units of a plot, in which a step is 2 wide
+	plotHeight  = 200 // height in the units of a plot, in which a step is 2 wide
 	listedMarks = 8
 )
 

@@ -11,8 +11,8 @@ import (
 type input struct {
 	Name, Label, Hint, Example, Value string
 	Rows                              int      // 0: a single line
-	Choices                           []option // if set, it is a menu
-	Checks                            []option // if set, it is check boxes, and Value has a line for each checked one
+	Choices                           []option // choices of a menu; may be empty
+	Checks                            []option // check boxes, if any; Value has a line for each checked one
 	Secret                            bool
 }
 

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	keepaliveInterval = 10 * time.Second // between keepalives, each of which also checks the session
-	writeTimeout      = 10 * time.Second // for a browser to receive an event
+	keepaliveInterval = 10 * time.Second // time between keepalives, each of which also checks the session
+	writeTimeout      = 10 * time.Second // time for a browser to receive an event
 )
 
 // live streams the kinds of changed records to a page, as the event change; its data is "all" after a gap.

@@ -54,7 +54,7 @@ func (p *page) Membership() (*membershipView, error) {
 // orderView is the state of the site's orders.
 type orderView struct {
 	Applied  bool
-	Settings []string // that the applied order names
+	Settings []string // settings that the applied order names
 	api.FleetReport
 }
 

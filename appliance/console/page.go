@@ -44,7 +44,7 @@ type page struct {
 	session *api.Session
 	now     time.Time
 	route   route
-	flags   string         // of the equivalent command; unlike its placeholders, they are shown verbatim
+	flags   string         // flags of the equivalent command; unlike its placeholders, they are shown verbatim
 	cache   map[string]any // API responses by path, and derived values by name
 	oldest  *int64         // lowest revision of the cached lists; 0 if there are none
 

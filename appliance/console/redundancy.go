@@ -21,7 +21,7 @@ type redundancy struct {
 	Services   []serviceView
 	Operations []operationView
 	Steps      []api.NextStep
-	Addresses  []string // of the site
+	Addresses  []string // addresses of the site
 }
 
 // Redundancy returns the redundancy of the page's service, or of all services.

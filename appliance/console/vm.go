@@ -33,7 +33,7 @@ func vmRoutes() []route {
 // vmView is a VM with the derived values that pages show.
 type vmView struct {
 	*api.VM
-	ref string // in URLs: its name, or its UUID
+	ref string // reference to the VM in URLs: its name, or its UUID
 }
 
 // Path returns the path of its page.

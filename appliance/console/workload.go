@@ -15,7 +15,7 @@ type workloadPage struct {
 	pagination
 	Enabled    bool           // the site runs Kubernetes or OpenStack
 	Warnings   []string       // about lists that are stale or incomplete
-	Migrations []api.Workload // of all pages, up to perPage
+	Migrations []api.Workload // migrations of all pages, up to perPage
 	Hosts      []hostWorkloads
 }
 

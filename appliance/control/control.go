@@ -60,7 +60,7 @@ type Config struct {
 	Registry  string       // base URL that machines pull from
 	// A release must be signed by one of Keys to be pushed, rolled out or installed. If nil, only hosts verify it.
 	Keys      []*ecdsa.PublicKey
-	Addresses []net.IP      // for the server's certificate
+	Addresses []net.IP      // addresses for the server's certificate
 	Enroll    enroll.Config // supplies Limits
 	Heartbeat time.Duration
 	Offline   time.Duration          // time without a heartbeat after which a host is offline; 6 heartbeats if zero
@@ -88,7 +88,7 @@ type Config struct {
 	root       string                      // root directory of the host; empty without a Unit
 	egress     *egress.Policy              // may be nil
 
-	fleet  *api.FleetMembership         // from an installation through a hub; may be nil
+	fleet  *api.FleetMembership         // membership from an installation through a hub; may be nil
 	listen func() (net.Listener, error) // opens the API port while Open waits for quorum; nil: no standby
 
 	stop            func(cause error) // ends this control plane; nil without a Unit

@@ -22,7 +22,7 @@ type Depot struct {
 	dir   string             // OCI layout directory
 	keys  []*ecdsa.PublicKey // trusted release keys; nil: only hosts verify releases
 
-	store     *store.Store // has the changes that admins made to the keys; may be nil
+	store     *store.Store // the store has the changes that admins made to the keys; may be nil
 	lastTrust atomic.Pointer[depotTrust]
 
 	packages packageLists

@@ -94,7 +94,7 @@ type takeover struct {
 	member      *store.Member // nil: it was removed from the store
 	requestedBy string        // the operator who asked for a handover
 	updating    bool          // an update is running
-	moving      bool          // it was granted another address
+	moving      bool          // the controller was granted another address
 	gap         leaderGap
 }
 

@@ -41,7 +41,7 @@ type provisioner struct {
 type provisioning struct {
 	spec.Config                       // only the fields that Configure copies
 	fixed       map[string]netip.Addr // the hosts' static addresses, by MAC address
-	url         string                // of the API in a separate provisioning subnet, if there is one
+	url         string                // URL of the API in a separate provisioning subnet, if there is one
 }
 
 // bootServer abstracts pxe.Server, which needs a real network.
@@ -53,7 +53,7 @@ type bootServer interface {
 // ipxePath is the path in the image of the boot loader for machines with BIOS firmware.
 const ipxePath = "usr/lib/ipxe/undionly.kpxe"
 
-const provisionRetry = 10 * time.Second // after a failure of the boot server
+const provisionRetry = 10 * time.Second // pause after a failure of the boot server
 
 // newProvisioner prepares the boot server of the controller whose machine is below root.
 func newProvisioner(root string, control *Control, a *api.Assignment, log *slog.Logger) (*provisioner, error) {

@@ -16,7 +16,7 @@ type componentProxy struct {
 	*proxy.Forwarder
 	control   *Control
 	image     []images.Component // components of the running release
-	apiServer proxy.Check        // of Kubernetes; nil until a route needs it
+	apiServer proxy.Check        // health check of Kubernetes; nil until a route needs it
 	rotation  string             // state of the secrets from which its certificate is
 }
 

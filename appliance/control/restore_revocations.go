@@ -28,14 +28,14 @@ const revocationsFile = "revocations.json"
 // revocations is what an automatic restore must not undo. Like the store, it has private keys.
 type revocations struct {
 	Schema   int   `json:"schema"`   // 1
-	Revision int64 `json:"revision"` // of the store, when the other fields last changed
+	Revision int64 `json:"revision"` // revision of the store, when the other fields last changed
 	// The site had no other controller, which could have removed someone while this one was down.
 	Alone bool `json:"alone,omitempty"`
 
 	Roster      trust.Roster         `json:"roster"`
 	Hosts       enroll.Removals      `json:"hosts,omitempty"`
 	Access      config.Access        `json:"access"`
-	Membership  *fleet.Record        `json:"membership,omitempty"` // without its tasks; nil outside a fleet
+	Membership  *fleet.Record        `json:"membership,omitempty"` // record without its tasks; nil outside a fleet
 	ReleaseKeys software.RevokedKeys `json:"releaseKeys,omitempty"`
 }
 

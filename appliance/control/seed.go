@@ -27,7 +27,7 @@ type SeedConfig struct {
 	Authority *trust.Authority // the site's root
 	Site      api.Site         // recorded at every start, because the site file may have been corrected
 	Registry  string           // base URL that machines pull from
-	Addresses []net.IP         // for the server's certificate
+	Addresses []net.IP         // addresses for the server's certificate
 	Enroll    enroll.Config    // supplies Configure, Auto, Restore and Limits
 	// Backup writes the backup that the new controller starts with, encrypted for a public key. It may be nil.
 	Backup func(w io.Writer, to crypto.PublicKey) error

@@ -29,7 +29,7 @@ type status struct {
 	Error   string `json:"trouble,omitempty"` // frozen: JSON name; why it is out of service, or why it exited
 
 	Conditions []api.Condition `json:"wrong,omitempty"` // this host's conditions, for the daemon to report
-	Hung       []time.Time     `json:"hung,omitempty"`  // when the watchdog killed it
+	Hung       []time.Time     `json:"hung,omitempty"`  // times when the watchdog killed it
 
 	SkipsRelease bool `json:"skipsRelease,omitempty"` // see [SkipsRelease]
 

@@ -26,7 +26,7 @@ type storeHealth struct {
 	failovers  []time.Time   // times of the most recent failovers
 	fsyncs     []fsyncSample // the most recent samples, oldest first
 	severities map[string]api.Severity
-	kinds      *fault.Kinds // with the site's and this host's threshold overrides
+	kinds      *fault.Kinds // kinds with the site's and this host's threshold overrides
 	revision   int64        // store revision at which kinds was read
 }
 

@@ -14,7 +14,7 @@ import (
 // storeShare applies Kubernetes' share of the store, and raises an alarm before it is used up.
 type storeShare struct {
 	control  *Control
-	severity api.Severity // of the alarm in the previous round
+	severity api.Severity // severity of the alarm in the previous round
 }
 
 func (c *Control) storeShareModule() module {

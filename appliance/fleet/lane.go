@@ -16,7 +16,7 @@ type lane struct {
 	wake signal
 
 	task     *api.Task
-	progress *api.TaskStatus    // until the task begins
+	progress *api.TaskStatus    // status until the task begins
 	refusal  error              // why the site does not accept the task
 	cancel   context.CancelFunc // ends the preparation of the task; may be nil
 }

@@ -55,11 +55,12 @@ type Config struct {
 
 // Timing holds the intervals of a [Manager]. A zero field has its default.
 type Timing struct {
-	Poll     time.Duration // between observations of the site; 5 s
-	Redial   time.Duration // upper limit of the first delay after a lost link; 10 s
-	Retry    time.Duration // before a failed download or upload, or a refused start, is repeated; 30 s
-	Confirm  time.Duration // for hosts to apply a change, before the link is tested; 2 min
-	Deadline time.Duration // after which a change is undone if that test still fails, or a move is given up; 10 min
+	Poll    time.Duration // pause between observations of the site; 5 s
+	Redial  time.Duration // upper limit of the first delay after a lost link; 10 s
+	Retry   time.Duration // pause before a failed download or upload, or a refused start, is repeated; 30 s
+	Confirm time.Duration // time for hosts to apply a change, before the link is tested; 2 min
+	// Time after which a change is undone if that test still fails, or a move is given up; 10 min.
+	Deadline time.Duration
 }
 
 // Kinds of alarm.

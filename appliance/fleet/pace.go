@@ -10,12 +10,12 @@ import (
 
 // pace decides when a site dials again, and how often it sends heartbeats, from how its last links have ended.
 type pace struct {
-	least time.Duration // of the backoff and of the heartbeat's interval
+	least time.Duration // minimum of the backoff and of the heartbeat's interval
 	down  time.Time     // start of the outage
 
-	interval time.Duration // of the heartbeats on the last link
+	interval time.Duration // interval of the heartbeats on the last link
 	cuts     int           // consecutive links that ended within their first heartbeats
-	limit    time.Duration // of the interval; zero: none
+	limit    time.Duration // limit of the interval; zero: none
 }
 
 // heartbeat returns the interval for a new link.

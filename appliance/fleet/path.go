@@ -28,7 +28,7 @@ type Snapshot struct {
 	Settings Settings
 	Active   string // host ID of the active controller
 	Applied  bool   // that controller has applied its configuration, and confirmed its network
-	Refused  bool   // it reports an error with its configuration, and may never apply it
+	Refused  bool   // the controller reports an error with its configuration, and may never apply it
 	// Holding means that the controller holds back its network, because a host has rolled one back. It has applied the
 	// fields in heldApplies.
 	Holding bool

@@ -24,7 +24,7 @@ import (
 
 const (
 	maxRedial   = 5 * time.Minute
-	sessionTime = 24 * time.Hour // after which the site dials again, to follow DNS
+	sessionTime = 24 * time.Hour // time after which the site dials again, to follow DNS
 	drainTime   = 10 * time.Second
 	maxDesired  = 4 << 20  // bytes
 	maxTask     = 64 << 10 // bytes of a task, without its order
@@ -33,7 +33,7 @@ const (
 // session is one link to the hub.
 type session struct {
 	*link.Client
-	config link.Config // for a second connection, which bulk transfers use
+	config link.Config // configuration for a second connection, which bulk transfers use
 
 	calls    sync.WaitGroup
 	slots    chan struct{} // one element for each open call

@@ -47,7 +47,7 @@ func (r *Record) TrialWarnings(before, after any) []string {
 // trial is the state of a trial that need not survive a failover.
 type trial struct {
 	mu    sync.Mutex // held while settings are observed or undone; guards since
-	since time.Time  // of the last change that this process has seen or made
+	since time.Time  // time of the last change that this process has seen or made
 }
 
 // Undone describes the last change that the site has undone.

@@ -33,7 +33,7 @@ type peer struct {
 
 	once  sync.Once
 	site  string              // site ID, if it has a link certificate
-	chain []*x509.Certificate // of that certificate
+	chain []*x509.Certificate // chain of that certificate
 	key   string              // public key otherwise
 }
 
@@ -66,7 +66,7 @@ type call struct {
 	person  *api.Person // nil unless the caller is a person
 	browser bool        // the person has a session instead of a key
 	site    *site       // the calling site, or the one in the path
-	action  string      // for the audit log
+	action  string      // action for the audit log
 }
 
 func (c *call) query(name string) string { return c.request.URL.Query().Get(name) }

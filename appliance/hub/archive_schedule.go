@@ -27,7 +27,7 @@ const (
 // archives is the state of the hub's scheduled backups.
 type archives struct {
 	stored  []api.FleetBackup // newest first; replaced, never changed
-	failure error             // of the last attempt
+	failure error             // error of the last attempt
 }
 
 func (a *archives) newest() api.FleetBackup {

@@ -22,16 +22,17 @@ const (
 
 // siteCall is a call to a site. It is pending until the site answers.
 type siteCall struct {
-	target   string
-	caller   *api.Person
-	response *http.ResponseController // of the caller's request; valid while the call is in the site's openCalls
-	answer   chan callAnswer          // buffered; the site's handler sends once
+	target string
+	caller *api.Person
+	// Controller of the caller's request; valid while the call is in the site's openCalls.
+	response *http.ResponseController
+	answer   chan callAnswer // buffered; the site's handler sends once
 }
 
 type callAnswer struct {
 	conn    net.Conn // nil if the site has refused
 	refusal string
-	code    api.Code // of the refusal; may be empty
+	code    api.Code // code of the refusal; may be empty
 }
 
 func (h *Hub) callRoutes() []*route {

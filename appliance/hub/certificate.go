@@ -14,7 +14,7 @@ import (
 // selfSigned is the certificate of the hub's key. Links ignore its dates, but browsers and scripts do not.
 type selfSigned struct {
 	key  *ecdsa.PrivateKey
-	name string // of the fleet
+	name string // name of the fleet
 	now  func() time.Time
 
 	mu   sync.Mutex // guards pair

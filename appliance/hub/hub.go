@@ -47,7 +47,7 @@ import (
 
 // Config configures a hub. Only Dir is required.
 type Config struct {
-	Dir      string // has the key, the charter, the depot, the backups of sites and the SQLite database
+	Dir      string // the directory has the key, the charter, the depot, the backups of sites and the SQLite database
 	Database string // URL of a PostgreSQL database; empty: SQLite
 	// Certificate returns the certificate for browsers; nil: a self-signed one with the hub's key.
 	Certificate func() (*tls.Certificate, error)
@@ -55,8 +55,8 @@ type Config struct {
 	MaxBackup   int64                  // bytes of one backup of a site; 256 MiB if zero
 	Reserve     int64                  // bytes in Dir that backups, pushes and deltas leave free; 1 GiB if zero
 	Allow       func(netip.Addr) error // checks the addresses of receivers; the default refuses link-local ones
-	Interval    time.Duration          // between rounds of campaigns and alarms; 1 s if zero
-	Lease       time.Duration          // after which a hub that hangs loses its PostgreSQL database; 30 s if zero
+	Interval    time.Duration          // pause between rounds of campaigns and alarms; 1 s if zero
+	Lease       time.Duration          // time after which a hub that hangs loses its PostgreSQL database; 30 s if zero
 	Keepalive   time.Duration          // longest idle time of a link; [DefaultKeepalive] if zero, no limit if negative
 	Proxies     []netip.Prefix         // reverse proxies whose header X-Forwarded-For is trusted
 	Now         func() time.Time
@@ -87,17 +87,17 @@ type Hub struct {
 	handshakes chan struct{}
 	candidates chan struct{}
 	started    time.Time
-	timeline   string // of PostgreSQL
+	timeline   string // timeline of PostgreSQL
 
 	mu        sync.Mutex // guards the fields below, and all records that they refer to
 	fleet     *charter.Fleet
-	people    map[string]api.Person // by key
-	sites     map[string]*site      // by ID
+	people    map[string]api.Person // people by key
+	sites     map[string]*site      // sites by ID
 	byName    []*site               // sorted
-	machines  map[string]*machine   // by key
+	machines  map[string]*machine   // machines by key
 	removed   map[string]siteRecord
 	unsaved   map[*site]bool // their report or last heartbeat is newer than the stored one
-	diskLow   time.Time      // since when; zero if it is not
+	diskLow   time.Time      // start of the shortage; zero if there is none
 	archives  archives
 	standby   standbyState
 	releases  map[images.Digest]*release

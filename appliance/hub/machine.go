@@ -28,7 +28,7 @@ const (
 // machine is a machine that waits for its installation. It is not stored, because it repeats its request.
 type machine struct {
 	api.WaitingMachine
-	site *site // whose medium it claims to have booted; may be nil
+	site *site // site whose medium it claims to have booted; may be nil
 	seen time.Time
 	idle chan net.Conn // holds its idle call, if it has one
 	// The keys of the admins who have called it. After the first call, it may pull releases.

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	warmUp      = 10 * time.Minute // after the hub's start, in which sites reconnect
+	warmUp      = 10 * time.Minute // time after the hub's start, in which sites reconnect
 	silentAfter = 10 * time.Minute
-	massWindow  = 5 * time.Minute // in which sites must become silent to share one alarm
+	massWindow  = 5 * time.Minute // time in which sites must become silent to share one alarm
 	doubledFor  = 15 * time.Minute
 	flapLinks   = 6 // within flappingFor
 	flappingFor = 30 * time.Minute

@@ -11,7 +11,7 @@ import (
 // removal is what the hub keeps of a removed site, so that an admin can readmit it or download its backups.
 type removal struct {
 	Time time.Time  `json:"time"`
-	Site siteRecord `json:"site"` // without its order, which the site returns
+	Site siteRecord `json:"site"` // record without its order, which the site returns
 }
 
 // removeSite deletes a site. Its record and backups stay for 30 days, and only a newer admission adds it again.

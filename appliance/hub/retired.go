@@ -16,7 +16,7 @@ import (
 // admission with a new list replaces the hub's. A restored copy of a running site does the same by mistake, so an admin
 // of the charter can also reset the list.
 
-const maxRetired = 1000 // of one site
+const maxRetired = 1000 // limit for one site
 
 // checkRetired returns an error if a chain contains a retired CA of the site. s may be nil.
 func (s *site) checkRetired(chain []*x509.Certificate) error {

@@ -20,8 +20,8 @@ const keptCampaigns = 20 // closed ones
 type run struct {
 	api.Campaign
 	sites  []api.CampaignSite
-	index  map[string]int   // by site ID
-	orders map[string]order // by site ID; empty for an update
+	index  map[string]int   // positions by site ID
+	orders map[string]order // orders by site ID; empty for an update
 	// selector is what a site must match until it begins. It omits the state, which changes with each outage.
 	selector api.Selector
 }

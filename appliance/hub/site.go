@@ -31,14 +31,14 @@ type siteRecord struct {
 	Added     time.Time           `json:"added,omitzero"`
 	Removed   api.DocumentVersion `json:"removed,omitzero"`  // last admission of a removed site
 	Retired   []images.Digest     `json:"retired,omitempty"` // controller CAs; replaced, never changed
-	Removal   *removal            `json:"removal,omitempty"` // of a removed site
+	Removal   *removal            `json:"removal,omitempty"` // details of a removed site
 }
 
 // reportRecord is the last report of a site. The report is replaced, never changed.
 type reportRecord struct {
 	Report   *api.FleetReport `json:"report"` // nil: the site has not reported
 	LastSeen time.Time        `json:"lastSeen"`
-	Drifted  time.Time        `json:"drifted,omitzero"`  // since when the report has drift
+	Drifted  time.Time        `json:"drifted,omitzero"`  // time since when the report has drift
 	Switched time.Time        `json:"switched,omitzero"` // last change of the releases that its hosts run
 }
 
@@ -51,10 +51,10 @@ type site struct {
 	summary
 	admitted, ordered api.DocumentVersion
 	plan              *api.SitePlan // nil unless it is still to be installed through the hub
-	calling           time.Time     // since when a machine with its one-time key waits; zero if none does
+	calling           time.Time     // time since when a machine with its one-time key waits; zero if none does
 
 	link      *connection // nil while it is not connected
-	instances [2]string   // of the controller that linked last, and of the one before
+	instances [2]string   // instances of the controller that linked last, and of the one before
 	doubled   episode
 	linked    [flapLinks]time.Time // starts of its last links, oldest first
 	flapping  episode

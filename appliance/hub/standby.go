@@ -30,7 +30,7 @@ import (
 const (
 	markerFile     = "shared"
 	markerInterval = time.Minute
-	markerLag      = 5 * time.Minute // that the caches of a network file system may cause
+	markerLag      = 5 * time.Minute // delay that the caches of a network file system may cause
 )
 
 func sharedDirs() []string { return []string{"depot", "backups"} }
@@ -44,7 +44,7 @@ type serverRecord struct {
 
 // standbyState is what the active hub has observed of its standbys.
 type standbyState struct {
-	expected bool      // it was started as one itself
+	expected bool      // the hub was started as one itself
 	seen     time.Time // zero: none since the start
 	ready    bool
 }

@@ -13,7 +13,7 @@ import (
 type summary struct {
 	alarms            []alarm.Alarm
 	running, fallback []releaseHandle // distinct
-	complete          bool            // it has hosts, and the release of each is known
+	complete          bool            // the site has hosts, and the release of each is known
 }
 
 type releaseHandle = unique.Handle[api.ReleaseRef]

@@ -36,7 +36,7 @@ type machine struct {
 	root          rootSource
 
 	stateFull  bool // neither the state partition nor its file system can grow
-	converting bool // it is being encrypted
+	converting bool // the partition is being encrypted
 }
 
 // rootSource is the pair of block devices that hold the root image and its verity data, and the state partition if the

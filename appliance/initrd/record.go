@@ -16,7 +16,7 @@ type bootRecord struct {
 	Disk       string          `json:"disk,omitempty"`
 	Interface  string          `json:"interface,omitempty"`
 	MAC        string          `json:"mac,omitempty"`
-	Address    string          `json:"address,omitempty"` // with prefix length
+	Address    string          `json:"address,omitempty"` // address with prefix length
 	Gateway    string          `json:"gateway,omitempty"`
 	BootServer string          `json:"bootServer,omitempty"`
 	Site       json.RawMessage `json:"site,omitempty"` // response of the boot server's /v1/site

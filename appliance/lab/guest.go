@@ -24,7 +24,7 @@ type bootRecord struct {
 	Release    string          `json:"release,omitempty"`
 	Interface  string          `json:"interface"`
 	MAC        string          `json:"mac"`
-	Address    string          `json:"address,omitempty"` // with prefix length
+	Address    string          `json:"address,omitempty"` // address with prefix length
 	BootServer string          `json:"bootServer,omitempty"`
 	Site       json.RawMessage `json:"site,omitempty"`
 	Hardware   *api.Inventory  `json:"hardware"`
@@ -33,7 +33,7 @@ type bootRecord struct {
 // guest is a container's init process before it executes systemd. It does the initrd's work.
 type guest struct {
 	*Machine
-	root     string // where the container's root is assembled
+	root     string // directory where the container's root is assembled
 	started  labdisk.Started
 	hardware *api.Inventory
 	spares   []int // numbers of its unused loop devices

@@ -20,7 +20,7 @@ type Keys struct{ PK, KEK, DB []byte }
 // Config describes a lab.
 type Config struct {
 	Name string // lower-case letters and digits, at most 8; default "lab"
-	Dir  string // where state is kept; default $XDG_STATE_HOME/roost/lab/NAME
+	Dir  string // directory where state is kept; default $XDG_STATE_HOME/roost/lab/NAME
 	// SecureBoot is enrolled into machines when they are created; nil leaves firmware in Setup Mode.
 	SecureBoot *Keys
 }

@@ -62,9 +62,9 @@ type Spec struct {
 	Screen      bool `json:"screen,omitempty"` // the VM has a display, for [Machine.Screenshot]
 
 	CDROM string    `json:"cdrom,omitempty"` // stored by release 0.3; it becomes a Medium of the kind [SATACD]
-	Clock time.Time `json:"clock,omitzero"`  // of a VM's RTC at each power-on; the default is the present
+	Clock time.Time `json:"clock,omitzero"`  // time of a VM's RTC at each power-on; the default is the present
 
-	Root Root `json:"root"` // what a container runs, from Lab.Unpack
+	Root Root `json:"root"` // root that a container runs, from Lab.Unpack
 	// size in bytes of each data disk; those of a VM are virtio disks with the serial NAME-diskN
 	Disks []int64 `json:"disks,omitempty"`
 	// DiskFaults gives each disk of a container its own file system, for [Machine.SetDiskFault].

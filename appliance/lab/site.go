@@ -20,10 +20,10 @@ import (
 // Addresses of a lab that has sites. Public ones are from the ranges for documentation, because hosts bypass their
 // proxy for private ones.
 const (
-	PublicAddress = "198.51.100.1"    // of the lab itself, which its sites can reach
-	ProxyAddress  = Gateway + ":3128" // in the network of a site that has a proxy
+	PublicAddress = "198.51.100.1"    // address of the lab itself, which its sites can reach
+	ProxyAddress  = Gateway + ":3128" // address in the network of a site that has a proxy
 
-	sitePrefix = "203.0.113." // of the address that NAT gives a site
+	sitePrefix = "203.0.113." // prefix of the address that NAT gives a site
 	uplinkName = "roost-lab-uplink"
 	upstream   = "upstream" // symlink in a site's directory to that of its lab
 )
@@ -31,7 +31,7 @@ const (
 // Uplink is the connection of a site.
 type Uplink struct {
 	uplink.Line
-	Proxy uplink.Proxy // if it is set, machines have no other way out
+	Proxy uplink.Proxy // the only way out for machines, if it is set
 }
 
 // AddSite creates another lab behind a router with NAT. Its machines can reach [PublicAddress] through [Gateway], and

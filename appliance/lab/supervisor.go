@@ -287,7 +287,7 @@ func (s *supervisor) setUp(pid int, inventory io.Writer, failure io.Reader) ([]b
 	return nil, os.WriteFile(s.initPath(), []byte(strconv.Itoa(pid)+"\n"), 0o600)
 }
 
-const guestNIC = "eth0" // in the container
+const guestNIC = "eth0" // name in the container
 
 // plug creates a veth pair: port on the bridge master, and name in the network namespace of process pid.
 func plug(master, port, name, mac string, pid int) error {

@@ -44,7 +44,7 @@ type Boot struct {
 	Disk       string         `json:"disk"`
 	Interface  string         `json:"interface"`
 	MAC        string         `json:"mac"`
-	Address    string         `json:"address"` // with prefix length
+	Address    string         `json:"address"` // address with prefix length
 	BootServer string         `json:"bootServer"`
 	Release    images.Digest  `json:"release"`
 	Site       *BootSite      `json:"site"`
@@ -53,8 +53,9 @@ type Boot struct {
 	State string `json:"state"` // device of the state partition
 	// Sealed is the reason why the TPM did not open that partition. /var is then in memory, until an admin has sent
 	// the recovery key.
-	Sealed       string `json:"sealed"`
-	Refused      bool   `json:"refused"`      // it is sealed because of the TPM, and not of its header or the release
+	Sealed string `json:"sealed"`
+	// The partition is sealed because of the TPM, and not of its header or the release.
+	Refused      bool   `json:"refused"`
 	UsedTPM      bool   `json:"usedTPM"`      // the initrd has shown that it can use the TPM
 	TPMError     string `json:"tpmError"`     // why it has not
 	ConvertError string `json:"convertError"` // why the requested conversion of the partition did not start

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	rebootTimeout = 30 * time.Second // for each reboot method before the next, more forceful one
+	rebootTimeout = 30 * time.Second // timeout for each reboot method before the next, more forceful one
 	// delayLimit is logind's limit for delay inhibitors (InhibitDelayMaxSec, 3 min 15 s in the image) plus a margin.
 	// If logind has not started the shutdown by then, it never will.
 	delayLimit = 3*time.Minute + 45*time.Second

@@ -41,7 +41,7 @@ func (m Machine) process(pid int) (process procfs.Proc, err error) {
 // MemoryInfo is the machine's memory in bytes (proc_meminfo(5)).
 type MemoryInfo struct {
 	Total     int64
-	Available int64 // to programs, including reclaimable caches
+	Available int64 // memory available to programs, including reclaimable caches
 	HugePages int64 // reserved for huge pages of all sizes
 }
 

@@ -9,8 +9,8 @@ import (
 
 // Deadlines of the daemon's loops. A part that needs longer for one action sets its own.
 const (
-	RoundLimit  = 5 * time.Minute  // for a loop that runs at least once a minute
-	UpdateLimit = 30 * time.Minute // for one update action; reset with each block written
+	RoundLimit  = 5 * time.Minute  // limit for a loop that runs at least once a minute
+	UpdateLimit = 30 * time.Minute // limit for one update action; reset with each block written
 )
 
 // Watchdog tracks whether the daemon is making progress. Each part sets a deadline for its next report. If one misses

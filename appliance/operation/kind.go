@@ -34,9 +34,9 @@ type Kind struct {
 	// waits for it.
 	Grace time.Duration
 
-	CancelAction  string // of a cancellation in the audit log; empty: cancel operation
-	FailureAction string // of a failure in the audit log; empty: the action of the operation
-	AuditSubject  string // of all entries in the audit log; empty: the subject of the operation
+	CancelAction  string // action of a cancellation in the audit log; empty: cancel operation
+	FailureAction string // action of a failure in the audit log; empty: the action of the operation
+	AuditSubject  string // subject of all entries in the audit log; empty: the subject of the operation
 }
 
 // Request describes a new operation. Action and Subject are required.
@@ -44,7 +44,7 @@ type Request struct {
 	ID      string // empty: one from [NewID]
 	Action  string // as in the audit log, such as: resize VM
 	Subject string // affected object, such as vm/web
-	Detail  string // for the audit log
+	Detail  string // detail for the audit log
 
 	Step       string // activity until the work announces its first step
 	Cancelable bool   // the operation can be canceled until then

@@ -40,7 +40,7 @@ type API struct {
 type Endpoint struct {
 	Operation
 	Access string // class of callers
-	Public bool   // it needs no client certificate
+	Public bool   // the endpoint needs no client certificate
 	Note   string // sentence that follows its description; may be empty
 }
 
@@ -114,7 +114,7 @@ type Description struct {
 	title      string
 	server     object
 	docs       apiDocs
-	operations []*operation // in the order of the route table
+	operations []*operation // operations in the order of the route table
 	schemas    *schema.Generator
 	problem    *schema.Schema
 	errs       []error

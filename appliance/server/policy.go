@@ -15,15 +15,15 @@ type policy struct {
 	hosts func(api.Personality) bool
 	root  bool // the holder of the site's root key may also call it
 
-	routine  bool      // it needs no recent sign-in, except for the calls that unless selects
+	routine  bool      // the route needs no recent sign-in, except for the calls that unless selects
 	unless   condition // may be nil
 	previews condition // selects the calls that are dry runs; nil: none
 
 	// Audit action of a refused call, and of a read of secrets. The default is the operation ID. It never changes once
 	// released.
 	action      string
-	noSecrets   bool // it reads no secrets, although a reader may not call it
-	auditsReads bool // it reads secrets, and its handler audits that
+	noSecrets   bool // the route reads no secrets, although a reader may not call it
+	auditsReads bool // the route reads secrets, and its handler audits that
 }
 
 // condition selects calls of a route. in points to the decoded body, if the route has one.

@@ -12,7 +12,7 @@ import (
 // Limits of a status in bytes. The list of workloads has about 250 for each.
 const (
 	pollLimit   = 12 << 20
-	statusLimit = 1 << 20 // of all other topics
+	statusLimit = 1 << 20 // limit of all other topics
 )
 
 func (s *Server) pollRoute() route {

@@ -15,7 +15,7 @@ const removedWindow = 30 * time.Second
 // this far, which bounds the number of entries.
 type removedHosts struct {
 	mu sync.Mutex         // guards by
-	by map[string]visitor // by host ID
+	by map[string]visitor // visitors by host ID
 }
 
 type visitor struct {

@@ -16,7 +16,7 @@ type route struct {
 	access access // empty: admin
 	policy
 
-	stale  bool   // it is also served without quorum
+	stale  bool   // the route is also served without quorum
 	active bool   // only the active controller serves it, although it changes nothing
 	kind   string // kind of the records that it returns, if they can be watched
 

@@ -67,7 +67,7 @@ import (
 
 const (
 	maxConnections = 4096
-	clientTimeout  = 10 * time.Second // for a slow client to send its headers or read one part of a response
+	clientTimeout  = 10 * time.Second // time for a slow client to send its headers or read one part of a response
 )
 
 // Config configures a server. It names only the managers that several resources share. Any other manager supplies its
@@ -89,7 +89,7 @@ type Config struct {
 	Messages   *notify.Manager
 	Depot      software.Depot
 
-	Routes     Routes // of the other managers; the server refuses the missing ones, as on a seed
+	Routes     Routes // routes of the other managers; the server refuses the missing ones, as on a seed
 	Topics     []poll.Topic
 	Controller *Controller // nil on a seed
 

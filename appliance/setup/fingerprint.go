@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	fingerprintWords = 8 // which makes 82 bits
+	fingerprintWords = 8 // eight words have 82 bits
 	listLength       = 6 * 6 * 6 * 6
 	wordPrefix       = 3 // letters that identify a word
 )

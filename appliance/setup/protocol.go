@@ -36,15 +36,15 @@ const (
 // Machine is the description of a waiting machine.
 type Machine struct {
 	Enrollment api.Enrollment `json:"enrollment"` // its inventory does not have the medium
-	Release    api.Release    `json:"release"`    // on the medium
-	Needs      images.Needs   `json:"needs"`      // of that release
+	Release    api.Release    `json:"release"`    // release on the medium
+	Needs      images.Needs   `json:"needs"`      // needs of that release
 	// Contents lists what each disk holds, by its path. It omits this machine's own interrupted installation.
 	Contents    map[string][]string `json:"contents,omitempty"`
 	Uplinks     []Uplink            `json:"uplinks,omitempty"`     // NICs with a link; the best is first
 	DNS         []string            `json:"dns,omitempty"`         // name servers in use
-	Time        time.Time           `json:"time"`                  // by its clock
+	Time        time.Time           `json:"time"`                  // time by its clock
 	Root        images.Digest       `json:"root,omitempty"`        // see [Settings.Pin]
-	Controllers []string            `json:"controllers,omitempty"` // on the medium
+	Controllers []string            `json:"controllers,omitempty"` // controllers on the medium
 	Proof       []byte              `json:"proof,omitempty"`       // see [Settings.Proof]
 }
 
@@ -53,7 +53,7 @@ type Uplink struct {
 	Name      string   `json:"name"`
 	MAC       string   `json:"mac"`
 	Addresses []string `json:"addresses,omitempty"` // global ones with prefix length, IPv4 first
-	Gateway   string   `json:"gateway,omitempty"`   // in the family of the first address
+	Gateway   string   `json:"gateway,omitempty"`   // gateway in the family of the first address
 }
 
 // Request starts an installation.
@@ -61,7 +61,7 @@ type Request struct {
 	Grant *api.Grant `json:"grant"`
 	// Version is that of the granted release. The machine verifies it, because a hub may have named the digest.
 	Version images.Version `json:"version"`
-	Backup  []byte         `json:"backup,omitempty"` // for a restore; encrypted for the machine's node key
+	Backup  []byte         `json:"backup,omitempty"` // backup for a restore; encrypted for the machine's node key
 }
 
 // State is the state of a machine.

@@ -55,9 +55,9 @@ type Server struct {
 
 	mu       sync.Mutex // guards the fields below
 	fleet    *charter.Fleet
-	keys     *trust.Key // for the next grant; nil after Withdraw
+	keys     *trust.Key // key for the next grant; nil after Withdraw
 	status   Status
-	deadline time.Time // at which a machine with an installation boots that
+	deadline time.Time // time at which a machine with an installation boots that
 }
 
 // Job is a verified request.

@@ -23,7 +23,8 @@ type Settings struct {
 	Root        string   `json:"root,omitempty"`        // PEM; the machine accepts grants of no other site
 	Controllers []string `json:"controllers,omitempty"` // URLs; if one responds, the machine enrolls there
 
-	Address netip.Prefix `json:"address,omitzero"` // of the first controller; used only while no other machine has it
+	// Address of the first controller; used only while no other machine has it.
+	Address netip.Prefix `json:"address,omitzero"`
 	Gateway netip.Addr   `json:"gateway,omitzero"`
 	Config  spec.Config  `json:"config"` // see [NetworkOf]
 

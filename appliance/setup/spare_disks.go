@@ -15,8 +15,8 @@ import (
 // DiskChoice is an operator's choice of a spare's disks. The zero value selects blank ones by their size.
 type DiskChoice struct {
 	System string
-	Ceph   []string // in the order of ceph.disks
-	Wipe   bool     // those in Ceph may contain data
+	Ceph   []string // disks in the order of ceph.disks
+	Wipe   bool     // the disks in Ceph may contain data
 	Former string   // the former machine's system disk
 }
 

@@ -75,7 +75,7 @@ var (
 
 // format is a configuration as an earlier release knows it.
 type format struct {
-	known reflect.Type // has only the settings of that release
+	known reflect.Type // a type that has only the settings of that release
 	added [][]string   // Go names of the fields that lead to each other setting
 }
 

@@ -20,7 +20,7 @@ const (
 	DataRBD     = "rbd"
 	DataFiles   = "files"
 	DataBucket  = "bucket"
-	DataSite    = "site" // it cannot be excluded
+	DataSite    = "site" // this item cannot be excluded
 )
 
 // DataBackup configures the daily backups of data. They have a target of their own; exactly one of directory, s3 and

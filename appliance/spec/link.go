@@ -39,10 +39,10 @@ type Link struct {
 	Bond   BondParameters
 	Bridge BridgeParameters
 	NIC    NICSettings
-	Auth   *Auth  // with its secrets; nil without 802.1X
+	Auth   *Auth  // settings with its secrets; nil without 802.1X
 	Peer   string // the other end of a veth
 
-	Autoconfigures bool // it accepts router advertisements, although it does not ask for addresses
+	Autoconfigures bool // the link accepts router advertisements, although it does not ask for addresses
 }
 
 // loopback is the dummy link that has the addresses of netplan's entry for lo. systemd-networkd must not manage lo,

@@ -12,7 +12,7 @@ import (
 // Values of [Shared].NetworkDefaults.
 const (
 	NetplanDefaults = "netplan" // frozen: stored
-	LegacyDefaults  = "legacy"  // in files and requests; a site stores it as an empty value
+	LegacyDefaults  = "legacy"  // value in files and requests; a site stores it as an empty value
 )
 
 // NetworkdMetric is the metric that systemd-networkd gives the routes of a lease by default.

@@ -116,8 +116,8 @@ type Schedule struct {
 }
 
 type period struct {
-	days     [7]bool       // by time.Weekday
-	from, to time.Duration // by the clock, since the midnight before it opens
+	days     [7]bool       // days by time.Weekday
+	from, to time.Duration // times by the clock, since the midnight before it opens
 }
 
 func (p Period) parse() (out period, err error) {

@@ -69,7 +69,7 @@ type auditLog struct{}
 // Records returns the audit log. Its IDs sort by time.
 func Records() auditLog { return auditLog{} }
 
-const auditKind = "audit" // for operators and managers; old stores have entries of all actors in it
+const auditKind = "audit" // kind for operators and managers; old stores have entries of all actors in it
 
 func enrollingSection() Table[api.Record] { return auditSection(auditKind + "-enrolling") }
 

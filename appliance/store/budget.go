@@ -17,7 +17,7 @@ const shareKey = "/roost/share"
 
 // Usage compares the size of the database with the guest's share.
 type Usage struct {
-	Bytes int64 // in use on this member, including the history and the site's own records
+	Bytes int64 // bytes in use on this member, including the history and the site's own records
 	Share int64 // size above which the guest may not create keys
 }
 

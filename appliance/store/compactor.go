@@ -27,7 +27,7 @@ const (
 	// watcher that has fallen behind loads into memory.
 	historyBytes = 64 << 20
 
-	compactInterval = 5 * time.Second // between checks; the history is never shorter
+	compactInterval = 5 * time.Second // pause between checks; the history is never shorter
 )
 
 // compactor decides when to compact the history. etcd's own knows only its age.

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	endorsementScheme = "roost-endorsement" // of the URIs in a member's certificate
+	endorsementScheme = "roost-endorsement" // scheme of the URIs in a member's certificate
 	maxEndorsements   = 8
 )
 

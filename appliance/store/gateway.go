@@ -35,7 +35,7 @@ type Gateway struct {
 	CompactionKey string      // gets the revision up to which the history is compacted, as a decimal number
 	TLS           *tls.Config // authenticates clients
 
-	rate rate.Limit // of large writes, for tests; guestRate if zero
+	rate rate.Limit // rate of large writes, for tests; guestRate if zero
 }
 
 // Serve serves the gateway on listener until ctx ends. It closes the listener.

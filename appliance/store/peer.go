@@ -37,8 +37,8 @@ const (
 )
 
 const (
-	peerTimeout     = time.Second // for a small request to another member
-	monitorInterval = time.Second // between checks of the cluster's members
+	peerTimeout     = time.Second // timeout for a small request to another member
+	monitorInterval = time.Second // pause between checks of the cluster's members
 	joinChecks      = 30          // number of checks for which the leader helps a new member to start
 )
 

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	connectTimeout  = 10 * time.Second // after which a member counts as powered off
+	connectTimeout  = 10 * time.Second // time after which a member counts as powered off
 	maxMissedProbes = 3                // consecutive failures after which a learner has no leader
 )
 
@@ -28,7 +28,7 @@ const (
 type peerStatus struct {
 	allowed bool   // the peer accepts this member's key
 	cluster string // cluster ID
-	epoch   int64  // of the active controller, as far as the peer has applied it
+	epoch   int64  // epoch of the active controller, as far as the peer has applied it
 	key     string // fingerprint
 	stalled bool   // its disk hangs
 	applied uint64 // index of its last applied entry; 0 unless allowed

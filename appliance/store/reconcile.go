@@ -39,7 +39,7 @@ func alarmLimit(s api.Severity) int {
 	return maxAlarms
 }
 
-const staleNumbers = 10 * time.Minute // after which changed numbers in an alarm's text are written
+const staleNumbers = 10 * time.Minute // time after which changed numbers in an alarm's text are written
 
 // raise returns the alarm for a condition that source owns or takes over. A takeover happens if known is nil, if it is
 // cleared, or if its owner no longer reports it. raise returns known if nothing changed.

@@ -28,7 +28,7 @@ import (
 
 // recovery holds the state of [Config.ForceNewCluster].
 type recovery struct {
-	members []Member // from this member's data, including itself; reachable ones are not lost
+	members []Member // members from this member's data, including itself; reachable ones are not lost
 	blocker error    // set if a member runs but does not respond, or has already formed a new cluster
 
 	config    Config

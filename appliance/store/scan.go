@@ -15,7 +15,7 @@ type cache struct {
 	mu     sync.Mutex // guards the fields below
 	kinds  map[string]map[string]decoded
 	last   map[string]string       // greatest ID seen, by kind
-	tables map[string]*cachedTable // by kind
+	tables map[string]*cachedTable // tables by kind
 }
 
 type decoded struct {

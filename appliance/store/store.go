@@ -63,7 +63,7 @@ const (
 	// quota is the size in bytes at which etcd rejects all writes. It cannot change while a member runs, so it exceeds
 	// the [Usage.Limit] of the largest share. The site's own records need a few MB for 200 hosts.
 	quota          = 4 << 30
-	compactBackoff = 10 * time.Minute // before a store that stayed full is compacted again
+	compactBackoff = 10 * time.Minute // pause before a store that stayed full is compacted again
 
 	retries = 16 // attempts of an update that conflicts with other processes' updates
 )
@@ -106,12 +106,12 @@ type Store struct {
 	now    func() time.Time
 	log    *slog.Logger
 
-	defaultShare  int64  // of the guest, in bytes
+	defaultShare  int64  // share of the guest, in bytes
 	stopCompactor func() // waits for it; nil until the store is open
 
 	host, url string
 	claiming  sync.Mutex // one claim at a time
-	claimFull time.Time  // when a claim last reclaimed space; guarded by claiming
+	claimFull time.Time  // time when a claim last reclaimed space; guarded by claiming
 	claim     atomic.Pointer[claim]
 	confirmed atomic.Pointer[confirmation]
 
@@ -124,7 +124,7 @@ type Store struct {
 	cleanAt  int64      // wrappedKeys.EncryptedAt for which this member was cleaned
 
 	mu        sync.Mutex // serializes this process's updates to avoid retries; guards the fields below
-	full      time.Time  // when a compaction last failed to free enough space
+	full      time.Time  // time when a compaction last failed to free enough space
 	committed int64      // revision of this process's last update
 	frozen    int        // calls of Freeze that are not thawed
 

@@ -19,7 +19,7 @@ type cachedTable struct {
 	ids     []string                // sorted
 	items   any                     // []*T, one for each ID; never modified, because readers share it
 	parts   []string                // kinds of the table's parts
-	pending map[string]pendingWrite // by ID; committed, but not yet applied to ids and items
+	pending map[string]pendingWrite // writes by ID; committed, but not yet applied to ids and items
 }
 
 type pendingWrite struct {

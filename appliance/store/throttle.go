@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	catchUpTimeout = 5 * time.Second // for one burst, after which a member no longer holds up the job
-	catchUpBudget  = time.Minute     // for all bursts: the job runs in one reconcile, which the watchdog limits
+	catchUpTimeout = 5 * time.Second // time for one burst, after which a member no longer holds up the job
+	catchUpBudget  = time.Minute     // time for all bursts: the job runs in one reconcile, which the watchdog limits
 	catchUpPoll    = 10 * time.Millisecond
 )
 
@@ -22,9 +22,9 @@ const (
 type throttle struct {
 	store   *Store
 	peers   []string      // peer URLs of the controllers that have kept up so far
-	budget  time.Duration // what remains of catchUpBudget
+	budget  time.Duration // remainder of catchUpBudget
 	burst   errgroup.Group
-	entries uint64 // in the burst
+	entries uint64 // entries in the burst
 }
 
 // newThrottle returns a throttle for one job. It ignores a witness, which has no clients and may have a slow link.

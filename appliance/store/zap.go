@@ -55,7 +55,7 @@ func newBridge(log *slog.Logger) *bridge {
 // warnLimiter suppresses warnings that etcd repeats every few seconds, such as those about an unreachable member.
 type warnLimiter struct {
 	mu   sync.Mutex
-	last map[string]time.Time // by message; etcd has a fixed set of messages
+	last map[string]time.Time // times by message; etcd has a fixed set of messages
 }
 
 func (s *warnLimiter) suppress(message string, now time.Time) bool {

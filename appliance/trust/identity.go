@@ -89,7 +89,7 @@ type Identity struct {
 	Assignment *api.Assignment
 	Node       *ecdsa.PrivateKey
 	Chain      string            // PEM of the node's certificate, without the root
-	Authority  *ecdsa.PrivateKey // on controllers, else nil
+	Authority  *ecdsa.PrivateKey // key on controllers, else nil
 
 	mu sync.Mutex // guards Chain once the identity is in use
 }

@@ -24,7 +24,7 @@ import (
 type Item struct {
 	Suite  string // selects the main, security or vendor base URLs
 	Path   string // relative to the base, like Filename in an index
-	URL    string // for a standalone file, instead of Suite and Path
+	URL    string // URL for a standalone file, instead of Suite and Path
 	Size   int64  // bytes
 	SHA256 images.Digest
 }

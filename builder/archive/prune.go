@@ -23,7 +23,7 @@ import (
 type Usage struct {
 	Section string    `json:"section"`
 	Files   int       `json:"files"`
-	Bytes   int64     `json:"bytes"`           // as allocated on disk
+	Bytes   int64     `json:"bytes"`           // size as allocated on disk
 	Oldest  time.Time `json:"oldest,omitzero"` // earliest last use
 	Newest  time.Time `json:"newest,omitzero"` // latest last use
 }

@@ -64,12 +64,12 @@ type Snapshot struct{ Suites []Suite }
 
 // Suite is one suite of a snapshot.
 type Suite struct {
-	Name      string // as requested
+	Name      string // name as requested
 	Release   *deb.Release
 	InRelease images.Digest // digest of the signed file, which is cached as a blob
 	Signers   []deb.Signer
 	FromCache bool          // the mirror was unreachable or outdated, so this is the newest cached state
-	Packages  []deb.Package // of all components, in the order of the indexes
+	Packages  []deb.Package // packages of all components, in the order of the indexes
 }
 
 // maxInRelease limits the data that is read before its signature can be checked. Debian's largest file has 200 kB.

@@ -161,7 +161,7 @@ type appender struct {
 	name   string
 	file   *os.File
 	offset int64
-	limit  int64 // of the file's size
+	limit  int64 // limit of the file's size
 }
 
 var errTooLong = errors.New("received more than the expected")

@@ -70,9 +70,9 @@ type Result struct {
 	Tree      tree.Tree
 	Kernel    Kernel       // zero in an image without one; its content is in the store
 	Microcode []tree.Entry // files for the initrd; they are not in Tree
-	Packages  []Installed  // from dpkg's status file, and those that firmware was taken from
+	Packages  []Installed  // packages from dpkg's status file, and those that firmware was taken from
 	Units     []string     // enabled units, sorted
-	Warnings  []string     // for the recipe's author; also logged
+	Warnings  []string     // warnings for the recipe's author; also logged
 }
 
 // Installed is a package in the image.
@@ -82,7 +82,7 @@ type Installed struct {
 	Architecture string   `json:"architecture"`
 	Source       string   `json:"source"`        // name of the source package
 	SourceVer    string   `json:"sourceVersion"` // its version
-	Files        []string `json:"files"`         // in the image, absolute, sorted; directories left out
+	Files        []string `json:"files"`         // paths in the image, absolute, sorted; directories left out
 }
 
 // assembly is the state of one call of Tree.
@@ -90,12 +90,12 @@ type assembly struct {
 	Config
 	programs []Program
 	firmware []*layer                 // the packages of Lock.Firmware
-	digests  map[string]images.Digest // of the programs by path; set by finishKey
+	digests  map[string]images.Digest // digests of the programs by path; set by finishKey
 	memory   deb.DecoderPool
 	copies   *copies                // shared between jobs; may be nil
 	trash    *errgroup.Group        // removes job directories in the background; may be nil
 	emulator func() (string, error) // see unpackEmulator; may be nil
-	plain    sync.Pool              // of *bytes.Buffer, for decompressed modules
+	plain    sync.Pool              // pool of *bytes.Buffer, for decompressed modules
 }
 
 // finishVersion is part of the key of every finished tree. Change it when editing or sealing changes.

@@ -16,7 +16,7 @@ import (
 
 // diversion redirects other packages' files at one path to another path (dpkg-divert(1)).
 type diversion struct {
-	to string // in the tree
+	to string // path in the tree
 	by string // the package that keeps the original path; ":" for none
 }
 

@@ -25,7 +25,7 @@ const modulesDir = "/usr/lib/modules"
 
 // Kernel is the kernel of a tree.
 type Kernel struct {
-	Version string        `json:"version"` // as uname -r prints it
+	Version string        `json:"version"` // version as uname -r prints it
 	Image   images.Digest `json:"image"`   // content of vmlinuz, in the tree store
 	Size    int64         `json:"size"`
 }

@@ -12,9 +12,9 @@ import (
 
 // ownership records which package each file came from, with the paths that the package used.
 type ownership struct {
-	owner    map[string]owned           // by path in the tree, after following merged /usr
+	owner    map[string]owned           // owners by path in the tree, after following merged /usr
 	lost     map[*layer]map[string]bool // files that another package replaced, by the package's own paths
-	diverted map[string]diversion       // by the original path in the tree
+	diverted map[string]diversion       // diversions by the original path in the tree
 	// If lenient is set, the first of two packages with the same file keeps it; see [assembly.tryDiversions].
 	lenient bool
 }
@@ -23,7 +23,7 @@ type ownership struct {
 // between layers that are recorded from the cache and layers that are merged.
 type owned struct {
 	by   *layer
-	file tree.Entry // with its path in the tree
+	file tree.Entry // entry with its path in the tree
 }
 
 func newOwnership() *ownership {

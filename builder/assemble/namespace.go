@@ -23,7 +23,7 @@ import (
 
 // job is a script that runs inside a tree and modifies it.
 type job struct {
-	name   string            // for errors and logs
+	name   string            // name for errors and logs
 	script string            // run by the tree's own /bin/sh
 	input  map[string]string // files in /run/roost by name, for the script
 	hide   func(string) bool // selects files to hide from the job, which stay in the tree; may be nil

@@ -147,7 +147,7 @@ type pinning struct {
 	*assembly
 	layer      string
 	uids, gids map[string]uint32       // known IDs by name
-	made       map[string]lock.Account // by name
+	made       map[string]lock.Account // accounts by name
 	renumbered map[uint32]string       // names of new groups by the ID that the script chose
 	groups     map[string]uint32       // allocated IDs of new groups by name
 }

@@ -34,7 +34,7 @@ const (
 // layer is one unpacked package: its files as a tree, and its control data.
 type layer struct {
 	lock.Package
-	files   tree.Tree                // as shipped; paths are not yet merged into /usr
+	files   tree.Tree                // files as shipped; paths are not yet merged into /usr
 	members map[string]images.Digest // control members by name, as blobs
 	control deb.Paragraph
 	scripts []string // names of the maintainer scripts, sorted

@@ -29,7 +29,7 @@ type progress struct {
 
 	mu      sync.Mutex // guards the fields below, and w
 	begin   time.Time
-	running []*stage // in start order
+	running []*stage // stages in start order
 }
 
 // stage is a running build stage.

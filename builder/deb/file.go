@@ -33,7 +33,7 @@ type File struct {
 	Conffiles []Conffile
 	Triggers  []Trigger
 
-	Decoders *DecoderPool // for decompressing the data archive; may be nil
+	Decoders *DecoderPool // decoders for decompressing the data archive; may be nil
 
 	data io.ReaderAt
 	size int64

@@ -24,7 +24,7 @@ type Package struct {
 	Essential     bool
 	Priority      string
 	Section       string
-	Source        string // as written: a name, perhaps with " (version)"; "" when it is Name and Version
+	Source        string // source as written: a name, perhaps with " (version)"; "" when it is Name and Version
 	Depends       string
 	PreDepends    string
 	Recommends    string

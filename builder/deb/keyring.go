@@ -27,7 +27,7 @@ type Keyring struct{ keys openpgp.EntityList }
 
 // Signer is a key that made a good signature.
 type Signer struct {
-	Fingerprint string // of the primary key, upper-case hexadecimal
+	Fingerprint string // fingerprint of the primary key, upper-case hexadecimal
 	Name        string // primary user id
 }
 

@@ -25,10 +25,10 @@ func (op Op) String() string {
 // Relation refers to packages by name, optionally restricted to some versions or architectures.
 type Relation struct {
 	Name          string
-	Qualifier     string // after the colon: "any", "native" or an architecture; "" when absent
+	Qualifier     string // text after the colon: "any", "native" or an architecture; "" when absent
 	Op            Op
 	Version       Version  // set when Op is not OpAny
-	Architectures []string // in brackets, each perhaps with a leading '!'; nil means all
+	Architectures []string // architectures in brackets, each perhaps with a leading '!'; nil means all
 	Profiles      []string // build profile groups, as written between < and >; never in binary packages
 }
 

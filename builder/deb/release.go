@@ -29,7 +29,7 @@ type Release struct {
 
 // IndexFile is one entry of the SHA256 list of a release file.
 type IndexFile struct {
-	Path   string // below the directory of the Release file, clean
+	Path   string // path below the directory of the Release file, clean
 	Size   int64  // bytes
 	SHA256 images.Digest
 }

@@ -17,11 +17,11 @@ const Default = "debian"
 
 // Distribution is the record of one distribution.
 type Distribution struct {
-	Name         string   // in recipes and package URLs; also the prefix of its files in recipes/keys
-	Title        string   // in messages
+	Name         string   // name in recipes and package URLs; also the prefix of its files in recipes/keys
+	Title        string   // name in messages
 	Like         string   // ID_LIKE of os-release(5)
 	Experimental bool     // no image from its real archive has booted
-	Components   []string // of its suites
+	Components   []string // components of its suites
 	// Codenames and Directories identify its mirrors among the apt sources of the build computer.
 	Codenames, Directories []string
 	// Kernels has, for each flavor, the suffix of its package names. ARCH is replaced by the architecture.
@@ -34,7 +34,7 @@ type Distribution struct {
 	// Firmware names the packages with device firmware and CPU microcode.
 	Firmware struct {
 		Components []string
-		Packages   map[string][]string // by architecture, or "all"
+		Packages   map[string][]string // packages by architecture, or "all"
 	}
 }
 

@@ -38,7 +38,7 @@ func (x Index) Encode() (text []byte) {
 
 // Selection is the firmware that a set of modules needs.
 type Selection struct {
-	Kernel string // as uname -r prints it
+	Kernel string // version as uname -r prints it
 	Index  Index
 	Rules  []recipe.Rule
 }

@@ -45,7 +45,7 @@ Description: builds and runs an immutable operating system for the distributed e
 
 // revision identifies the sources that a package is built from.
 type revision struct {
-	version string // in Debian's format
+	version string // version in Debian's format
 	date    time.Time
 }
 

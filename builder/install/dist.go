@@ -29,7 +29,7 @@ import (
 type dist struct {
 	dir     string   // must not exist
 	keys    string   // directory of the key set
-	version string   // of the packages and the releases
+	version string   // version of the packages and the releases
 	recipes []string // shipped ones; the first provides the boot loader of enroll.iso
 	clients []string // platforms, such as windows/amd64
 }

@@ -13,7 +13,7 @@ import (
 type graph struct {
 	universe *universe
 	solver   solver
-	packages []*deb.Package // by variable
+	packages []*deb.Package // packages by variable
 	number   map[*deb.Package]int
 	needs    map[int][][]int // by chosen variable: for each dependency the variables that satisfy it, best first
 	facts    []fact

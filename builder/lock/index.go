@@ -44,7 +44,7 @@ type IndexSuite struct {
 	Name      string
 	Date      time.Time     // date of the release file
 	InRelease images.Digest // digest of the signed release file
-	Packages  []deb.Package // in the archive's order
+	Packages  []deb.Package // packages in the archive's order
 }
 
 // universe is the index as one recipe sees it.
@@ -52,7 +52,7 @@ type universe struct {
 	recipe     *recipe.Recipe
 	keep       map[string]deb.Version // versions to prefer while they exist
 	keepKernel string                 // kernel package to prefer while it exists
-	rank       map[string]suiteRank   // by suite or archive name
+	rank       map[string]suiteRank   // ranks by suite or archive name
 	vendors    map[string]recipe.Archive
 	order      map[string]int // order of each name's first mention in the index
 	versions   map[string][]*deb.Package

@@ -33,8 +33,8 @@ type Lock struct {
 	// SOURCE_DATE_EPOCH, seconds: the newest date of the suites used
 	Epoch  int64   `json:"epoch"`
 	Kernel string  `json:"kernel,omitempty"` // name of the kernel package
-	Suites []Suite `json:"suites"`           // in the recipe's order
-	Groups []Group `json:"groups"`           // in the order of installation
+	Suites []Suite `json:"suites"`           // suites in the recipe's order
+	Groups []Group `json:"groups"`           // groups in the order of installation
 	// Firmware are packages that are not installed, and from which the image takes selected files. Sorted by name.
 	Firmware []Package `json:"firmware,omitempty"`
 	// Emulator is a package for the build computer that runs the maintainer scripts of another architecture.
@@ -51,7 +51,7 @@ type Account struct {
 	Name  string `json:"name"`
 	Layer string `json:"layer"`           // the group of packages that creates it
 	UID   uint32 `json:"uid,omitempty"`   // 0 for a group that is not a user's own
-	GID   uint32 `json:"gid"`             // of the group, or of the user's primary group
+	GID   uint32 `json:"gid"`             // ID of the group, or of the user's primary group
 	Group string `json:"group,omitempty"` // name of the user's primary group, if not its own
 	Home  string `json:"home,omitempty"`
 	Shell string `json:"shell,omitempty"`
@@ -81,7 +81,7 @@ type Suite struct {
 // Group is a set of packages that are installed together. Their dependencies are in the same or an earlier group.
 type Group struct {
 	Name     string    `json:"name"`     // "base", "kernel" or the file of a recipe layer
-	Packages []Package `json:"packages"` // by name
+	Packages []Package `json:"packages"` // packages, sorted by name
 }
 
 // Package is one exact package.
@@ -103,7 +103,7 @@ type Program struct {
 	Wants     images.Digest `json:"wants"`     // recipe.Program.RequirementsDigest
 	Toolchain string        `json:"toolchain"` // Go version that builds it, for example go1.26.8
 	Go        string        `json:"go"`        // language version of the module that it is built in
-	Modules   []Module      `json:"modules"`   // by path and version
+	Modules   []Module      `json:"modules"`   // modules, sorted by path and version
 }
 
 // Module is one version of a Go module that a program's build reads.
@@ -113,7 +113,7 @@ type Module struct {
 	Sum      string `json:"sum,omitempty"`      // h1: hash of its files; empty if only its go.mod is read
 	GoMod    string `json:"goMod,omitempty"`    // h1: hash of its go.mod
 	Require  string `json:"require,omitempty"`  // Direct, Indirect, or empty if only other modules mention it
-	Replaces bool   `json:"replaces,omitempty"` // it replaces every version of its path
+	Replaces bool   `json:"replaces,omitempty"` // the module replaces every version of its path
 }
 
 // How a program's module requires another.
@@ -125,7 +125,7 @@ const (
 // Container pins an OCI image that is fetched.
 type Container struct {
 	Name   string        `json:"name"`
-	Digest images.Digest `json:"digest"` // of the manifest for the lock's architecture
+	Digest images.Digest `json:"digest"` // digest of the manifest for the lock's architecture
 	Size   int64         `json:"size"`   // bytes of its blobs
 }
 

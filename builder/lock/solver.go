@@ -37,7 +37,7 @@ type solver struct {
 
 	clauses  []clause
 	occurs   [][]int // by literal, the clauses that contain it
-	values   []value // by variable
+	values   []value // values by variable
 	levels   []int
 	reasons  []int // clause that forced the variable, or none
 	expanded []bool

@@ -33,9 +33,9 @@ type frameWriter struct {
 	encoder *zstd.Encoder
 	salt    []byte
 	cache   *frameCache
-	pending []byte    // at most one frame
+	pending []byte    // data of at most one frame
 	checked int       // bytes of pending that contain no frame boundary
-	frames  chan *job // in order; bounds memory use
+	frames  chan *job // frames in order; bounds memory use
 	free    sync.Pool
 	written chan error // result of writing all frames
 

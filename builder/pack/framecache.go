@@ -15,14 +15,14 @@ type frameTag [16]byte
 
 // frameInfo describes one frame of a transport copy.
 type frameInfo struct {
-	Plain, Packed frameTag // of its content, and of the frame
-	Offset, Size  int64    // of the frame
+	Plain, Packed frameTag // tags of its content, and of the frame
+	Offset, Size  int64    // position of the frame
 	Leaves        []byte   // dm-verity digests of its content
 }
 
 // frameIndex lists the frames of a transport copy.
 type frameIndex struct {
-	Key    [16]byte // of the tags
+	Key    [16]byte // key of the tags
 	Frames []frameInfo
 }
 
@@ -33,7 +33,7 @@ type frameCache struct {
 	file *os.File // nil if the cache is empty
 	key  [16]byte
 	mac  cipher.AEAD
-	at   map[frameTag]frameInfo // by content
+	at   map[frameTag]frameInfo // frames by content
 }
 
 // framesOutput is the output of the root image's step that has its frameIndex.

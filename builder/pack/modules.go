@@ -45,7 +45,7 @@ func requiredModules() []string {
 // moduleSet is the modules selected for an initrd, with the matching lines of depmod's indexes.
 type moduleSet struct {
 	home    string          // directory of the kernel release in the tree
-	chosen  map[string]bool // by name
+	chosen  map[string]bool // modules by name
 	files   []tree.Entry    // chosen modules, sorted by path
 	dep     []byte          // modules.dep, modules.alias and modules.softdep for these modules
 	alias   []byte

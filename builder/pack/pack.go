@@ -70,7 +70,7 @@ type Input struct {
 
 // Kernel is the kernel image.
 type Kernel struct {
-	Version string        // as uname -r prints it
+	Version string        // version as uname -r prints it
 	Image   images.Digest // content of vmlinuz in the store
 }
 
@@ -79,7 +79,7 @@ type Package struct {
 	Name, Version, Architecture string
 	Source, SourceVersion       string
 	Digest                      images.Digest // digest of the .deb
-	Files                       []string      // in the tree, absolute
+	Files                       []string      // paths in the tree, absolute
 	Origin                      *Origin       `json:",omitempty"` // nil: the distribution
 	Distribution                string        // name of the image's distribution
 }
@@ -112,14 +112,14 @@ type Artifacts struct {
 	Document []byte // the release document, encoded
 
 	UKI, Loader File // signed
-	Root        File // as written to a slot; it has no Path, because only its transport copy is stored
-	Verity      File // as written to a slot
+	Root        File // image as written to a slot; it has no Path, because only its transport copy is stored
+	Verity      File // image as written to a slot
 	RootZstd    File // transport copies
 	VerityZstd  File
 	SBOM        File // SPDX 2.3 JSON
 	Provenance  File // in-toto statement with SLSA v1 provenance
 
-	Initrd File // as in the UKI
+	Initrd File // initrd as in the UKI
 }
 
 // Blobs returns the parts in their transport form, for a manifest.

@@ -14,7 +14,7 @@ type Meter struct {
 	Report func(done, total int) // called when either number grows, never concurrently
 
 	mu       sync.Mutex
-	compiled map[string]bool // by import path; several programs may need the same
+	compiled map[string]bool // packages by import path; several programs may need the same
 	done     int
 }
 

@@ -29,7 +29,7 @@ type Packaged struct {
 
 // packagedProgram is an entry of the index.
 type packagedProgram struct {
-	Name   string        `json:"name"` // for messages
+	Name   string        `json:"name"` // name for messages
 	Key    string        `json:"key"`  // cache key
 	SHA256 images.Digest `json:"sha256"`
 	Size   int64         `json:"size"` // uncompressed bytes; the file is compressed with zstd

@@ -67,7 +67,7 @@ type Source struct {
 
 // Binary is a compiled program.
 type Binary struct {
-	Path      string        // in the cache; must not be modified
+	Path      string        // path in the cache; must not be modified
 	Source    images.Digest // digest of the module's files
 	Toolchain string        // for example go1.26.8
 }

@@ -18,7 +18,7 @@ type Recipe struct {
 	Base     Base        `json:"base"`
 	Archives []Archive   `json:"archives,omitempty"`
 	Layers   []string    `json:"layers"`   // files that list packages, lowest first, relative to the top recipe
-	Packages []Package   `json:"packages"` // in layer order, each name once
+	Packages []Package   `json:"packages"` // packages in layer order, each name once
 	Pins     []Pin       `json:"pins,omitempty"`
 	Exclude  []Exclusion `json:"exclude,omitempty"`
 	Provided []Provision `json:"provided,omitempty"`
@@ -33,16 +33,16 @@ type Recipe struct {
 	Remove     []Rule        `json:"remove,omitempty"` // default: keep
 	Moves      []Move        `json:"moves,omitempty"`
 	Edits      []Edit        `json:"edits,omitempty"`
-	Files      []File        `json:"files,omitempty"` // by path
+	Files      []File        `json:"files,omitempty"` // files, sorted by path
 	Units      Units         `json:"units"`
 	Groups     []Group       `json:"groups,omitempty"`
 	Users      []User        `json:"users,omitempty"`
-	Sysctl     []Setting     `json:"sysctl,omitempty"` // by key
+	Sysctl     []Setting     `json:"sysctl,omitempty"` // settings, sorted by key
 	Programs   []Program     `json:"programs,omitempty"`
 	Containers []Container   `json:"containers,omitempty"`
 	Components []Component   `json:"components,omitempty"`
-	State      []State       `json:"state,omitempty"` // by path
-	Ports      []Port        `json:"ports,omitempty"` // by number
+	State      []State       `json:"state,omitempty"` // directories, sorted by path
+	Ports      []Port        `json:"ports,omitempty"` // ports, sorted by number
 	Gates      []images.Gate `json:"gates,omitempty"`
 	Services   []Service     `json:"services,omitempty"`
 	Slot       Slot          `json:"slot"`
@@ -122,7 +122,7 @@ type Package struct {
 	Layer   int           `json:"layer"`             // index in Recipe.Layers
 	At      Position      `json:"-"`
 
-	architecture string // as written in name:arch; validate compares it with the recipe's
+	architecture string // architecture as written in name:arch; validate compares it with the recipe's
 }
 
 // Pin restricts the candidates of all packages whose name matches to the versions that match Version and Suite.
@@ -157,7 +157,7 @@ type Kernel struct {
 	FirmwareFiles []Rule   `json:"firmwareFiles,omitempty"` // default: keep what modules declare, and microcode
 	At            Position `json:"-"`
 
-	Addons images.Addons `json:"addons,omitempty"` // without files
+	Addons images.Addons `json:"addons,omitempty"` // add-ons without files
 }
 
 // File is a file, symbolic link or directory that the recipe adds to the tree, or replaces there.
@@ -201,7 +201,7 @@ type Units struct {
 	Enable  []string   `json:"enable,omitempty"`
 	Disable []string   `json:"disable,omitempty"`
 	Mask    []string   `json:"mask,omitempty"`
-	Define  []UnitFile `json:"define,omitempty"` // by name
+	Define  []UnitFile `json:"define,omitempty"` // units, sorted by name
 }
 
 // UnitFile is a unit or a drop-in ("ssh.service.d/50-edge.conf") below /usr/lib/systemd/system.
@@ -247,7 +247,7 @@ type Slot struct {
 
 // Needs lists hardware requirements other than disk space.
 type Needs struct {
-	Memory Size `json:"memory"` // for a network boot
+	Memory Size `json:"memory"` // memory for a network boot
 }
 
 // Update configures updates to a release of this recipe.

@@ -23,7 +23,7 @@ type Archive struct {
 	Suite      string   `json:"suite"`                // the vendor's suite name; ends in "/" if the archive is flat
 	Components []string `json:"components,omitempty"` // empty for a flat archive
 	SignedBy   []byte   `json:"signedBy"`             // OpenPGP keys, binary or armored; one must have signed it
-	Priority   int      `json:"priority"`             // as for a suite
+	Priority   int      `json:"priority"`             // priority, as for a suite
 	Packages   []string `json:"packages,omitempty"`   // patterns of the packages to use; empty means all
 	At         Position `json:"-"`
 

@@ -49,7 +49,7 @@ type Store struct {
 	Progress func(done, total int64) // download progress in bytes; may be nil
 
 	mutex sync.Mutex
-	dir   string // where toolchains are unpacked; empty until one is
+	dir   string // directory where toolchains are unpacked; empty until one is
 }
 
 // Newest returns the newest toolchain with a known checksum, such as go1.26.8, or "" if there is none.

@@ -24,7 +24,7 @@ import (
 // rebuilt.
 type Store struct {
 	dir   string
-	heads sync.Pool // of *[smallBlob]byte
+	heads sync.Pool // pool of *[smallBlob]byte
 	crcs  sync.Map  // uint32 by digest; see SetCRC
 }
 

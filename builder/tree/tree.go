@@ -65,7 +65,7 @@ type Entry struct {
 
 // Xattr is one extended attribute.
 type Xattr struct {
-	Name  string // with its namespace, as in "security.capability"
+	Name  string // name with its namespace, as in "security.capability"
 	Value []byte
 }
 

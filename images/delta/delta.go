@@ -71,7 +71,7 @@ type Delta struct {
 	// Patch opens the patch of a part.
 	Patch func(context.Context, images.Kind) (io.ReadCloser, error)
 
-	tree *rootfs.Tree // of the root image that was last read to its end
+	tree *rootfs.Tree // hash tree of the root image that was last read to its end
 }
 
 // Apply returns the content of a part. base is the same part of the base release, or its root image for

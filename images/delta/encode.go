@@ -127,7 +127,7 @@ func (x *index) segment(target []byte, encoder *zstd.Encoder) []byte {
 // scanner holds the state of encoding one segment. A shift aligns target[i] with base[i+shift].
 type scanner struct {
 	base, target []byte
-	start        int // of the target bytes that no command covers yet
+	start        int // start of the target bytes that no command covers yet
 	shift        int // the current alignment, which begins at start
 	offset       int // the decoder's base offset
 

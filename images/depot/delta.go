@@ -21,7 +21,7 @@ type Delta struct {
 	manifest []byte
 	config   delta.Config
 	target   *Release
-	encoder  patchEncoder // while it is being made
+	encoder  patchEncoder // encoder of the delta while it is being made
 	// the location of the blobs
 	depot      *Depot
 	repository string

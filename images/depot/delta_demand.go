@@ -17,7 +17,7 @@ import (
 const (
 	demandPath    = "/_roost/delta" // frozen: follows the repository, and precedes /TARGET?base=BASE
 	demandTimeout = 20 * time.Minute
-	demandPause   = 6 * time.Hour // after a failure, so that the next host does not wait for the same
+	demandPause   = 6 * time.Hour // pause after a failure, so that the next host does not wait for the same
 )
 
 // demandDelta asks the depot of r to make the delta from base, and returns it. It returns nil unless the depot is a

@@ -24,7 +24,7 @@ type Reference struct {
 	Kind       Kind
 	Path       string        // directory or file
 	Host       string        // registry host, with port
-	Repository string        // in a registry; "" for all
+	Repository string        // repository in a registry; "" for all
 	Name       string        // release name, in a layout or archive
 	Version    string        // "" for none given
 	Digest     images.Digest // "" for none given

@@ -59,7 +59,7 @@ type Registry struct {
 	config  RegistryConfig
 
 	jobs         sync.Mutex         // one delta is made or applied at a time, because each needs space for a root image
-	failedDeltas map[string]failure // by the digests of base and target
+	failedDeltas map[string]failure // failures by the digests of base and target
 }
 
 // NewRegistry opens the layout directory at path, creating it if necessary, and checks that all blobs in its index

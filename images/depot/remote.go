@@ -34,7 +34,7 @@ type remote struct {
 	rate       func() int64
 
 	mu           sync.Mutex
-	clients      map[string]*http.Client // by scope
+	clients      map[string]*http.Client // clients by scope
 	destinations map[string]bool         // repositories that are being pushed to
 }
 
@@ -143,7 +143,7 @@ func (s *remote) client(ctx context.Context, repository, action string) (*http.C
 type request struct {
 	method     string
 	repository string
-	path       string // below /v2/, or an absolute URL
+	path       string // path below /v2/, or an absolute URL
 	header     http.Header
 	body       io.Reader
 	length     int64

@@ -36,7 +36,7 @@ type Diff struct {
 	System      []Change `json:"system,omitempty"` // kernel, boot loader, requirements and update settings
 	CommandLine []Change `json:"commandLine,omitempty"`
 	Addons      []Change `json:"addons,omitempty"`
-	Drivers     []Change `json:"drivers,omitempty"` // for the system disk
+	Drivers     []Change `json:"drivers,omitempty"` // drivers for the system disk
 	Components  []Change `json:"components,omitempty"`
 	Gates       []Change `json:"gates,omitempty"`
 	Units       []Change `json:"units,omitempty"`
@@ -57,8 +57,8 @@ type Change struct {
 	Kind    string `json:"change"`
 	From    string `json:"from,omitempty"`
 	To      string `json:"to,omitempty"`
-	Source  string `json:"source,omitempty"`  // of a package
-	Package string `json:"package,omitempty"` // of a file
+	Source  string `json:"source,omitempty"`  // source package of a package
+	Package string `json:"package,omitempty"` // package of a file
 }
 
 // Modules is the directory of the kernel's modules in the names of changes. It has no version, so that the modules

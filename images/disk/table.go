@@ -28,7 +28,7 @@ var ErrNoTable = errors.New("no GPT")
 type Table struct {
 	Disk       GUID        // disk GUID
 	SectorSize int         // logical sector, 512 or 4096
-	Partitions []Partition // in entry order; unused entries left out
+	Partitions []Partition // partitions in entry order; unused entries left out
 	FromBackup bool        // the primary copy was unreadable, so the backup was used; the next write repairs it
 }
 

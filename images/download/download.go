@@ -35,9 +35,9 @@ type Download struct {
 	Mutable bool
 
 	Stall    time.Duration // time without progress after which a connection counts as broken; 0: 30 s
-	Retries  int           // of each source, after consecutive attempts without progress
+	Retries  int           // retries of each source, after consecutive attempts without progress
 	Backoff  sleep.Backoff // after an attempt that has received nothing
-	Retrying func(error)   // is called before each retry, with its cause; may be nil
+	Retrying func(error)   // callback before each retry, with its cause; may be nil
 }
 
 // Source is a server or a file that has the content.

@@ -11,9 +11,9 @@ import (
 
 // Position is the point at which a download continues.
 type Position struct {
-	Offset int64 // of the next byte
+	Offset int64 // offset of the next byte
 
-	size      int64 // of the entire content; 0 if unknown
+	size      int64 // size of the entire content; 0 if unknown
 	sizeGiven bool  // size is from the caller, and not from an earlier response
 	mutable   bool
 	validator string // ETag and Last-Modified of the response with the first byte

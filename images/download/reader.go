@@ -23,7 +23,7 @@ type Reader struct {
 	download Download
 	at       Position
 	sources  []source // those that are not abandoned; the first is the current one
-	failures []error  // of the abandoned sources
+	failures []error  // errors of the abandoned sources
 	err      error    // ends the download
 
 	body  io.ReadCloser // nil between attempts

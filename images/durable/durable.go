@@ -34,7 +34,7 @@ type Medium interface {
 	ReadFile(name string) ([]byte, error)       // returns the current content, synced or not
 	Rename(from, to string, replace bool) error // atomic; without replace an existing to is fs.ErrExist
 	Remove(name string) error                   // a missing name is fs.ErrNotExist
-	Names() ([]string, error)                   // in any order
+	Names() ([]string, error)                   // the names come in any order
 	Sync() error                                // persists names, but not content
 }
 

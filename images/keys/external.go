@@ -34,11 +34,11 @@ const timeoutVariable = "ROOST_SIGN_TIMEOUT"
 // external is a key behind a signing command. docs/build/keys.md defines the protocol.
 type external struct {
 	use     string
-	command string // in the syntax of sh
+	command string // command in the syntax of sh
 	public  crypto.PublicKey
 
 	mu     sync.Mutex        // many tokens allow only one session
-	signed map[string][]byte // by digest; a person may have to approve each signature
+	signed map[string][]byte // signatures by digest; a person may have to approve each signature
 }
 
 func readCommand(path string) (string, error) {

@@ -27,7 +27,7 @@ import (
 
 // Kind is a kind of file that a command writes.
 type Kind struct {
-	Name string // with its article, such as "a support bundle"
+	Name string // name with its article, such as "a support bundle"
 	// Is reports whether an existing file, which is not empty, is of this kind.
 	Is func(content *io.SectionReader) bool
 }

@@ -27,7 +27,7 @@ const DeltaLayer = 4 << 20
 type Delta struct {
 	Target      Descriptor
 	Base        images.Digest  // manifest digest
-	BaseVersion images.Version // for messages only
+	BaseVersion images.Version // version for messages only
 	Config      Descriptor
 	Patches     map[images.Kind][]Descriptor // the layers that form the patch of each part, in order
 }

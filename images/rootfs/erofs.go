@@ -46,7 +46,7 @@ const MaxLabel = 15
 
 // Options identifies an image. Equal entries and options produce equal bytes.
 type Options struct {
-	Label string    // at most MaxLabel bytes
+	Label string    // label of at most MaxLabel bytes
 	UUID  [16]byte  // file system UUID
 	Time  time.Time // build time
 }

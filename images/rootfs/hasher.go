@@ -16,7 +16,7 @@ import (
 type Hasher struct {
 	salt    []byte
 	uuid    [16]byte
-	pending []byte // at most one chunk
+	pending []byte // data of at most one chunk
 	leaves  []*[blockSize]byte
 	size    int64
 	slots   chan struct{} // one for each chunk being hashed

@@ -23,7 +23,7 @@ type inode struct {
 	full   int64 // blocks in the data area
 	tail   int   // bytes inlined after the inode
 	nid    int64
-	number int // for tools that need small inode numbers
+	number int // number for tools that need small inode numbers
 	start  int64
 }
 

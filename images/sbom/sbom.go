@@ -31,7 +31,7 @@ type Package struct {
 	Source        string
 	SourceVersion debversion.Version // differs from Version after a binary-only upload (binNMU), for example
 	Distributor   string             // "debian", or the name of another archive; empty for a standalone .deb
-	SHA256        string             // of the .deb, hexadecimal
+	SHA256        string             // checksum of the .deb, hexadecimal
 }
 
 // Origin returns the source package under which Debian files the package's issues, and its version. The source of a

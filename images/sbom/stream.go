@@ -11,7 +11,7 @@ import (
 // Limits of [ReadPackages]. A package takes less than 1 KiB. The size of a document alone does not limit the memory,
 // because each {} in a list decodes to an entire struct.
 const (
-	maxListBytes  = 4 << 20 // of the document up to the end of its packages
+	maxListBytes  = 4 << 20 // size of the document up to the end of its packages
 	maxEntries    = 10_000
 	maxEntryBytes = 16 << 10
 )

@@ -57,7 +57,7 @@ type Generator struct {
 	options     Options
 	comments    comments
 	definitions map[string]*Schema
-	types       map[string]reflect.Type // by the name of their definition
+	types       map[string]reflect.Type // types by the name of their definition
 	err         error
 }
 

@@ -19,7 +19,7 @@ const waitDelay = 5 * time.Second
 // Error is the failure of a program. Its text does not name the program.
 type Error struct {
 	Err      error  // from package exec, such as an [exec.ExitError]
-	Messages string // what the program has printed, without surrounding space
+	Messages string // text that the program has printed, without surrounding space
 }
 
 func (e *Error) Error() string {

@@ -24,7 +24,7 @@ const (
 type Shim struct {
 	Program     []byte // signed by Microsoft
 	MokManager  []byte // signed by the distribution
-	Certificate []byte // that signs the loader, in DER, for enrollment as a machine owner key (MOK)
+	Certificate []byte // certificate that signs the loader, in DER, for enrollment as a machine owner key (MOK)
 }
 
 // AttachShim returns an unsigned copy of systemd-boot that carries a shim.

@@ -20,7 +20,7 @@ type Reader struct {
 	err     error // sticky; io.EOF at the end
 
 	checkType byte
-	blocks    []block // of the current stream, to compare with its index
+	blocks    []block // blocks of the current stream, to compare with its index
 	block     block
 	inBlock   bool
 	read      int64 // bytes of the current block's compressed data
@@ -43,7 +43,7 @@ type block struct {
 	size     int64 // uncompressed
 
 	header     int64
-	compressed int64 // from the header, or -1
+	compressed int64 // size from the header, or -1
 	expected   int64 // uncompressed size from the header, or -1
 }
 

@@ -25,13 +25,13 @@ import (
 // Class is the vendor class that the client sends and the boot server echoes.
 const Class = "Roost"
 
-const collectOffers = 4 * time.Second // as in firmware; a proxy may reply later than the server
+const collectOffers = 4 * time.Second // wait, as in firmware; a proxy may reply later than the server
 
 // Lease is an address, with the boot server of its network.
 type Lease struct {
 	Address net.IPNet
 	Gateway net.IP // may be nil
-	URL     string // of the boot server, without a trailing slash
+	URL     string // URL of the boot server, without a trailing slash
 }
 
 // Acquire runs DISCOVER, OFFER, REQUEST, ACK on one interface.

@@ -21,7 +21,7 @@ import (
 // and addresses behind relays with ping.
 type Detector struct {
 	onLink  netip.Prefix
-	sockets []*socket // for on-link addresses and then, with IPv4, for the others
+	sockets []*socket // sockets for on-link addresses and then, with IPv4, for the others
 
 	mu      sync.Mutex
 	pending map[netip.Addr][]query
@@ -198,7 +198,7 @@ func openSocket(domain, kind, protocol int, prepare func(fd int) error) (*socket
 }
 
 const (
-	arpSize    = 28 // for Ethernet and IPv4 (RFC 826)
+	arpSize    = 28 // size for Ethernet and IPv4 (RFC 826)
 	arpRequest = 1
 	arpReply   = 2
 )

@@ -42,7 +42,7 @@ type Subnet struct {
 
 // Boot is the reply to a booting client: a TFTP file name or a URL, depending on its Method, or a refusal.
 type Boot struct {
-	File    string // at most 127 bytes
+	File    string // file name of at most 127 bytes
 	Refused string // reason for a refusal; no reply is sent, so the firmware tries its next boot option
 
 	FromDisk bool // with Refused: the client is expected to boot from its disk
@@ -80,7 +80,7 @@ type Config struct {
 	Interface string
 	Mode      Mode
 	Server    netip.Addr // server address on the interface: option 54, siaddr, boot server
-	Subnets   []Subnet   // for Own: the on-link network first, then those behind relays
+	Subnets   []Subnet   // subnets for Own: the on-link network first, then those behind relays
 	Leases    *lease.Store
 	Lease     time.Duration // lease time for installed hosts; 0 = 10 min
 	BootLease time.Duration // lease time for firmware and initrd, which do not renew; 0 = 5 min

@@ -32,7 +32,7 @@ type Server6 struct {
 	udp    *socket // sends, and holds the port and the multicast groups
 
 	mu      sync.Mutex             // guards the fields below
-	probe   dhcpv6.TransactionID   // of the latest probe
+	probe   dhcpv6.TransactionID   // ID of the latest probe
 	foreign map[netip.Addr]Foreign // servers that answered it
 }
 

@@ -28,7 +28,7 @@ type Found struct {
 	Name          string `json:"name"`
 	Controller    string `json:"controller"`    // URL
 	CAFingerprint string `json:"caFingerprint"` // sha256:<hex> of the site's root certificate
-	MAC           string `json:"-"`             // of the NIC on which it answered
+	MAC           string `json:"-"`             // MAC address of the NIC on which it answered
 }
 
 // Site makes one attempt of at most 15 s on all links with a carrier. It returns nil, nil after 4 s if no boot server

@@ -35,7 +35,7 @@ type Machine struct {
 
 // Boot is the result of a network boot.
 type Boot struct {
-	Address netip.Addr // by DHCP
+	Address netip.Addr // address assigned by DHCP
 	File    string     // TFTP name or URL
 	UKI     []byte
 	Base    string // URL of the boot server, from the initrd's DHCP

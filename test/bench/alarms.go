@@ -18,8 +18,8 @@ import (
 
 const (
 	standing   = 10_000 // alarms
-	perHost    = 50     // of them
-	alarmsPage = 500    // what the server gives to who asks for no number
+	perHost    = 50     // alarms of each host
+	alarmsPage = 500    // default size of the server's pages
 )
 
 // alarms measures the fault manager with many active alarms.

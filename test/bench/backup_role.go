@@ -26,7 +26,7 @@ const chunkSize = 4 << 20
 
 // backingUp is the role that runs Ceph, backupd and restic in the working directory, and prints [backupFigures].
 type backingUp struct {
-	Chunks, LargeChunks int64 // of the two disks
+	Chunks, LargeChunks int64 // chunks of the two disks
 
 	config worker.Config
 }

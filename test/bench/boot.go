@@ -89,7 +89,7 @@ func (b *bench) boot(ctx context.Context) ([]Row, error) {
 // system is a release to boot.
 type system struct {
 	*edge
-	dir string // of the work directory, with its root image and hash tree
+	dir string // path of the work directory, with its root image and hash tree
 }
 
 // earlier unpacks the release that -boot-peer names. It must have the kernel of e.

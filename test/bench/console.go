@@ -26,8 +26,8 @@ const (
 
 // phases are the parts of a boot.
 type phases struct {
-	initrd time.Duration // from the hand-over to the end of the initrd; 0 = the console does not show it
-	whole  time.Duration // from the hand-over to roostd
+	initrd time.Duration // time from the hand-over to the end of the initrd; 0 = the console does not show it
+	whole  time.Duration // time from the hand-over to roostd
 }
 
 // findPhases measures a boot by its console: the last hand-over before roostd counts, because firmware may have tried

@@ -60,7 +60,7 @@ func (b *bench) largeDelta(ctx context.Context) ([]Row, error) {
 // deltaCase is an update to version 1.0.0 of a shipped recipe.
 type deltaCase struct {
 	recipe, what   string
-	version, pins  string  // of the base
+	version, pins  string  // version and pins of the base
 	share, seconds float64 // targets for the size and the time to make it; 0: none
 }
 

@@ -53,7 +53,7 @@ type fleetBench struct {
 	*hubtest.Fleet
 	hub     *service
 	admin   *hubclient.Client
-	release api.ReleaseRef // which all sites run
+	release api.ReleaseRef // release that all sites run
 	sites   []*hubtest.Site
 	traffic atomic.Int64 // bytes of TCP payload, and an estimate of the headers
 	rows    []Row

@@ -25,7 +25,7 @@ import (
 
 const (
 	heartbeatsFor = 30 * time.Second
-	secondAddress = "10.78.0.1"     // of the server, on a wire's second network
+	secondAddress = "10.78.0.1"     // address of the server, on a wire's second network
 	pathsUp       = "both paths up" // each simulated host prints it once
 )
 

@@ -123,7 +123,7 @@ func (h *hub) dial(side, from string) func(ctx context.Context, network, address
 // echoPort is where a machine that can hold the address says which one it is.
 const echoPort = 7007
 
-const echoReady = "answers" // is printed when it does
+const echoReady = "answers" // line that is printed when it does
 
 // echoing is a role: it answers each datagram with a name.
 type echoing struct{ Name string }
@@ -154,9 +154,9 @@ type asker struct {
 
 	mu      sync.Mutex // guards the fields below
 	who     string     // answered last
-	last    time.Time  // when
+	last    time.Time  // time of that answer
 	changed chan struct{}
-	gap     time.Duration // before the first answer of who, since the last one of another
+	gap     time.Duration // time before the first answer of who, since the last one of another
 }
 
 const askEvery = 5 * time.Millisecond

@@ -38,8 +38,8 @@ type bench struct {
 	table  Table
 
 	disk, largeDisk int64 // MiB of the disks that are backed up
-	files, items    int   // of the repositories
-	rounds          int   // of each mode of Ceph's messenger
+	files, items    int   // sizes of the repositories
+	rounds          int   // rounds of each mode of Ceph's messenger
 
 	built func(context.Context) (*edge, error) // the release that several parts need, made once
 	tools func(context.Context) (*kit, error)  // the Debian 13 tool tree, made once

@@ -16,10 +16,10 @@ import (
 // mover is a peer that moves the floating address among three machines.
 type mover struct {
 	who, note string
-	ready     string                           // is printed by a machine that follows the others
-	orderly   bool                             // it moves the address when it is told to end
-	config    func(side string) string         // of one machine
-	line      func(file, side string) []string // with the path of that
+	ready     string                           // line that is printed by a machine that follows the others
+	orderly   bool                             // the program moves the address when it is told to end
+	config    func(side string) string         // configuration of one machine
+	line      func(file, side string) []string // command line with the path of that configuration
 }
 
 // keepalivedScript runs it with the configuration $1, and a /run of its own, as on a machine.

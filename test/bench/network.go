@@ -48,7 +48,7 @@ func roleArguments(r role) ([]string, error) {
 type contender struct {
 	who   string
 	note  string
-	path  string // of the file on it
+	path  string // path of the file on it
 	begin func(ctx context.Context, w *wire) (*service, error)
 }
 

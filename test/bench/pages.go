@@ -42,7 +42,7 @@ const consoleCookie = "__Host-roost"
 type consoleSite struct {
 	store  *store.Store
 	server *server.Server
-	secret string // of the session
+	secret string // secret of the session
 }
 
 // openConsole returns a site whose hosts each have some alarms, and their graphs in a directory, which may be empty.

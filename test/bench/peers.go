@@ -21,7 +21,7 @@ import (
 type measured struct {
 	took time.Duration
 	note string
-	cpu  time.Duration // of the processors
+	cpu  time.Duration // CPU time
 	err  error
 }
 

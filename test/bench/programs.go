@@ -122,9 +122,9 @@ func (b *bench) programs(ctx context.Context) ([]Row, error) {
 
 // alarming is what was measured.
 type alarming struct {
-	with, without consumption     // of hosts that take alarms, and do not
-	seen          []time.Duration // until a watcher saw an alarm
-	waits         []time.Duration // of programs for their answers
+	with, without consumption     // consumption of hosts that take alarms, and do not
+	seen          []time.Duration // times until a watcher saw an alarm
+	waits         []time.Duration // times of programs for their answers
 }
 
 // thousandth returns the wait that one in a thousand is longer than.

@@ -47,9 +47,9 @@ exec unshare --net ./bench -role "$1"`, string(task))
 
 // cost is that of a process that uses a repository.
 type cost struct {
-	Requests int64         // of the entire process
-	Took     time.Duration // by the entire process
-	CPU      time.Duration // of its task, after it has opened the repository and listed the backups
+	Requests int64         // requests of the entire process
+	Took     time.Duration // time taken by the entire process
+	CPU      time.Duration // CPU time of its task, after it has opened the repository and listed the backups
 	Opening  time.Duration // CPU time before that
 	Memory   int64         // peak in bytes
 	Failure  string        // only of the peer

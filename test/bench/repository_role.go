@@ -26,7 +26,7 @@ import (
 )
 
 const (
-	gatewayAddress, linkAddress = "127.0.0.1:7480", "127.0.0.1:7481" // in the role's network namespace
+	gatewayAddress, linkAddress = "127.0.0.1:7480", "127.0.0.1:7481" // addresses in the role's network namespace
 	bucketName, accessKey       = "backups", "bench"
 
 	sampledItems = 64 // enough for the index to be merged several times
@@ -36,7 +36,7 @@ const (
 type scaling struct {
 	Files, Items int
 
-	secret string // of the key and of the repositories
+	secret string // secret of the key and of the repositories
 	root   []byte // public key of the site
 	link   meteredLink
 }

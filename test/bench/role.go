@@ -51,9 +51,9 @@ type serving struct {
 // errand is a number of machines that fetch one file at one time.
 type errand struct {
 	URL      string   // http://…, or tftp://address/name
-	Options  []string // of TFTP: name, value, …
+	Options  []string // options of TFTP: name, value, …
 	Machines int
-	Size     int64 // of the file; anything else is an error
+	Size     int64 // size of the file; anything else is an error
 }
 
 // runRole plays a role until it is done or standard input ends.

@@ -11,8 +11,8 @@ import (
 
 // serviceTimes is what a service manager reached, with one entry for each round.
 type serviceTimes struct {
-	noticed []time.Duration // from the loss of a host until another one reports it
-	moved   []time.Duration // without a response at the service's address, in a planned move
+	noticed []time.Duration // times from the loss of a host until another one reports it
+	moved   []time.Duration // times without a response at the service's address, in a planned move
 	lost    []time.Duration // the same, after the loss of its host
 }
 

@@ -56,15 +56,15 @@ type Result struct {
 	Who     string  `json:"who"`
 	Value   float64 `json:"value"`
 	Failure string  `json:"failure,omitempty"` // why there is no figure
-	Note    string  `json:"note,omitempty"`    // what has to be known to compare
+	Note    string  `json:"note,omitempty"`    // facts that are needed to compare the results
 }
 
 // Target is what a row has to reach. The zero value wants nothing.
 type Target struct {
-	Limit float64 `json:"limit,omitempty"` // at most, or at least where more is better; 0 = none
+	Limit float64 `json:"limit,omitempty"` // maximum, or minimum where more is better; 0 = none
 	Times float64 `json:"times,omitempty"` // better than the best peer by this factor; 0 = none
-	Over  string  `json:"over,omitempty"`  // of Times: this peer instead of the best
-	Zero  bool    `json:"zero,omitempty"`  // it must not happen at all
+	Over  string  `json:"over,omitempty"`  // peer to which Times refers, instead of the best
+	Zero  bool    `json:"zero,omitempty"`  // the event must not happen at all
 }
 
 // Row is one line of the table: ours first, then peers.

@@ -82,8 +82,8 @@ func percentile(all []time.Duration, part float64) time.Duration {
 
 // takeovers is what was measured of a site.
 type takeovers struct {
-	crashed, refused []time.Duration // after a crash: the address, the API
-	moved, paused    []time.Duration // in order, likewise
+	crashed, refused []time.Duration // times after a crash: the address, the API
+	moved, paused    []time.Duration // the same for an orderly move
 }
 
 func (b *bench) roostTakeover(ctx context.Context) (out takeovers, err error) {

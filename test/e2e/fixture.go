@@ -19,7 +19,7 @@ import (
 // scenario that needs it. Nothing outlives the run, so no scenario can see the program of earlier sources.
 type Fixture struct {
 	Source string // the checkout
-	Dir    string // where the command and the releases are kept
+	Dir    string // directory where the command and the releases are kept
 	Keys   string // directory of the key set
 
 	released bool // the sources are those of an earlier release
@@ -28,7 +28,7 @@ type Fixture struct {
 // Release is a release of the fixture. Each has a depot of its own, because several have the same version.
 type Release struct {
 	Depot    string
-	Digest   string // of the manifest
+	Digest   string // digest of the manifest
 	Relocked bool   // the mirror has dropped a package of the committed lock
 }
 

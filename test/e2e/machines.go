@@ -33,7 +33,7 @@ func (s *Site) MakeLab(ctx context.Context) error {
 // Machine describes a machine of a scenario.
 type Machine struct {
 	lab.Spec
-	Release string // that a container starts with; a virtual machine boots from the network
+	Release string // release that a container starts with; a virtual machine boots from the network
 }
 
 // Container describes a container that starts with release n.

@@ -46,8 +46,8 @@ const firstChosen = 32768
 type socket struct {
 	protocol string
 	port     int
-	local    bool   // on a loopback address
-	line     string // as ss prints it
+	local    bool   // the socket listens on a loopback address
+	line     string // line as ss prints it
 }
 
 // comparePorts holds what ss -Hltnup prints against declared ports. A socket belongs to the narrowest range that has

@@ -41,7 +41,7 @@ const (
 // Uplink is a registry outside of a site whose hosts are containers. Its repositories below private/ need a password.
 type Uplink struct {
 	*Site
-	machines map[string]*lab.Machine // by the name of the host
+	machines map[string]*lab.Machine // machines by the name of the host
 	server   *http.Server
 	admin    string       // address on the loopback, which needs no password
 	sent     atomic.Int64 // bytes

@@ -37,7 +37,7 @@ const SiteName = "demo"
 // Site is the site of one scenario, with its lab.
 type Site struct {
 	T       *testing.T
-	Name    string    // of the lab, which differs between runs
+	Name    string    // name of the lab, which differs between runs
 	Out     io.Writer // progress for a person
 	Fixture *Fixture
 	Virtual bool // components run in a virtual machine, not in a container
@@ -51,16 +51,16 @@ type Site struct {
 	dir      string
 	logs     string // directory for the logs of a failure, which outlives the run
 	watchdog *watchdog
-	watched  atomic.Pointer[lab.Lab] // whose consoles show progress
-	releases map[string]Release      // by the number that the scenario gives them
+	watched  atomic.Pointer[lab.Lab] // lab whose consoles show progress
+	releases map[string]Release      // releases by the number that the scenario gives them
 	seed     *exec.Cmd
 	hub      *exec.Cmd
-	tree     string // where the release's root is mounted, for its programs
+	tree     string // directory where the release's root is mounted, for its programs
 	steps    int
-	endStep  atomic.Pointer[context.CancelCauseFunc] // of the running step
+	endStep  atomic.Pointer[context.CancelCauseFunc] // cancels the context of the running step
 	logins   logins
 
-	timeFactor int // of the only machine; see lab.Spec
+	timeFactor int // time factor of the only machine; see lab.Spec
 }
 
 // Main is the TestMain of a package of scenarios.

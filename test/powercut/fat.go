@@ -11,8 +11,8 @@ import (
 
 // File is a file of a FAT volume as firmware reads it: by its directory entry, along its chain of clusters.
 type File struct {
-	Path string // from the root, with slashes, as spelled on the volume
-	Size int64  // as the directory entry says
+	Path string // path from the root, with slashes, as spelled on the volume
+	Size int64  // size as the directory entry says
 
 	volume *fat
 	first  uint32

@@ -66,9 +66,9 @@ type Image struct {
 	base    io.ReaderAt
 	size    int64
 	log     *Log
-	durable map[int64]place // by sector number; shared with the rebuilder
-	loose   map[int64]place // what survived of the writes after the last flush
-	watched []region        // of the rebuilder
+	durable map[int64]place // places by sector number; shared with the rebuilder
+	loose   map[int64]place // writes after the last flush that survived
+	watched []region        // regions of the rebuilder
 	written map[int64][]byte
 }
 
@@ -94,7 +94,7 @@ type Rebuilder struct {
 	Size int64       // bytes
 
 	flushed int             // entries that are in durable
-	durable map[int64]place // as of the last flush before them
+	durable map[int64]place // places as of the last flush before them
 	watched []region
 }
 

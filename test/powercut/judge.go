@@ -18,7 +18,7 @@ import (
 // Version is a release that a rebuilt disk may boot.
 type Version struct {
 	Name     string
-	UKI      images.Digest // of the signed file: what firmware accepts
+	UKI      images.Digest // digest of the signed file: what firmware accepts
 	RootHash string
 }
 
@@ -33,9 +33,9 @@ type Judge struct {
 	Read func(content []byte) (sortKey, version string, ok bool)
 
 	esp     disk.Partition
-	files   map[uint64]boot.Image   // what is in a file, by its sum
-	volumes map[uint64][]boot.Image // what is on the ESP, by its sum
-	proven  map[string]bool         // what dm-verity says of a slot, by its sum
+	files   map[uint64]boot.Image   // image in each file, by its sum
+	volumes map[uint64][]boot.Image // images on the ESP, by its sum
+	proven  map[string]bool         // verdict of dm-verity on a slot, by its sum
 }
 
 // watchedESP is the number of the ESP among the regions that Open has watched; the slots come before.
@@ -44,7 +44,7 @@ const watchedESP = 2
 // Verdict is what came up.
 type Verdict struct {
 	Version string   // empty: nothing
-	File    string   // that the loader started
+	File    string   // file that the loader started
 	Offered []string // all that the loader saw, in its order
 	Trial   bool     // the version has counters, and no good name yet
 }

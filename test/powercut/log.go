@@ -11,13 +11,13 @@ const sectorSize = 512 // granularity of everything here, whatever the record's 
 
 // Entry is one recorded operation.
 type Entry struct {
-	Offset  int64 // on the disk, bytes
+	Offset  int64 // offset on the disk, in bytes
 	Length  int64 // bytes; 0 for a mere flush
 	Discard bool  // the content becomes zeros
 	Flush   bool  // everything before this entry is on the medium
 	FUA     bool  // this entry is on the medium when it completes
 
-	data int64 // where its bytes are in the record
+	data int64 // position of its bytes in the record
 }
 
 // Log is a record of what was written to a disk.
@@ -27,7 +27,8 @@ type Log struct {
 }
 
 const (
-	magic       = 0x6a736677736872 // of dm-log-writes, Documentation/admin-guide/device-mapper/log-writes.rst
+	// Magic number of dm-log-writes, Documentation/admin-guide/device-mapper/log-writes.rst.
+	magic       = 0x6a736677736872
 	flagFlush   = 1 << 0
 	flagFUA     = 1 << 1
 	flagDiscard = 1 << 2

@@ -26,14 +26,14 @@ type Record struct {
 type Proof struct {
 	Entries, Flushes, States int
 	Up                       map[string]int // states by the version that came up
-	Sample                   []Sample       // to be really booted
+	Sample                   []Sample       // states to be really booted
 }
 
 // Sample is a state and the version that must come up after it.
 type Sample struct {
 	State   State
 	Version string
-	Offered []string // what the loader sees, in its order
+	Offered []string // entries that the loader sees, in its order
 }
 
 // Prove judges every flush of a record and so many seeded states of each kind between two. It fails at the first disk
@@ -101,7 +101,7 @@ func (r Record) judgeOne(ctx context.Context, judge *Judge, s State) (Verdict, e
 type picker struct {
 	random     *rand.Rand
 	limit      int
-	situations []situation // in the order of their first state
+	situations []situation // situations in the order of their first state
 }
 
 type situation struct {

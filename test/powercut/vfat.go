@@ -23,8 +23,8 @@ type VFAT struct {
 	device slot.Device
 	offset int64
 	volume *fat
-	copies int64  // of the allocation table
-	length int64  // of each, bytes
+	copies int64  // copies of the allocation table
+	length int64  // length of each copy, in bytes
 	dir    uint32 // first cluster
 }
 

@@ -20,9 +20,9 @@ import (
 // run is one call of the runner, and what its tests have reported.
 type run struct {
 	table  Table
-	dir    string // that its tests share
+	dir    string // directory that its tests share
 	seed   uint64
-	stderr io.Writer // of the go command; nil: none
+	stderr io.Writer // standard error of the go command; nil: none
 
 	aptUpdated bool
 

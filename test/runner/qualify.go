@@ -63,9 +63,9 @@ var pendingOrder = []string{neverRun, revised, outdated, modified, failed}
 type pending struct {
 	Scenario
 	reason   string
-	estimate time.Duration // with that of the scenario that it comes after
+	estimate time.Duration // duration, with that of the scenario that it comes after
 	measured bool          // the estimate is not its limit
-	seed     uint64        // of a failed run
+	seed     uint64        // seed of a failed run
 }
 
 // pending returns what remains to qualify the work tree.

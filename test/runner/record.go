@@ -28,11 +28,11 @@ const (
 // Record is the last run of a scenario or part. It is committed, so it has no log: logs have paths and addresses.
 type Record struct {
 	Scenario string    `json:"scenario"`
-	Shows    string    `json:"shows"` // what it checked at that time
+	Shows    string    `json:"shows"` // behavior that the scenario checked at that time
 	Commit   string    `json:"commit"`
 	Modified bool      `json:"modified,omitempty"` // the checkout had uncommitted changes
 	Sources  string    `json:"sources,omitempty"`  // see sourcesDigest; empty if they changed during the run
-	Date     time.Time `json:"date"`               // of the start
+	Date     time.Time `json:"date"`               // time of the start
 	Machine  string    `json:"machine"`
 	Seed     uint64    `json:"seed"`
 	Result   string    `json:"result"`

@@ -28,7 +28,7 @@ type report struct {
 	table    Table
 	scenario Scenario
 	print    func(string)
-	output   map[[2]string]*strings.Builder // of tests that have not ended, by package and name
+	output   map[[2]string]*strings.Builder // output of tests that have not ended, by package and name
 
 	results  []result
 	figures  []Figure

@@ -33,9 +33,9 @@ type Dial = func(ctx context.Context, network, address string) (net.Conn, error)
 
 // Site is a running site, as an administrator knows it.
 type Site struct {
-	URL       string           // of a controller
+	URL       string           // URL of a controller
 	Root      string           // certificate, PEM
-	Authority *trust.Authority // with the root key; only new controllers need it
+	Authority *trust.Authority // authority with the root key; only new controllers need it
 	Admin     *client.Client
 }
 

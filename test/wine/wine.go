@@ -57,7 +57,7 @@ func Go(t *testing.T, platform string, args ...string) {
 
 // Computer is a running Wine, with the user ann.
 type Computer struct {
-	Env []string // of its programs
+	Env []string // environment of its programs
 
 	root, namespaces string
 }

@@ -18,7 +18,7 @@ type Option struct {
 	Number      uint32 // 1-based partition number
 	Start, Size uint64 // partition extent in logical blocks
 	Partition   string // UUID
-	Path        string // with backslashes from the root of the partition
+	Path        string // path with backslashes from the root of the partition
 }
 
 // LoaderPaths returns the two paths of the loader on the partition: its own, and the firmware's default path.

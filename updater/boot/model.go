@@ -23,7 +23,7 @@ type Outcome int
 // Outcomes.
 const (
 	Up      Outcome = iota // the system comes up
-	Reset                  // it panics or hangs, and panic= or the watchdog resets the machine
+	Reset                  // the image panics or hangs, and panic= or the watchdog resets the machine
 	Refused                // the firmware rejects it (signature, damage) and tries its next boot option
 )
 
@@ -33,7 +33,7 @@ const (
 // start, a failed start returns to the firmware) and UEFI 2.10 §3.1 (the firmware then takes the next option in
 // BootOrder).
 type Model struct {
-	Images  []Image // in directory order
+	Images  []Image // images in directory order
 	Options int     // boot options that lead to the loader; see BootOptions
 }
 

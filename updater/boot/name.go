@@ -10,7 +10,7 @@ import (
 
 // Name is the file name of a UKI in EFI/Linux, parsed as systemd-boot does (UAPI.1, boot counting).
 type Name struct {
-	Base    string // without counters and ".efi", for example "edge_2026.11.1"
+	Base    string // name without counters and ".efi", for example "edge_2026.11.1"
 	Counted bool   // the name carries counters: the version is on trial, or bad
 	Left    int    // attempts left; a counted name with 0 is bad: sorted last, but bootable
 	Done    int    // attempts made

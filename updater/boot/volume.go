@@ -22,7 +22,7 @@ type Volume interface {
 	Size(name string) (int64, error)            // bytes
 	Open(name string) (io.ReadCloser, error)    // reads from the device, bypassing the cache
 	Create(name string) (durable.File, error)   // truncated
-	Rename(from, to string) error               // to does not exist
+	Rename(from, to string) error               // the file to must not exist
 	Remove(name string) error                   // a missing name is fs.ErrNotExist
 	Sync() error                                // persists names
 	Space() (size int64, free int64, err error) // bytes of the file system

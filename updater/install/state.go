@@ -15,7 +15,7 @@ import (
 
 // File is a file to create on the state partition, such as the identity, the site information or the slot record.
 type File struct {
-	Path string      // below /var, for example lib/roost/identity/host-id
+	Path string      // path below /var, for example lib/roost/identity/host-id
 	Mode fs.FileMode // 0o600 for secrets; parent directories are world-readable
 	Data []byte
 	// Source replaces Data for a large file. It must be on the file system of the formatter's staging directory.

@@ -17,7 +17,7 @@ import (
 type Partition interface {
 	Use(context.Context, func(boot.ESP) error) error
 	Format([]esp.File) error
-	Option() boot.Option // without a description and a path
+	Option() boot.Option // the option comes without a description and a path
 }
 
 // Extent is the location of an EFI system partition.

@@ -37,7 +37,7 @@ type Header struct {
 
 // Slot is a key slot whose key is sealed to the TPM.
 type Slot struct {
-	ID images.Digest // of the sealed key; numbers are reused
+	ID images.Digest // digest of the sealed key; numbers are reused
 
 	token, keyslot string
 }

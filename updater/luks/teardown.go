@@ -12,7 +12,7 @@ import (
 
 // Sizes and offsets in a header (LUKS2 On-Disk Format Specification, section 2.1).
 const (
-	metadataSize = 256 << 10 // of each of its two copies, as this package formats them
+	metadataSize = 256 << 10 // size of each of its two copies, as this package formats them
 	binarySize   = 4096
 	sequenceAt   = 16
 	checksumAt   = 448

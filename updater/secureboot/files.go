@@ -13,7 +13,7 @@ import (
 
 // Files lists the signers of a host's boot files.
 type Files struct {
-	Loaders []images.Digest // on the first EFI system partition
+	Loaders []images.Digest // loaders on the first EFI system partition
 	Kernels []images.Digest // UKIs and add-ons on that partition
 	Rescue  []images.Digest // everything on the second one
 }

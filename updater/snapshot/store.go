@@ -32,7 +32,7 @@ var (
 type Tree interface {
 	Size(dir string) (n int64, found bool, err error) // bytes on the disk
 	Free(dir string) (int64, error)                   // free bytes on the file system of dir, which need not exist
-	Copy(from, to string) error                       // to does not exist
+	Copy(from, to string) error                       // the tree to must not exist
 	Rename(from, to string) error                     // atomic; to does not exist, its parents need not
 	Remove(dir string) error                          // a missing one is no error
 	Sync() error
@@ -42,7 +42,8 @@ type Tree interface {
 type Release struct {
 	RootHash string         `json:"rootHash"`
 	Version  images.Version `json:"version,omitempty"`
-	Series   images.Version `json:"series,omitempty"` // of the schemas in [Store.Versioned]; empty if it is unknown
+	// Series of the schemas in [Store.Versioned]; empty if it is unknown.
+	Series images.Version `json:"series,omitempty"`
 }
 
 // Phase is the phase of a snapshot. Its values are stored.
@@ -65,16 +66,16 @@ type Record struct {
 
 	Bytes     int64     `json:"bytes,omitempty"`   // size of the snapshot
 	Seconds   int       `json:"seconds,omitempty"` // time that it took
-	At        time.Time `json:"at,omitzero"`       // when it was taken
+	At        time.Time `json:"at,omitzero"`       // time when it was taken
 	Boot      string    `json:"boot,omitempty"`    // kernel ID of the boot that took it
-	Returned  time.Time `json:"returned,omitzero"` // when it was restored
+	Returned  time.Time `json:"returned,omitzero"` // time when it was restored
 	LastError string    `json:"trouble,omitempty"` // error of the last attempt
 }
 
 // Restored is a directory that a rollback restores.
 type Restored struct {
 	Path   string `json:"path"`
-	Absent bool   `json:"absent,omitempty"` // it did not exist, so a rollback removes it
+	Absent bool   `json:"absent,omitempty"` // the directory did not exist, so a rollback removes it
 }
 
 // Store manages the snapshot of one host.

@@ -11,7 +11,7 @@ type Severity string
 
 // Severities, from the lowest to the highest.
 const (
-	Warning  Severity = "warning"  // at the next visit
+	Warning  Severity = "warning"  // needs attention at the next visit
 	Minor    Severity = "minor"    // this week
 	Major    Severity = "major"    // today
 	Critical Severity = "critical" // immediately, even at night
@@ -115,7 +115,8 @@ type Kind struct {
 	// the reason for which the site or host disabled the kind; empty if enabled
 	Off string `json:"off,omitempty" yaml:"-"`
 
-	Manual  bool `json:"manual,omitempty" yaml:"manual"`   // it reports a past event, so only an operator clears it
+	// The alarm reports a past event, so only an operator clears it.
+	Manual  bool `json:"manual,omitempty" yaml:"manual"`
 	Planned bool `json:"planned,omitempty" yaml:"planned"` // no source raises it yet
 	// No source raises it any longer. It is not listed, but stored alarms and settings may name it.
 	Retired bool `json:"-" yaml:"retired"`

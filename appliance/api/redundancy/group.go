@@ -10,8 +10,8 @@ import (
 type provider struct {
 	*api.Host
 	weight  int  // votes, instances or replicas that are lost with it
-	faulty  bool // it does not do its part, even if it is online
-	pending bool // it runs, but has not joined the others yet
+	faulty  bool // the provider does not do its part, even if it is online
+	pending bool // the provider runs, but has not joined the others yet
 	silent  bool // its member of the store is unreachable, which is known long before a host counts as offline
 }
 

@@ -22,7 +22,7 @@ import (
 // Model has the services of a site at one moment.
 type Model struct {
 	site     api.Topology
-	hosts    map[string]*api.Host // by ID
+	hosts    map[string]*api.Host // hosts by ID
 	services []service
 }
 

@@ -12,8 +12,8 @@ import (
 // Interface is a NIC.
 type Interface struct {
 	api.NIC
-	Model string `json:"model,omitempty"` // from the PCI ID database
-	State string `json:"state"`           // as in [api.Link]
+	Model string `json:"model,omitempty"` // model name from the PCI ID database
+	State string `json:"state"`           // state, as in [api.Link]
 	// UsedBy names the bonds, VLANs, bridges and OpenStack networks on the NIC, and "host" if it has an address.
 	UsedBy []string `json:"usedBy,omitempty"`
 }

@@ -23,7 +23,7 @@ type Node struct {
 	CPUSets   []CPUSet    `json:"-"`
 	Memory    int64       `json:"memory"`              // bytes, including huge pages
 	Regular   int64       `json:"regular"`             // bytes that are not huge pages
-	HugePages []HugePages `json:"hugePages,omitempty"` // as reserved now, the smallest size first
+	HugePages []HugePages `json:"hugePages,omitempty"` // huge pages as reserved now, the smallest size first
 }
 
 // Use is the configured use of a CPU.

@@ -20,7 +20,7 @@ type Records struct {
 	Host      *api.Host
 	Inventory *api.Inventory
 	Config    *spec.Config // nil until the host is approved
-	Alarms    []api.Alarm  // in any state
+	Alarms    []api.Alarm  // alarms in any state
 }
 
 // Topology is the hardware of a host.

@@ -125,11 +125,11 @@ func (g *Gateway) Buckets(ctx context.Context) (names []string, err error) {
 type request struct {
 	method, bucket, key string
 	query               url.Values
-	user                string // for whom the system user acts; may be empty
+	user                string // user for whom the system user acts; may be empty
 	header              http.Header
 	document            []byte
-	content             io.Reader // in place of a document
-	size                int64     // of the content
+	content             io.Reader // body in place of a document
+	size                int64     // size of the content
 }
 
 // refusal is a response with an error.

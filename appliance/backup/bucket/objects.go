@@ -22,14 +22,14 @@ import (
 
 const (
 	rangeSize = 4 << 20 // bytes of an object for one request
-	maxReads  = 6       // of an object that keeps changing
+	maxReads  = 6       // reads of an object that keeps changing
 )
 
 // page is a part of the list of a bucket's versions.
 type page struct {
 	entries []*repository.Entry // the current ones
 	next    url.Values          // nil at the end
-	hasOld  bool                // it has a version that is not current
+	hasOld  bool                // the page has a version that is not current
 }
 
 func parsePage(body []byte) (*page, error) {

@@ -89,7 +89,7 @@ func (g *Gateway) IsLost(ctx context.Context, bucket string) (bool, error) {
 type Settings struct {
 	Name      string            `json:"name"`
 	ACL       attributes        `json:"acl"`
-	Documents map[string]string `json:"documents"` // as S3 returns them, by the name of their subresource
+	Documents map[string]string `json:"documents"` // documents as S3 returns them, by the name of their subresource
 	Quota     *Quota            `json:"quota,omitempty"`
 }
 

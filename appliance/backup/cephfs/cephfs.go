@@ -137,7 +137,7 @@ func (f file) WriteAt(p []byte, offset int64) (int, error) {
 
 // Place is the destination of a restore.
 type Place struct {
-	Volume    string // is created or replaced, unless there is a directory; no client may have mounted it
+	Volume    string // volume that is created or replaced, unless there is a directory; no client may have mounted it
 	Quota     int64  // bytes; a subvolume keeps a larger one
 	Directory string // name of a new one in the root
 }

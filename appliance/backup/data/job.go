@@ -25,16 +25,16 @@ const (
 // run is the execution of a job.
 type run struct {
 	*Manager
-	job       api.BackupJob // as it was recorded
+	job       api.BackupJob // the job as it was recorded
 	action    string        // empty: the setting was removed, and there is no job
 	op        *operation.Handle
 	site      *spec.SiteConfig
 	placement *api.Placement
 	worker    Worker
-	backups   api.DataBackups // at the start
-	item      string          // of the current attempt
+	backups   api.DataBackups // backups at the start
+	item      string          // item of the current attempt
 
-	supervisor *supervisor // is the worker of a job
+	supervisor *supervisor // the worker of a job
 }
 
 // execute runs a job and records its end. If ctx ends first, the job remains to be run.

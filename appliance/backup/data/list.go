@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	listTimeout  = 2 * time.Minute // for the target
-	itemsTimeout = 5 * time.Second // for a component, while a request waits
-	pageLifetime = time.Minute     // for which further pages come from the list of the first
+	listTimeout  = 2 * time.Minute // timeout for the target
+	itemsTimeout = 5 * time.Second // timeout for a component, while a request waits
+	pageLifetime = time.Minute     // time for which further pages come from the list of the first
 )
 
 // Page selects a part of the list of backups.

@@ -51,7 +51,7 @@ type Worker interface {
 type Config struct {
 	Store   *store.Store
 	Site    func(*store.Tx) *spec.SiteRevision // returns nil on a seed
-	Name    string                             // of the site
+	Name    string                             // name of the site
 	Cloud   Cloud
 	Cluster Cluster
 	// LocalCluster is needed only to restore local volumes on another host.
@@ -90,11 +90,11 @@ type Manager struct {
 
 // waits are the times for which a job waits.
 type waits struct {
-	poll       time.Duration // between two checks
-	reports    time.Duration // after the activation, for the hosts to replace their states from before a power cut
-	components time.Duration // for components that are starting
-	workloads  time.Duration // for one more workload to run again
-	removal    time.Duration // between attempts to remove the snapshots, while the site waits for its data
+	poll       time.Duration // pause between two checks
+	reports    time.Duration // wait after the activation, for the hosts to replace their states from before a power cut
+	components time.Duration // wait for components that are starting
+	workloads  time.Duration // wait for one more workload to run again
+	removal    time.Duration // pause between attempts to remove the snapshots, while the site waits for its data
 }
 
 // New returns a manager.

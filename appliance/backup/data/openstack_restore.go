@@ -280,7 +280,7 @@ func (r *run) restoreLostDisks(ctx context.Context, s vm.Source, index func() (m
 
 // lostDisks is the state of the disks of a source.
 type lostDisks struct {
-	lost    map[*api.DataBackup][]vm.SourceDisk // by the backups that have them, with their names there
+	lost    map[*api.DataBackup][]vm.SourceDisk // disks by the backups that have them, with their names there
 	unsaved []string                            // names of those that are lost, and have no backup
 	kept    []string                            // names of those that are not lost
 }

@@ -34,7 +34,7 @@ type order struct {
 type result struct {
 	ID      string             `json:"id,omitempty"`
 	Error   string             `json:"error,omitempty"`
-	Code    api.Code           `json:"code,omitempty"` // of the error
+	Code    api.Code           `json:"code,omitempty"` // code of the error
 	Capture *openstack.Capture `json:"capture,omitempty"`
 	Store   storeResult        `json:"store,omitzero"`
 }

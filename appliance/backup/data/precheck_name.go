@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	nameTimeout = 30 * time.Second // for Ceph, while a request waits
+	nameTimeout = 30 * time.Second // timeout for Ceph, while a request waits
 
 	nameUnchecked = "only the restore itself can check whether the name is free; it overwrites nothing"
 )

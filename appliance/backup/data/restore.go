@@ -15,7 +15,7 @@ import (
 	"roost/appliance/store"
 )
 
-const maxRestores = 20 // of those that wait, and of those that are kept
+const maxRestores = 20 // limit of the restores that wait, and of those that are kept
 
 // restores has the recent restores. Their IDs sort by time.
 func restores() store.Table[api.BackupJob] { return store.DataRestores() }

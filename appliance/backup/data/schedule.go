@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	firstPause   = 10 * time.Minute // after a run that was incomplete
-	retryPause   = 45 * time.Minute // after a repetition that was incomplete too
-	maxAge       = 48 * time.Hour   // of the last complete run
+	firstPause   = 10 * time.Minute // pause after a run that was incomplete
+	retryPause   = 45 * time.Minute // pause after a repetition that was incomplete too
+	maxAge       = 48 * time.Hour   // maximum age of the last complete run
 	testInterval = 7 * 24 * time.Hour
 	scheduler    = "manager/backup"
 )

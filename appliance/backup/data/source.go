@@ -13,8 +13,8 @@ import (
 
 // source is a component with data.
 type source struct {
-	name  string   // for messages
-	kinds []string // of its items
+	name  string   // name for messages
+	kinds []string // kinds of its items
 	// Its items are nothing but their data, so those that were lost are missing from the list.
 	listsData bool
 	// Its list needs no backupd, so a request can check against it.
@@ -69,7 +69,7 @@ func sourceOf(kind string) (source, bool) {
 type item struct {
 	kind, id, name string
 	unsaved        string // the part of its data that no backup has, such as "the ephemeral disk"
-	grantsAccess   bool   // it has users, so an admin may have removed the missing ones on purpose
+	grantsAccess   bool   // the item has users, so an admin may have removed the missing ones on purpose
 	otherProject   bool   // a restore can give its name to a new item
 
 	// save saves it. It is no failure if the item has been deleted meanwhile.
@@ -99,8 +99,8 @@ func (r *run) excludes(i *item) bool {
 
 // inventory is the result of listing all sources.
 type inventory struct {
-	items    []*item  // without the excluded ones
-	names    []string // of all items
+	items    []*item  // items without the excluded ones
+	names    []string // names of all items
 	complete bool     // no source has failed
 }
 

@@ -42,7 +42,7 @@ const (
 
 // storeOrder is an order to call a method of a [Store], or of [Directories].
 type storeOrder struct {
-	Kind     string `json:"kind"` // of the item
+	Kind     string `json:"kind"` // kind of the item
 	ID       string `json:"id"`
 	Action   string `json:"action"`
 	Size     int64  `json:"size,omitempty"`

@@ -109,7 +109,7 @@ func (r *run) runningWorkloads(ctx context.Context) map[string]bool {
 // failing at the last run.
 type expectation struct {
 	ran     map[string]bool // content of [workloadsFile]; empty for a backup without one
-	start   observation     // before the restore
+	start   observation     // observation before the restore
 	wasLost bool            // the site has lost its data, so no user has stopped or deleted anything since the start
 }
 

@@ -18,10 +18,10 @@ import (
 
 // Limits in bytes.
 const (
-	MaxSize     = 256 << 20 // of a dump
-	maxUnpacked = 8 << 30   // of all its entries
-	maxContents = 32 << 20  // of a list of resources, which has about 100 for each
-	maxText     = 100       // of a series, and of each field of a resource
+	MaxSize     = 256 << 20 // maximum size of a dump
+	maxUnpacked = 8 << 30   // maximum size of all its entries
+	maxContents = 32 << 20  // maximum size of a list of resources, which has about 100 for each
+	maxText     = 100       // maximum size of a series, and of each field of a resource
 	maxError    = 300
 )
 

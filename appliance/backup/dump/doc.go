@@ -18,18 +18,18 @@ import "time"
 const Topic = "openstack-dump" // frozen: part of a route
 
 const (
-	backupTimeout = 30 * time.Second // for a backup to wait for a dump
-	listTimeout   = 2 * time.Minute  // for a list of changes to wait for one
-	dumpTimeout   = 15 * time.Minute // for a host to create and upload one
+	backupTimeout = 30 * time.Second // time for a backup to wait for a dump
+	listTimeout   = 2 * time.Minute  // time for a list of changes to wait for one
+	dumpTimeout   = 15 * time.Minute // time for a host to create and upload one
 )
 
 // order is the orders of [Topic].
 type order struct {
-	ID string `json:"id,omitempty"` // of the requested dump, random; empty: none
+	ID string `json:"id,omitempty"` // ID of the requested dump, random; empty: none
 }
 
 // failure is the status of [Topic]. It is empty unless the requested dump has failed.
 type failure struct {
-	ID    string `json:"id,omitempty"` // of the order
+	ID    string `json:"id,omitempty"` // ID of the order
 	Error string `json:"error,omitempty"`
 }

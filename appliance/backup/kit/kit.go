@@ -42,7 +42,7 @@ import (
 // frozen: part of the format
 const (
 	blockType = "ROOST RECOVERY KIT"
-	purpose   = "recovery kit" // of the signature and of the seal
+	purpose   = "recovery kit" // purpose of the signature and of the seal
 	schema    = 1
 
 	siteHeader    = "Site"

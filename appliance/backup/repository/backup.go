@@ -28,7 +28,7 @@ const (
 
 // Backup describes a complete backup of an item.
 type Backup struct {
-	ID   string    `json:"-"` // of kopia's snapshot
+	ID   string    `json:"-"` // ID of kopia's snapshot
 	Item string    `json:"-"`
 	Time time.Time `json:"-"`
 

@@ -22,7 +22,7 @@ type record struct {
 	id       manifest.ID
 	modified time.Time
 
-	root      object.ID    // of a snapshot
+	root      object.ID    // root object of a snapshot
 	directory bool         // the root is one
 	backup    *Backup      // nil unless it is a snapshot of ours
 	damage    []content.ID // nil unless it lists damaged contents
@@ -37,7 +37,7 @@ type catalog struct {
 	damage  []*record               // some may be outdated
 
 	unreadable []content.ID
-	cause      error // of one of those
+	cause      error // error of one of those
 }
 
 func newCatalog() *catalog {

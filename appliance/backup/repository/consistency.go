@@ -24,7 +24,7 @@ var ErrIncomplete = errors.New("some backups cannot be listed")
 type inspection struct {
 	*inventory
 	lost       map[content.ID]bool // contents that cannot be read
-	recorded   map[content.ID]bool // those that were recorded before
+	recorded   map[content.ID]bool // contents that were recorded before
 	discovered int                 // the number of those that are new, and not deleted
 	returned   bool                // contents that were recorded as lost can be read again
 }

@@ -12,7 +12,7 @@ import (
 
 // Types of an [Entry], as in st_mode of Linux.
 const (
-	TypeObject    = 0 // of a bucket
+	TypeObject    = 0 // an object of a bucket
 	TypeDirectory = 0o040000
 	TypeFile      = 0o100000
 	TypeSymlink   = 0o120000
@@ -30,7 +30,7 @@ type Entry struct {
 	Size    int64    `json:"size,omitempty"` // bytes of a file or an object
 	ModTime [2]int64 `json:"mtime"`          // seconds and nanoseconds since 1970
 
-	Target     Bytes       `json:"target,omitempty"`     // of a symbolic link
+	Target     Bytes       `json:"target,omitempty"`     // target of a symbolic link
 	Device     uint64      `json:"device,omitempty"`     // st_rdev
 	Inode      uint64      `json:"inode,omitempty"`      // only of a file with several hard links
 	Attributes []Attribute `json:"attributes,omitempty"` // extended attributes, or headers of an object

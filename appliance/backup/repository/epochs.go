@@ -36,7 +36,7 @@ type indexSet struct {
 	first, last int  // epochs
 	blobs       []blob.ID
 	size        int64     // bytes
-	written     time.Time // by the target's clock
+	written     time.Time // time by the target's clock
 }
 
 func (s *indexSet) isCheckpoint() bool { return s.kind == 'r' }

@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	shardEntries = 350_000 // of a blob of the index; each needs 300 bytes until that is written
+	shardEntries = 350_000 // entries of a blob of the index; each needs 300 bytes until that is written
 
 	// The numbers of loose sets at which the index is merged. Kopia reads each with a request, and searches each large
 	// one for every content.

@@ -169,7 +169,7 @@ func (r *Repository) fetch(ctx context.Context, places []place) (prefetched, err
 // span receives the range of a pack that has some places, and keeps only their bytes.
 type span struct {
 	places   []place
-	data     [][]byte // of each place
+	data     [][]byte // contents of each place
 	received int64
 	next     int // the first place that is incomplete
 }

@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const parallelPacks = 4 // whose own indexes are read at once; a long one needs the entire pack
+const parallelPacks = 4 // packs whose own indexes are read at once; a long one needs the entire pack
 
 // openIndex opens kopia's repository. It first replaces an index with damaged or missing blobs.
 func (r *Repository) openIndex(ctx context.Context, c *Config) (err error) {
@@ -141,7 +141,7 @@ type reindexing struct {
 	*inventory
 	revive  bool
 	live    map[blob.ID]bool // for each pack that kopia would keep: whether it has a content that is not deleted
-	entries index.Merged     // with the deletions that kopia hides
+	entries index.Merged     // entries with the deletions that kopia hides
 
 	mu    sync.Mutex
 	added index.Builder

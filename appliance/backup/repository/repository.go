@@ -64,10 +64,10 @@ type Repository struct {
 
 	contents *contents
 	catalog  *catalog
-	repairs  atomic.Int64 // of the index, since Prune has reported them
+	repairs  atomic.Int64 // repairs of the index, since Prune has reported them
 
-	chunkSize  int64 // of new backups
-	maxEntries int   // of a directory in new backups
+	chunkSize  int64 // chunk size of new backups
+	maxEntries int   // most entries of a directory in new backups
 	safety     maintenance.SafetyParameters
 }
 

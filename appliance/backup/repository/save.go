@@ -33,11 +33,11 @@ const (
 // Item is the content of a new backup. It must not change while it is saved.
 type Item struct {
 	Name   string            // identifies it over time, such as vm/UUID
-	Time   time.Time         // at which it had this content
-	Labels map[string]string // are listed with the backup
+	Time   time.Time         // time at which it had this content
+	Labels map[string]string // labels that are listed with the backup
 	Tree   *Tree             // may be nil
 	Disks  []Disk
-	Files  map[string]*io.SectionReader // by name, which no disk has; they are read in full
+	Files  map[string]*io.SectionReader // files by name, which no disk has; they are read in full
 	Stream Stream                       // provides further disks, which are listed first; may be nil
 
 	// Confirm is called after the last read. Its error discards the backup. It may be nil.
@@ -65,10 +65,10 @@ type saver struct {
 	*Repository
 	writer repo.DirectRepositoryWriter
 	time   fs.UTCTimestamp
-	last   *Backup // of the same item; nil: none
+	last   *Backup // last backup of the same item; nil: none
 	damage *damage
 	read   atomic.Int64
-	chunks sync.Pool // of *[]byte
+	chunks sync.Pool // pool of *[]byte
 }
 
 // Save adds a backup of an item.

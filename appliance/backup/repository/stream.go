@@ -63,7 +63,7 @@ type streamedDisk struct {
 	name    string
 	size    int64
 	groups  directory
-	index   int64   // of the chunk; -1 before the first
+	index   int64   // index of the chunk; -1 before the first
 	buffer  *[]byte // its content
 	running errgroup.Group
 

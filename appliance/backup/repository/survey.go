@@ -14,14 +14,15 @@ import (
 // survey collects the contents to which snapshots refer. It reads their directories, but no data of files.
 type survey struct {
 	*Repository
-	lost   map[content.ID]bool // are known to be damaged; may be nil
+	lost   map[content.ID]bool // contents that are known to be damaged; may be nil
 	intact map[object.ID]bool  // need no visit; may be nil
 
 	visited map[object.ID]bool  // directories, and files with several contents
 	used    map[content.ID]bool // true: it has been read, too
-	suspect []content.ID        // are lost, or belong to a directory or a list of contents that cannot be read
-	cause   error               // of the first damage
-	victim  *record             // a snapshot that has it
+	// Contents that are lost, or belong to a directory or a list of contents that cannot be read.
+	suspect []content.ID
+	cause   error   // cause of the first damage
+	victim  *record // a snapshot that has it
 }
 
 func (r *Repository) newSurvey(lost map[content.ID]bool) *survey {

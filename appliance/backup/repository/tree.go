@@ -27,7 +27,7 @@ const (
 	maxSegment    = 1 << 20 // bytes of the index in one content
 	segmentPrefix = "t"     // keeps the segments together, instead of one in each pack of data
 	flushInterval = 100_000 // files; kopia needs 300 bytes for each until it has written its index
-	maxInodes     = 100_000 // of files with several hard links, whose content is read only once
+	maxInodes     = 100_000 // number of files with several hard links, whose content is read only once
 )
 
 // Tree is the files or objects of an item.
@@ -44,7 +44,7 @@ type Tree struct {
 // Errors of the functions and readers of a [Tree].
 var (
 	ErrSkip    = errors.New("the entry cannot be saved")    // the backup is made without it
-	ErrChanged = errors.New("it changed while it was read") // it is opened again
+	ErrChanged = errors.New("it changed while it was read") // the file is opened again
 )
 
 // SavedTree describes the tree in a backup.
@@ -57,7 +57,7 @@ type SavedTree struct {
 type treeSaver struct {
 	*saver
 	tree    *Tree
-	base    *Cursor // in the last backup
+	base    *Cursor // position in the last backup
 	folders folders
 	inodes  map[uint64]*Entry
 	written int // files
@@ -231,7 +231,7 @@ func ordered(entries iter.Seq2[*Entry, error]) iter.Seq2[*Entry, error] {
 // Cursor moves forward through entries in the order of their paths.
 type Cursor struct {
 	Entry *Entry // nil at the end
-	Err   error  // that has ended it
+	Err   error  // error that has ended the cursor
 
 	next  func() (*Entry, error, bool)
 	Close func()

@@ -19,7 +19,7 @@ type view struct {
 
 	mu      sync.Mutex
 	pinned  bool               // lists of the index are answered from listing
-	listing []blob.Metadata    // of the index
+	listing []blob.Metadata    // blobs of the index
 	overlay map[blob.ID][]byte // repairs of the index of a read-only repository
 }
 

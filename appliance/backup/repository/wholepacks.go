@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	singleReads = 8 // of a pack, before it is read entirely
+	singleReads = 8 // reads of a pack, before it is read entirely
 	recentPacks = 4
 )
 

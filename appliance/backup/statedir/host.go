@@ -20,8 +20,8 @@ const program = "/usr/bin/roostd"
 
 // Host is the directories of this host.
 type Host struct {
-	Paths  []string         // from [Declared]
-	Groups []images.Service // of the release
+	Paths  []string         // paths from [Declared]
+	Groups []images.Service // service groups of the release
 	// Undeclared finds the data in all other directories; it may be nil.
 	Undeclared *Undeclared
 	// Run executes [Serve] outside the sandbox; nil: in a transient unit.

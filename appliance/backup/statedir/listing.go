@@ -40,7 +40,7 @@ func versionOf(info fs.FileInfo) version {
 // lister lists a tree. Its owner may change it meanwhile, so no path may leave the root.
 type lister struct {
 	volumes []string // names of directories whose content is omitted if they are mount points
-	device  uint64   // of the root
+	device  uint64   // device of the root
 	files   []file
 }
 

@@ -20,7 +20,7 @@ const actionIdentify, actionRead, actionWrite = "identify", "read", "write"
 // request is the start of the input of [Serve].
 type request struct {
 	Action, Path string
-	ID           string // of a written directory
+	ID           string // ID of a written directory
 	Replace      bool
 	Volumes      []string // directories at which service groups mount their volumes, which are other items
 	GroupUnits   []string // units that only the site may stop and start

@@ -41,7 +41,7 @@ type snapshot struct {
 	now     func() time.Time
 	files   []file
 
-	staging *os.File          // has no name
+	staging *os.File          // the file has no name
 	used    int64             // bytes of staging
 	copies  map[version]int64 // offsets in staging
 }

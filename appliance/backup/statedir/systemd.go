@@ -27,7 +27,7 @@ const cgroups = "/sys/fs/cgroup"
 
 // Systemd freezes and stops the services of this host that use a directory.
 type Systemd struct {
-	Dir string // for the record of what it holds, so that another process can release that
+	Dir string // directory for the record of what it holds, so that another process can release that
 }
 
 // holding is what must be released.

@@ -23,7 +23,7 @@ const UndeclaredFeature = "undeclared-data"
 
 const (
 	searchInterval = time.Minute
-	searchWait     = time.Second // of a heartbeat for the search that it has started
+	searchWait     = time.Second // wait of a heartbeat for the search that it has started
 	maxUndeclared  = 50          // paths in a report
 	entryBatch     = 256         // entries of a directory in memory
 )

@@ -4,9 +4,9 @@ package worker
 // gets a file to save it, and puts it to restore it.
 type Directory struct {
 	Socket  string
-	Files   map[string]File // by path
-	Item    *Item           // to save; files that have the same version as in its last backup are not read
-	Backup  string          // to restore the files from
+	Files   map[string]File // files by path
+	Item    *Item           // item to save; files that have the same version as in its last backup are not read
+	Backup  string          // backup to restore the files from
 	Archive bool            // the socket instead carries all files of a host's directory; see package tarstream
 }
 

@@ -30,7 +30,7 @@ type Process struct {
 	command *exec.Cmd
 	in      io.WriteCloser
 	out     *json.Decoder
-	timeout time.Duration // for the next response
+	timeout time.Duration // timeout for the next response
 
 	prepareCeph func() error // nil once it has succeeded
 }

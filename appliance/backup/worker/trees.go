@@ -31,8 +31,8 @@ type Tree struct {
 	Action Action
 	// Name is that of a bucket. In CephFS it is that of a subvolume of Kubernetes, or empty for all other files.
 	Name   string
-	Item   *Item  // to save
-	Backup string // to restore; Check needs it for the users, and with Merge
+	Item   *Item  // item to save
+	Backup string // backup to restore; Check needs it for the users, and with Merge
 	Quota  int64  // bytes of a restored subvolume
 	// Directory makes Stage and Commit create a directory with this name in the root of CephFS.
 	Directory string

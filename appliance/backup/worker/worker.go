@@ -24,7 +24,7 @@ type Config struct {
 	Wait     bool  // a reader waits for an unreachable target, as a writer does
 	Limit    int64 // bytes per second; 0: none
 
-	Signature []byte // of the password, for a repository that is written; see package provenance
+	Signature []byte // signature of the password, for a repository that is written; see package provenance
 	Signer    string // fingerprint of the CA that has made it
 
 	Ceph     *rbd.Access // nil: no request needs it
@@ -133,21 +133,21 @@ type Response struct {
 	// Progress marks a response without a result: the request is still making progress, and further responses follow.
 	Progress bool
 
-	Backups api.DataBackups // of List and Forget
-	Data    []byte          // of File
-	Image   *rbd.Image      // of Describe; nil: it does not exist
+	Backups api.DataBackups // result of List and Forget
+	Data    []byte          // result of File
+	Image   *rbd.Image      // result of Describe; nil: it does not exist
 
-	Images, Namespaces []string // of Images
-	Settled            bool     // of Snapshot; see [rbd.Cluster.TakeSnapshot]
+	Images, Namespaces []string // result of Images
+	Settled            bool     // result of Snapshot; see [rbd.Cluster.TakeSnapshot]
 
-	Offset *int64 // of Data, if this is a chunk of Read; further responses follow
+	Offset *int64 // offset of Data, if this is a chunk of Read; further responses follow
 
-	Buckets []string // of [Names]
-	Lost    bool     // of [Check]
+	Buckets []string // result of [Names]
+	Lost    bool     // result of [Check]
 	Aside   string   // directory of CephFS with the files that [Commit] has replaced
 
-	OldVersions bool // of [Versions]
+	OldVersions bool // result of [Versions]
 
-	Exists    bool     // of [Exists]
-	Snapshots []string // of [Snapshots], as /DIRECTORY@NAME
+	Exists    bool     // result of [Exists]
+	Snapshots []string // result of [Snapshots], as /DIRECTORY@NAME
 }

@@ -48,7 +48,7 @@ type difference struct {
 type plannedOrder struct {
 	api.SiteOrder
 	site api.FleetSite
-	want patch.Object // with passwords
+	want patch.Object // configuration with passwords
 }
 
 // Compute compares a directory with the selected sites, and replaces any earlier result.

@@ -28,7 +28,7 @@ import (
 )
 
 const (
-	maxInstalls   = 20 // at once; each needs a stream of the link to the hub
+	maxInstalls   = 20 // installations at once; each needs a stream of the link to the hub
 	installRetry  = 15 * time.Minute
 	installSearch = 5 * time.Second
 )

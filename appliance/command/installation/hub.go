@@ -64,7 +64,7 @@ type remoteInstall struct {
 	Installation
 	flags *Options
 	site  *ledger.Site
-	file  *trust.SiteFile // for the machine
+	file  *trust.SiteFile // site file for the machine
 
 	openRoot   func() (*trust.Authority, *ecdsa.PrivateKey, error)
 	unattended bool // nobody looks at the machine's description

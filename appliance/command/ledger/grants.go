@@ -17,13 +17,13 @@ type Replacement struct {
 	Backup         images.Digest   `json:"backup"`
 	Former         images.Digest   `json:"former"`                   // CA of the old host
 	Retired        []images.Digest `json:"retired"`                  // all CAs but the spare's
-	CephGeneration int64           `json:"cephGeneration,omitempty"` // in the backup
+	CephGeneration int64           `json:"cephGeneration,omitempty"` // generation in the backup
 }
 
 // Grants records the grants for a site's first controller, next to its site file.
 type Grants struct {
 	Root        string          `json:"root"`        // the directory may get another site
-	Authorities []images.Digest `json:"authorities"` // of all grants
+	Authorities []images.Digest `json:"authorities"` // authorities of all grants
 	Installed   bool            `json:"installed,omitempty"`
 
 	Replacement Replacement `json:"replacement,omitzero"`

@@ -40,7 +40,7 @@ import (
 type Site struct {
 	File *trust.SiteFile
 	kit  *kit.Kit // nil with a site file
-	path string   // of the kit or the site file, as the user has given it
+	path string   // path of the kit or the site file, as the user has given it
 	dir  string   // directory of that file
 
 	Root    *trust.Authority
@@ -49,7 +49,7 @@ type Site struct {
 	keyFile string
 
 	own   *client.Context // the user's context for the site; may be nil
-	Users UserDirs        // where to look for retired controllers, and for a login to a hub
+	Users UserDirs        // directories with retired controllers and the login to a hub
 }
 
 // OpenSite reads a recovery kit, a site file or its directory. The root key is next to it, unless keyFile is set.

@@ -146,7 +146,7 @@ type spareState struct {
 	host       api.Host
 	config     *spec.Config
 	controller string    // its URL
-	since      time.Time // when the spare has restored the site's store
+	since      time.Time // time when the spare has restored the site's store
 	placement  *api.Placement
 	hasData    bool // the site has backups of data
 	awaitsData bool

@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	requestTimeout = 20 * time.Second // for one request
-	journalTimeout = time.Minute      // for one journal
+	requestTimeout = 20 * time.Second // timeout for one request
+	journalTimeout = time.Minute      // timeout for one journal
 	maxLines       = 5000             // per host and priority
 	maxEvents      = 5000
 	day            = 24 * time.Hour
@@ -33,7 +33,7 @@ const (
 type Collector struct {
 	Site     *client.Client
 	Now      func() time.Time
-	Progress func(string) // if set, is called with the name of each item before it is fetched
+	Progress func(string) // callback, if set, with the name of each item before it is fetched
 }
 
 // Write writes a bundle as a gzip-compressed tar file. It returns the items that could not be fetched, which are not

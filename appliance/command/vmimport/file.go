@@ -21,7 +21,7 @@ const flatten = "convert it to a single file with qemu-img convert -O qcow2"
 // files is a VM in files on this computer.
 type files struct {
 	vm      *VM
-	bundles map[string]bundle // by the name of each disk; none for an empty one
+	bundles map[string]bundle // bundles by the name of each disk; none for an empty one
 	digests manifest
 	opened  []io.Closer
 }

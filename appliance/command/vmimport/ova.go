@@ -21,7 +21,7 @@ import (
 	"roost/appliance/api"
 )
 
-const maxMembers = 1000 // of an OVA
+const maxMembers = 1000 // files of an OVA
 
 // insideName returns the clean form of a name that an OVA or OVF has for one of its files.
 func insideName(name string) (string, error) {

@@ -22,9 +22,9 @@ type VM struct {
 	UEFI       bool
 	SecureBoot bool
 	TPM        bool
-	I440FX     bool // it has that chipset instead of Q35
+	I440FX     bool // the VM has that chipset instead of Q35
 	StartOrder *int
-	Disks      []Disk // it boots from the first
+	Disks      []Disk // the VM boots from the first
 	NICs       []NIC
 	Notes      []string // sentences on what the import leaves out or changes
 }

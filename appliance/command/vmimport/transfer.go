@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	requestTimeout = 5 * time.Minute // in which a link of 250 kbit/s takes both chunks
+	requestTimeout = 5 * time.Minute // time in which a link of 250 kbit/s takes both chunks
 	retries        = 300             // pauses, ten minutes' worth, for which the site may be unreachable
 	sourceRetries  = 15              // pauses for which a host may still be releasing the disks of a stopped VM
 	parallelChunks = 2               // each is a connection, of which a hub allows a person seven
@@ -39,12 +39,12 @@ type Transfer struct {
 	Site      Site
 	Operation string        // ID of the import
 	Rate      int64         // bytes per second; 0 is unlimited
-	Pause     time.Duration // between the queries of a wait; 0: two seconds
+	Pause     time.Duration // pause between the queries of a wait; 0: two seconds
 
 	Report   func(sentence string)
 	Progress func(disk string, done, total int64) // bytes that have been compared
 
-	waited bool // for the source to stop
+	waited bool // the transfer has waited for the source to stop
 }
 
 // Run copies the disks, and commits the import. If the source runs, it waits after a first copy until the operator has
@@ -194,7 +194,7 @@ type page struct {
 	first    int
 	final    bool
 
-	digests []string // of the source
+	digests []string // digests of the source
 	pending []int    // indexes of the chunks that differ, and have not been read
 	chunk   []byte   // the start of the first of those
 	send    func(index int, chunk []byte) error

@@ -122,7 +122,7 @@ const maxDescriptor = 64 << 10 // bytes
 // descriptor is the text that describes a VMDK (VMware's Virtual Disk Format 5.0).
 type descriptor struct {
 	extents   []extent
-	isDelta   bool   // it has only the changes since a snapshot
+	isDelta   bool   // the disk has only the changes since a snapshot
 	parent    string // file of that snapshot
 	encrypted bool
 }
@@ -130,7 +130,7 @@ type descriptor struct {
 type extent struct {
 	size       int64 // bytes
 	kind, file string
-	offset     bool // it does not begin at the start of the file
+	offset     bool // the extent does not begin at the start of the file
 }
 
 var extentLine = regexp.MustCompile(

@@ -16,7 +16,7 @@ const (
 	gib = 1 << 30
 
 	daemonMemory = gib / 2  // memory reserved for a monitor, manager or gateway
-	smallHost    = 12 * gib // below this, headroom for Ceph would leave nothing to workloads
+	smallHost    = 12 * gib // below this much memory, headroom for Ceph would leave nothing to workloads
 )
 
 // budget is the memory of the daemons whose caches have a size, in bytes.

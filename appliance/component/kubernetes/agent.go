@@ -49,7 +49,7 @@ type Agent struct {
 	EpochOf       func(*api.Placement) int64               // the site's epoch in which a placement arrived
 	Complete      func(api.Isolation)                      // reports that the work of a stage is done
 	Witness       bool                                     // its personality is witness
-	RunsWorkloads bool                                     // it runs VMs, if the site has OpenStack
+	RunsWorkloads bool                                     // the host runs VMs, if the site has OpenStack
 	Storage       func(c *spec.Config, memory int64) int64 // bytes of memory that Ceph needs on this host; nil: none
 	Image         []images.Component                       // components of the running release
 	RootHash      string                                   // root hash of the running release
@@ -76,7 +76,7 @@ type Agent struct {
 	protectionRoom roomVerdict // result of checkRoom
 	cephRoom       roomVerdict // result of checkCephRoom
 
-	stranded blockedEvictions // by the last CheckStop
+	stranded blockedEvictions // evictions found by the last CheckStop
 	verdicts map[pullRequest]pullVerdict
 }
 

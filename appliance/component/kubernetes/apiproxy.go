@@ -28,7 +28,7 @@ import (
 const (
 	proxyUnit     = "kube-api-proxy.service"
 	proxyRoutes   = runDir + "/api-proxy.json"
-	proxyInterval = time.Second // between reads of the routes
+	proxyInterval = time.Second // pause between reads of the routes
 )
 
 // apiProxy returns the proxy's unit. It shares the API server's dynamic user, which the kernel requires for sharing its

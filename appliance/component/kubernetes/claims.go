@@ -41,7 +41,7 @@ type Claim struct {
 	Handle          string // ID of the volume in its driver
 	Format          string // Block, or the type of its file system
 	Size            int64  // bytes
-	ReadOnly        bool   // it has the access mode ReadOnlyMany
+	ReadOnly        bool   // the claim has the access mode ReadOnlyMany
 	Host            string // node of a pod that uses it, or empty
 	Pinned          string // ID of the host that has a local volume
 	Definition      []byte // JSON, for [ParseClaim]

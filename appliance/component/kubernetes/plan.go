@@ -19,7 +19,7 @@ type plan struct {
 	protection
 	exposure
 	spec          spec.Kubernetes  // settings, with their defaults
-	stored        *spec.Kubernetes // without them
+	stored        *spec.Kubernetes // settings without defaults
 	host, node    string           // ID and name of this host
 	address       string           // advertised address of this host
 	siteAddresses []string         // the site's virtual IPs, on a controller
@@ -28,7 +28,7 @@ type plan struct {
 	security      string           // Pod Security level
 	// reserved CPUs, which no pod gets exclusively; empty: pods have no exclusive CPUs
 	reservedCPUs string
-	strictCPUs   bool // they include the CPUs of VMs, so no pod runs on them
+	strictCPUs   bool // the reserved CPUs include the CPUs of VMs, so no pod runs on them
 	cpuManaged   bool // CPUs are reserved, or once were
 	aligned      bool // pods have devices, which are aligned with their CPUs
 	volumes      bool // pods have volumes on Ceph

@@ -19,10 +19,10 @@ import (
 // roles is what the placement assigns to this host.
 type roles struct {
 	placement   *api.Placement
-	control     bool // it runs an API server, because it is joining or a member
-	member      bool // it also runs the controller manager, the scheduler and the CSI sidecars
-	alone       bool // it is the only server
-	coordinates bool // it runs the cluster-wide tasks
+	control     bool // the host runs an API server, because it is joining or a member
+	member      bool // the host also runs the controller manager, the scheduler and the CSI sidecars
+	alone       bool // the host is the only server
+	coordinates bool // the host runs the cluster-wide tasks
 	// The programs of members elect a leader. That is never turned off again, so the site cannot act on an outdated
 	// report. Until then a restart need not wait for the previous lease.
 	elect bool

@@ -63,7 +63,7 @@ type nodePod struct {
 		} `json:"containerStatuses"`
 	} `json:"status"`
 
-	pinned bool // it has a local volume; set by pinPods
+	pinned bool // the pod has a local volume; set by pinPods
 }
 
 // podOwner is an owner reference of a pod.

@@ -20,7 +20,7 @@ const Name = "openstack"
 const (
 	SecretQueue    = "queue"    // password of the services in RabbitMQ
 	SecretCookie   = "cookie"   // Erlang cookie
-	SecretMetadata = "metadata" // between neutron's and nova's metadata services
+	SecretMetadata = "metadata" // secret between neutron's and nova's metadata services
 	SecretSession  = "session"  // signs horizon's cookies
 	SecretCache    = "cache"    // encrypts tokens in memcached
 )

@@ -15,7 +15,7 @@ import (
 const (
 	TokenKeys   = "fernet-keys/"
 	TokenDay    = time.DateOnly
-	TokenPeriod = 30 * 24 * time.Hour // between rotations; services accept a token for two days
+	TokenPeriod = 30 * 24 * time.Hour // time between rotations; services accept a token for two days
 )
 
 // CredentialKeys returns the names of the keys that encrypt credentials in keystone's database.

@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	useInterval   = time.Hour        // between writes of an image's time of last use
-	retryInterval = 15 * time.Minute // between attempts at downloads that no node waits for
-	retryPeriod   = 24 * time.Hour   // after an image's last use
+	useInterval   = time.Hour        // time between writes of an image's time of last use
+	retryInterval = 15 * time.Minute // time between attempts at downloads that no node waits for
+	retryPeriod   = 24 * time.Hour   // time after an image's last use
 )
 
 // use records a pull, and downloads the rest of the image. A node requests only the layers that it is missing, but the

@@ -199,7 +199,7 @@ func (w *partialFile) Write(data []byte) (int, error) {
 
 // growingFile is a reader of a download.
 type growingFile struct {
-	ctx      context.Context // of the request; Read cannot take one
+	ctx      context.Context // context of the request; Read cannot take one
 	file     *os.File
 	transfer *transfer
 	content  *io.SectionReader

@@ -33,7 +33,7 @@ const (
 	minFreePercent = 8
 	minFree        = 1280 << 20
 
-	holdTime = 24 * time.Hour // for which an uploaded blob waits for its manifest
+	holdTime = 24 * time.Hour // time for which an uploaded blob waits for its manifest
 )
 
 // files holds the blobs of one controller, by key. A file in blobDir is complete and synced.

@@ -24,7 +24,7 @@ func records() store.Table[image] { return store.TableOf[image](recordKind) }
 type image struct {
 	Repository string        `json:"repository"`
 	Digest     images.Digest `json:"digest"`
-	Source     string        `json:"source"` // as in [api.RegistryImage]
+	Source     string        `json:"source"` // source, as in [api.RegistryImage]
 	Tags       []string      `json:"tags,omitempty"`
 	// Tags that have moved to an image whose download has not finished.
 	FormerTags []string        `json:"formerTags,omitempty"`
@@ -190,8 +190,8 @@ const (
 type manifest struct {
 	blob
 	data     []byte
-	content  []blob          // of an image
-	children []images.Digest // of an index
+	content  []blob          // blobs of an image
+	children []images.Digest // manifests of an index
 	// The child that a node pulls, by its architecture.
 	platforms map[string]images.Digest
 }

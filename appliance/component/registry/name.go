@@ -13,7 +13,7 @@ import (
 
 // Name is a normalized image reference. It has a tag, a digest, or both.
 type Name struct {
-	Repository string // with the registry: docker.io/library/nginx
+	Repository string // repository with the registry: docker.io/library/nginx
 	Tag        string
 	Digest     images.Digest
 }

@@ -19,7 +19,7 @@ type pull struct {
 	Name
 	*state
 	secret       *secret // may be nil
-	architecture string  // of the node; may be empty
+	architecture string  // architecture of the node; may be empty
 }
 
 // ServePull serves a node. The caller has authenticated it.

@@ -15,7 +15,7 @@ import (
 
 const (
 	defaultShare = 5  // the default quota is this fraction of the state partition
-	alarmPercent = 90 // of the limit
+	alarmPercent = 90 // percent of the limit
 
 	// An entry is a blob or tag in a record, and takes about 100 bytes of the store.
 	maxEntries      = 50_000
@@ -23,7 +23,7 @@ const (
 
 	evictionBatch = 500 // records in one transaction
 
-	listAge     = 5 * time.Second // for which listings and uploads share one list of pods
+	listAge     = 5 * time.Second // time for which listings and uploads share one list of pods
 	podsTimeout = 10 * time.Second
 )
 
@@ -31,8 +31,8 @@ const (
 type usage struct {
 	bytes   int64
 	entries int
-	sizes   map[string]int64 // by key
-	users   map[string]int   // by key
+	sizes   map[string]int64 // sizes by key
+	users   map[string]int   // users by key
 }
 
 func measure(list []*image) *usage {

@@ -24,8 +24,8 @@ import (
 const replicaPath = "/v2/_replica/" // frozen: between controllers
 
 const (
-	peerTimeout    = 5 * time.Second  // without data
-	replicaTimeout = 20 * time.Second // for which a push waits for a second copy
+	peerTimeout    = 5 * time.Second  // time without data
+	replicaTimeout = 20 * time.Second // time for which a push waits for a second copy
 	maxInventory   = 16 << 20         // bytes
 )
 

@@ -11,7 +11,7 @@ import (
 	"roost/images"
 )
 
-const codeFull = "DENIED" // as in Harbor; clients do not retry it
+const codeFull = "DENIED" // the same code as in Harbor; clients do not retry it
 
 // refusal is an error of the OCI distribution specification.
 type refusal struct {

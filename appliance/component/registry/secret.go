@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	maxSecrets     = 8 // for each image; the tokens of cloud registries change every few hours
+	maxSecrets     = 8 // secrets for each image; the tokens of cloud registries change every few hours
 	hashIterations = 100_000
 )
 

@@ -16,10 +16,10 @@ import (
 
 // No volume ID has a "+". frozen: Ceph stores these names
 const (
-	snapshotSuffix = "+snapshot" // of the image of a snapshot
-	partialSuffix  = "+partial"  // of a clone, until it is complete
+	snapshotSuffix = "+snapshot" // suffix of the image of a snapshot
+	partialSuffix  = "+partial"  // suffix of a clone, until it is complete
 
-	clonePrefix  = "roost.clone." // of the snapshots in Ceph from which the driver clones
+	clonePrefix  = "roost.clone." // prefix of the snapshots in Ceph from which the driver clones
 	baseSnapshot = clonePrefix + "base"
 )
 

@@ -20,7 +20,7 @@ import (
 
 // The kubelet creates a pod's cgroup while it mounts the volumes, and does not wait for them to do so.
 const (
-	podsCgroup     = "/kubepods.slice" // with the cgroup driver systemd
+	podsCgroup     = "/kubepods.slice" // path with the cgroup driver systemd
 	cgroupTimeout  = 10 * time.Second
 	cgroupInterval = 100 * time.Millisecond
 )

@@ -23,7 +23,7 @@ type mount struct {
 	fsType string
 	source string
 
-	forcedReadOnly bool // by the kernel
+	forcedReadOnly bool // made read-only by the kernel
 }
 
 // mounts lists the mounts of this process's mount namespace, oldest first.

@@ -20,12 +20,12 @@ import (
 
 // Cluster is a Ceph cluster, accessed through Ceph's command-line tools.
 type Cluster struct {
-	Program string // for block devices; rbd when empty
-	Ceph    string // for shared volumes; ceph when empty
-	Rados   string // for the headers of images; rados when empty
-	Mount   string // for shared volumes; mount.ceph when empty
+	Program string // program for block devices; rbd when empty
+	Ceph    string // program for shared volumes; ceph when empty
+	Rados   string // program for the headers of images; rados when empty
+	Mount   string // program for shared volumes; mount.ceph when empty
 	Config  string // ceph.conf; the programs' default when empty
-	User    string // without "client."; admin when empty
+	User    string // user name without "client."; admin when empty
 	Keyring string // file with the user's key
 	FUSE    *FUSE  // attaches volumes; the kernel's clients do when nil
 

@@ -21,7 +21,7 @@ import (
 type Releaser struct {
 	Cluster     *Cluster
 	Pods        string        // cgroup of all pods, which are terminated, then killed; none when empty
-	GracePeriod time.Duration // after SIGTERM, and again after SIGKILL
+	GracePeriod time.Duration // wait after SIGTERM, and again after SIGKILL
 	Log         *slog.Logger
 }
 

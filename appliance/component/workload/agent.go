@@ -27,7 +27,7 @@ type Source interface {
 type Agent struct {
 	Site    poll.Site
 	Config  func() *spec.Config // returns the host's configuration; nil if it has none yet
-	Sources map[string]Source   // by component family
+	Sources map[string]Source   // sources by component family
 }
 
 // Run responds to queries until ctx ends.

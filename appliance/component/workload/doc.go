@@ -20,8 +20,8 @@ import (
 const Topic = "workloads" // frozen: part of a route
 
 const (
-	readTimeout  = 5 * time.Second           // for a component to list its workloads
-	queryTimeout = readTimeout + time.Second // for a host to respond
+	readTimeout  = 5 * time.Second           // time for a component to list its workloads
+	queryTimeout = readTimeout + time.Second // time for a host to respond
 )
 
 // query is the orders of [Topic].
@@ -32,8 +32,8 @@ type query struct {
 
 // response is the status of [Topic]. It is empty between queries.
 type response struct {
-	ID    string             `json:"id"`    // of the query
-	Lists map[string]listing `json:"lists"` // by component family
+	ID    string             `json:"id"`    // ID of the query
+	Lists map[string]listing `json:"lists"` // lists by component family
 }
 
 // listing is the workloads of one component.

@@ -10,7 +10,7 @@ import (
 	"roost/appliance/store"
 )
 
-const maxAlarms = 3 // of one workload
+const maxAlarms = 3 // alarms of one workload
 
 // Filter selects workloads. An empty field matches all.
 type Filter struct {

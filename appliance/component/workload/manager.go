@@ -25,7 +25,7 @@ type Manager struct {
 	active  atomic.Bool
 
 	lock  chan struct{}     // held during a query, unlike a mutex with a cancelable wait; guards cache
-	cache map[string]cached // by kind
+	cache map[string]cached // lists by kind
 }
 
 // cached is the last list of one kind, and the result of the last query.

@@ -58,7 +58,7 @@ func Browser(t *testing.T, address, home string, more ...chromedp.ExecAllocatorO
 // Tab is a browser tab that records console messages and requests to other origins. Its methods fail the test on
 // error.
 type Tab struct {
-	Context context.Context // for chromedp
+	Context context.Context // context for chromedp
 	Close   func()
 
 	t    *testing.T

@@ -26,7 +26,7 @@ type AddressWatch struct {
 	node       *Node
 	store      *store.Store
 	membership *Membership
-	lastValid  time.Time // when the peer URL last needed no update
+	lastValid  time.Time // time when the peer URL last needed no update
 }
 
 // WatchAddress returns the watch for an open store. m is nil on a site's only controller.

@@ -17,7 +17,7 @@ import (
 	"roost/images/sleep"
 )
 
-const joinRetry = time.Second // between join requests
+const joinRetry = time.Second // pause between join requests
 
 // Node is this host as a member of the site's cluster: a controller or a witness.
 type Node struct {

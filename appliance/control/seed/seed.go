@@ -39,7 +39,7 @@ type Config struct {
 	// TakeOver lets the restored machine replace the site's controllers. Otherwise it is a drill: a copy that is
 	// isolated from the running site.
 	TakeOver bool
-	Spare    bool // as in a backup's manifest; Site.Config must be that of the backup's host
+	Spare    bool // the machine is a spare, as in a backup's manifest; Site.Config must be that of the backup's host
 	// Origin describes the host that the machine replaces, or is nil. A disk like its system disk is preferred.
 	Origin *backup.Origin
 	// OtherMachine is true if Site.First selects another machine than the one whose NICs Site.Config names.

@@ -27,7 +27,7 @@ const (
 	// Timeout limits a handshake, and a request that is not a stream.
 	Timeout = 30 * time.Second
 
-	stagger     = 3 * time.Second // between the attempts at two URLs
+	stagger     = 3 * time.Second // pause between the attempts at two URLs
 	maxResponse = 64 << 20        // bytes
 )
 

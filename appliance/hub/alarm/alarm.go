@@ -31,7 +31,7 @@ type Site struct{ ID, Name, Group string }
 type Alarm struct {
 	*api.FleetAlarm
 	Site   *Site    // nil if it is about several sites or a campaign
-	Groups []string // without a site: the groups that it is about; empty: all
+	Groups []string // groups that an alarm without a site is about; empty: all
 	Own    bool     // the hub has raised it
 
 	// These are compact copies from FleetAlarm. Reports are spread over the heap, so reading those of 10,000 sites

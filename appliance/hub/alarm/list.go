@@ -13,7 +13,7 @@ import (
 
 // mark is an acknowledgment or shelving at the hub. It does not affect the site's own receivers.
 type mark struct {
-	Raised       time.Time       `json:"raised"` // of the occurrence that was acknowledged
+	Raised       time.Time       `json:"raised"` // start of the occurrence that was acknowledged
 	Acknowledged *api.Annotation `json:"acknowledged,omitempty"`
 	Shelved      *api.Annotation `json:"shelved,omitempty"`
 }

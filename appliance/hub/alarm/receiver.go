@@ -19,10 +19,10 @@ type receiver struct {
 	api.HubReceiver
 	Sent map[string]sentAlarm `json:"sent,omitempty"` // active alarms that it was notified of, by ID
 
-	noticed       map[string]time.Time // when the hub first had each alarm that is not sent yet
+	noticed       map[string]time.Time // time when the hub first had each alarm that is not sent yet
 	sending       bool
 	failures      int
-	next          time.Time // of the next notification
+	next          time.Time // time of the next notification
 	nextHeartbeat time.Time
 }
 

@@ -14,7 +14,7 @@ const maxSoak = 7 * 24 * 3600 // seconds
 // Candidate is a site that a new campaign includes.
 type Candidate struct {
 	ID, Name  string
-	Canary    bool // it has the label canary
+	Canary    bool // the site has the label canary
 	Connected bool
 }
 

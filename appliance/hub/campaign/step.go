@@ -27,7 +27,7 @@ const (
 	// reconnectTime is the time after the hub's start in which a silent site may only be slow to reconnect.
 	reconnectTime = 5 * time.Minute
 
-	maxRetries = 3  // after outages of the hub
+	maxRetries = 3  // retries after outages of the hub
 	quorum     = 90 // percent of a wave that must be done
 )
 
@@ -37,7 +37,7 @@ type Site struct {
 	LastSeen     time.Time
 	Task         api.TaskStatus   // the last one of the campaign's kind that it has reported
 	Alarms       []api.FleetAlarm // its active alarms
-	Current      bool             // it has the campaign's version or order, or a newer one
+	Current      bool             // the site has the campaign's version or order, or a newer one
 	Excluded     string           // why it cannot take part; empty if it can
 	ExcludedCode api.Code         // code of that reason; may be empty
 	Elsewhere    bool             // another campaign has precedence

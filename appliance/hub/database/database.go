@@ -81,7 +81,7 @@ type DB struct {
 	pool *sql.DB
 	lock *os.File // nil for PostgreSQL and for readers
 
-	socket    net.Conn                  // of conn; nil for SQLite
+	socket    net.Conn                  // socket of conn; nil for SQLite
 	process   int                       // ID of the server's process for conn; 0 unless it holds PostgreSQL's lock
 	responded atomic.Pointer[time.Time] // last success of a statement
 
@@ -233,7 +233,7 @@ type Change struct {
 	Table Table
 	ID    string
 	Group string // group of sites whose people may read an audit record; empty: only people of all groups
-	Value any    // it is stored as JSON; nil deletes the record
+	Value any    // the value is stored as JSON; nil deletes the record
 }
 
 // Write applies changes in one transaction.

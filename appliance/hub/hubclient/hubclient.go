@@ -35,7 +35,8 @@ import (
 type Login struct {
 	Fleet     string             `json:"fleet"` // public fleet key
 	Documents api.FleetDocuments `json:"documents"`
-	Changes   api.KeyChanges     `json:"changes,omitempty"` // of all lists of people that this computer has seen
+	// Key changes of all lists of people that this computer has seen.
+	Changes api.KeyChanges `json:"changes,omitempty"`
 }
 
 // LoginOf returns the login that stores a fleet.

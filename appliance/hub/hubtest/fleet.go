@@ -26,7 +26,7 @@ import (
 type Fleet struct {
 	Key, Admin, HubKey *ecdsa.PrivateKey
 	Charter            *charter.Fleet
-	Timing             fleet.Timing // of new sites
+	Timing             fleet.Timing // timing of new sites
 }
 
 // New creates a fleet, and the directory of its hub.

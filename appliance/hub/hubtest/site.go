@@ -46,7 +46,7 @@ type State struct {
 
 	Configs  []spec.SiteConfig // all revisions; the last is the present one
 	Updates  []api.Update      // all that were started
-	Problems map[string]string // by kind of alarm
+	Problems map[string]string // problems by kind of alarm
 	Depot    []api.Release
 	Retired  []images.Digest // controller CAs
 	// Backup opens the newest backup; nil: there is none.

@@ -40,7 +40,7 @@ type OIDC struct {
 	Claim string     `json:"claim,omitempty"`
 	Roles []OIDCRole `json:"roles"`
 
-	Client *http.Client `json:"-"` // for requests to the issuer; nil: the default
+	Client *http.Client `json:"-"` // client for requests to the issuer; nil: the default
 }
 
 // OIDCRole gives a role to the users whose claim has a value.
@@ -107,7 +107,7 @@ func oidcName(claims map[string]any) string {
 	return "oidc:" + strings.TrimPrefix(name+"/"+url.PathEscape(text("sub")), "/")
 }
 
-const flowCookie = "__Host-roost-hub-flow" // has the state, the nonce and the PKCE verifier of one sign-in
+const flowCookie = "__Host-roost-hub-flow" // the cookie has the state, the nonce and the PKCE verifier of one sign-in
 
 // Flow is the authorization code flow with PKCE. All its exported fields are required.
 type Flow struct {

@@ -20,7 +20,7 @@ const (
 	cookieName      = "__Host-roost-hub" // cookies ignore ports, and a site's console has another name
 	ticketLifetime  = 5 * time.Minute
 	sessionLifetime = 12 * time.Hour
-	maxSessions     = 20 // of one person, including tickets
+	maxSessions     = 20 // sessions of one person, including tickets
 )
 
 // session is a signed-in browser, or a ticket that no browser has used.

@@ -233,7 +233,7 @@ type upOptions struct {
 	disks          []int64 // GiB of each data disk
 	kind           string
 	keys           string // key set for the firmware
-	depot, release string // what containers run
+	depot, release string // depot and release that containers run
 }
 
 func up(name *string) *cobra.Command {

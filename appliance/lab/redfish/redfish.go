@@ -30,18 +30,19 @@ type Fault string
 
 // The faults of a BMC.
 const (
-	Slow           Fault = "slow"            // each response takes three seconds
-	Dead           Fault = "dead"            // it never responds
-	DeadWithHost   Fault = "dead-with-host"  // it is dead while the machine is off, unless it switched it off itself
-	NotReady       Fault = "not-ready"       // it responds with 400, as iDRAC does after its start
-	EarlyOff       Fault = "early-off"       // it reports Off, then PoweringOff, and only then switches off
-	AlwaysOff      Fault = "always-off"      // it reports Off whatever the state
-	Stuck          Fault = "stuck"           // it accepts commands and ignores them
-	OtherMachine   Fault = "other-machine"   // it reports another UUID and serial number
-	SwappedUUID    Fault = "swapped-uuid"    // it reports the UUID in the other byte order
-	NewCertificate Fault = "new-certificate" // it has another certificate
-	NewPassword    Fault = "new-password"    // it refuses the password
-	NoThermal      Fault = "no-thermal"      // it has Sensors and PowerSubsystem instead of Thermal and Power
+	Slow Fault = "slow" // each response takes three seconds
+	Dead Fault = "dead" // the BMC never responds
+	// The BMC is dead while the machine is off, unless it switched it off itself.
+	DeadWithHost   Fault = "dead-with-host"
+	NotReady       Fault = "not-ready"       // the BMC responds with 400, as iDRAC does after its start
+	EarlyOff       Fault = "early-off"       // the BMC reports Off, then PoweringOff, and only then switches off
+	AlwaysOff      Fault = "always-off"      // the BMC reports Off whatever the state
+	Stuck          Fault = "stuck"           // the BMC accepts commands and ignores them
+	OtherMachine   Fault = "other-machine"   // the BMC reports another UUID and serial number
+	SwappedUUID    Fault = "swapped-uuid"    // the BMC reports the UUID in the other byte order
+	NewCertificate Fault = "new-certificate" // the BMC has another certificate
+	NewPassword    Fault = "new-password"    // the BMC refuses the password
+	NoThermal      Fault = "no-thermal"      // the BMC has Sensors and PowerSubsystem instead of Thermal and Power
 	NoSensors      Fault = "no-sensors"      // its sensors cannot be read
 	Hot            Fault = "hot"             // the CPU is too hot
 	FanFailed      Fault = "fan-failed"      // the fan has stopped
@@ -67,7 +68,7 @@ type BMC struct {
 	Faults       func() []Fault // returns the current faults
 
 	mu          sync.Mutex // guards the fields below
-	faults      []Fault    // as of the current request
+	faults      []Fault    // faults as of the current request
 	boot        boot
 	switchedOff bool     // the machine is off by this BMC's command
 	transition  []string // power states to report before a delayed power-off

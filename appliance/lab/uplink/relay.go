@@ -16,7 +16,7 @@ const queueLength = 8192
 
 // Line is the quality of an uplink. The zero value is perfect.
 type Line struct {
-	Delay time.Duration // of a round trip
+	Delay time.Duration // delay of a round trip
 	Loss  float64       // percentage of the packets that are dropped, in each direction
 }
 

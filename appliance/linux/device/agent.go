@@ -42,7 +42,7 @@ type Agent struct {
 	status atomic.Pointer[status]
 
 	applied request
-	pci     []api.Device // after the last run
+	pci     []api.Device // devices after the last run
 	retryAt time.Time    // zero without problems
 }
 

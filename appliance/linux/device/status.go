@@ -73,7 +73,7 @@ type status struct {
 // problem is the reason that an entry is not in effect.
 type problem struct {
 	Entry spec.Device `json:"entry"`
-	Kind  string      `json:"kind"` // of the alarm
+	Kind  string      `json:"kind"` // kind of the alarm
 	Text  string      `json:"text"`
 }
 

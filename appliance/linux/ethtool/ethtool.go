@@ -22,7 +22,7 @@ type Feature string
 
 // The offloads are those that the settings of the same name select in systemd.link(5).
 const (
-	WakeOnLAN        Feature = "wake-on-lan" // by a magic packet
+	WakeOnLAN        Feature = "wake-on-lan" // waking by a magic packet
 	ReceiveChecksum  Feature = "rx-checksum"
 	TransmitChecksum Feature = "tx-checksum-*"
 	TSO              Feature = "tx-tcp-segmentation"

@@ -16,7 +16,7 @@ import (
 // Limits that keep a report small on a host with many tunnels or routes.
 const (
 	maxLinks  = 256
-	maxRoutes = 256 // of one link
+	maxRoutes = 256 // routes of one link
 )
 
 // Links returns the state of the running kernel's virtual links, and of the given NICs.

@@ -33,7 +33,7 @@ type Forwarder struct {
 
 	mu     sync.Mutex // guards the fields below
 	routes []Route
-	errs   map[netip.AddrPort]error // for routes that are not served
+	errs   map[netip.AddrPort]error // errors for routes that are not served
 }
 
 // New returns a forwarder that has no routes yet.

@@ -58,7 +58,7 @@ type pool struct {
 
 	mu      sync.Mutex // guards the fields below
 	route   Route
-	targets []*target // in the order of route.To
+	targets []*target // targets in the order of route.To
 }
 
 func newPool(r Route, log *slog.Logger) *pool {

@@ -18,7 +18,7 @@ import (
 
 const (
 	maxConnections = 512         // per route
-	retryDelay     = time.Second // before the next attempt to listen
+	retryDelay     = time.Second // pause before the next attempt to listen
 )
 
 // keepAlive detects a dead peer within a minute.
@@ -111,7 +111,7 @@ type mode int
 
 const (
 	idle      mode = iota // not at all: the local program gets the connections
-	exclusive             // as the only program on the port
+	exclusive             // listening as the only program on the port
 	shared                // beside the local program; the kernel prefers the listener with the specific address
 )
 

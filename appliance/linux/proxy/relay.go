@@ -15,7 +15,7 @@ import (
 // Timeouts for connecting to a target.
 const (
 	dialTimeout = 3 * time.Second
-	skipTimeout = time.Second // if there is another one to try
+	skipTimeout = time.Second // timeout if there is another one to try
 )
 
 // relay forwards the connections of one route.

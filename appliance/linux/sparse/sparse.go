@@ -115,8 +115,8 @@ type Reader struct {
 	from   io.Reader
 	buffer []byte
 	names  map[string]bool
-	size   int64   // of the current disk
-	next   *header // has ended the current disk
+	size   int64   // size of the current disk
+	next   *header // header that has ended the current disk
 }
 
 // NewReader returns a reader.

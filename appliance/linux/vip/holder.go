@@ -204,11 +204,11 @@ func (h *Holder) role() string {
 
 // Timing of a held address.
 const (
-	lifetime      = 4 * time.Second // after which the kernel removes it, unless it is renewed
+	lifetime      = 4 * time.Second // lifetime of an address, after which the kernel removes it, unless it is renewed
 	renewInterval = time.Second / 2 // each renewal also detects a removal
 	// after a takeover, while the previous controller's kernel may still answer for it
 	grace          = 2 * lifetime
-	probeInterval  = time.Minute      // between probes for a conflict
+	probeInterval  = time.Minute      // pause between probes for a conflict
 	defendInterval = 10 * time.Second // two claims within it are a conflict (DEFEND_INTERVAL of RFC 5227)
 )
 
@@ -254,11 +254,11 @@ type binding struct {
 	link    *link
 	holder  *Holder
 
-	since     time.Time // when it was acquired
+	since     time.Time // time when it was acquired
 	renewed   time.Time
 	inspected time.Time
 	probed    time.Time
-	disputed  time.Time // when another machine last claimed it
+	disputed  time.Time // time when another machine last claimed it
 	announced []time.Duration
 	from      time.Time // start of the schedule in announced
 }

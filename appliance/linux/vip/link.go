@@ -18,7 +18,7 @@ type link struct {
 	nic     *nic
 	packets *packets
 	conn    *packet.Conn
-	claims  chan claim // from other machines
+	claims  chan claim // claims from other machines
 	ended   chan error // the error that stopped the reader
 }
 

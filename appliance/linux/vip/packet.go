@@ -24,7 +24,7 @@ type builder func(address netip.Addr, mac net.HardwareAddr) (*message, error)
 // packets describes the protocol of one family: ARP for IPv4, neighbor discovery for IPv6.
 type packets struct {
 	protocol     int               // EtherType
-	filter       []bpf.Instruction // for incoming packets; empty: accept all of the protocol
+	filter       []bpf.Instruction // filter for incoming packets; empty: accept all of the protocol
 	probe        builder           // asks whether the address is in use
 	announcement builder           // announces that this host has the address
 	claims       func(b []byte, address netip.Addr) (claims, probes bool)

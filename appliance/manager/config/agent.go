@@ -34,7 +34,7 @@ type Agent struct {
 	Filter func(context.Context, *spec.Config) error
 	// Reconcile receives the complete set of conditions of a source. It is called only if Network is set.
 	Reconcile func(source string, conditions []api.Condition)
-	Hardware  func() (*api.Inventory, error) // with the current state of the links; may be nil
+	Hardware  func() (*api.Inventory, error) // inventory with the current state of the links; may be nil
 	Host      string                         // host ID
 	Joins     bool                           // the host was installed by a running site, not by a seed
 	MayTry    func() bool                    // reports whether a network trial may begin; nil: at any time

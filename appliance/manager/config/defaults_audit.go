@@ -26,9 +26,9 @@ const (
 // firewallAudit is the audit of the firewalls whose mode nobody has chosen. It identifies hosts by name, because a
 // reinstalled host keeps its name and its overrides, but gets a new ID.
 type firewallAudit struct {
-	Site     bool     `json:"site,omitempty"`  // it covers the site, and the hosts that follow its mode
+	Site     bool     `json:"site,omitempty"`  // the audit covers the site, and the hosts that follow its mode
 	Hosts    []string `json:"hosts,omitempty"` // further hosts
-	Revision int64    `json:"revision"`        // of the store, at its start
+	Revision int64    `json:"revision"`        // revision of the store, at its start
 	// Exempt lists the hosts for which an admin has chosen the mode audit. Their overrides alone cannot show that,
 	// because a change of a host drops those that equal the site's values.
 	Exempt []string `json:"exempt,omitempty"`

@@ -10,7 +10,7 @@ import (
 
 // migrationFacts are the inputs of a step of the migration.
 type migrationFacts struct {
-	revision int64 // that the step would have in the store
+	revision int64 // revision that the step would have in the store
 	site     *spec.SiteConfig
 	hosts    []migrant
 	record   migrationRecord
@@ -31,13 +31,13 @@ type migrationFacts struct {
 type migrant struct {
 	*api.Host
 	config  *spec.Config
-	ownMode bool // it overrides firewall.mode
+	ownMode bool // the host overrides firewall.mode
 }
 
 // migrationStep is the state after a step. A configuration that does not change is the one of the facts.
 type migrationStep struct {
 	site   *spec.SiteConfig
-	hosts  []*spec.Config // in the order of the facts
+	hosts  []*spec.Config // configurations in the order of the facts
 	record migrationRecord
 }
 

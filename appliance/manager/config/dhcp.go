@@ -35,8 +35,8 @@ const (
 	LeaseSource = "lease"
 
 	replyWait     = 5 * time.Second  // a server may first ping an address for 3 s
-	leaseInterval = time.Minute      // between probes for a conflict, and before a failed renewal is repeated
-	askInterval   = 15 * time.Minute // between requests for an address that no server grants
+	leaseInterval = time.Minute      // pause between probes for a conflict, and before a failed renewal is repeated
+	askInterval   = 15 * time.Minute // pause between requests for an address that no server grants
 	maxRenewal    = time.Hour        // a router may lose its leases when it restarts
 )
 
@@ -51,7 +51,7 @@ type leaseState struct {
 // leaseKeeper is the loop of [Agent.KeepLease].
 type leaseKeeper struct {
 	agent *Agent
-	wait  time.Duration // for each reply
+	wait  time.Duration // timeout for each reply
 
 	state   leaseState
 	refused bool      // the last answer did not grant the address

@@ -36,7 +36,7 @@ type NIC struct {
 	MAC     string // permanent MAC address
 	MTU     int
 	Carrier bool
-	Port    bool           // it is a port of a bridge or bond
+	Port    bool           // the NIC is a port of a bridge or bond
 	Site    []netip.Prefix // its subnets that contain a controller
 }
 

@@ -13,7 +13,7 @@ import (
 // Access has the settings that a restore must not undo, in a form that can be kept outside the site's store.
 type Access struct {
 	Site  *AccessSettings           `json:"site,omitempty"`  // nil if the site has no configuration
-	Hosts map[string]AccessSettings `json:"hosts,omitempty"` // by host ID
+	Hosts map[string]AccessSettings `json:"hosts,omitempty"` // settings by host ID
 	// Migration distinguishes a temporary audit of the firewall from one that an admin has chosen. It has no progress.
 	Migration *migrationRecord `json:"migration,omitempty"`
 }

@@ -19,9 +19,10 @@ import (
 // host alternates between the new network and the previous one. If the site responds over the previous one, the new
 // network is rolled back and held.
 const (
-	drainDelay   = 30 * time.Second // after this, a response cannot have come over the other network
-	firstTimeout = time.Minute      // for the site to respond, which it did just before the change
-	trialTimeout = 3 * time.Minute  // for each later attempt, and after a restart, when the site may be starting too
+	drainDelay   = 30 * time.Second // after this delay, a response cannot have come over the other network
+	firstTimeout = time.Minute      // time for the site to respond, which it did just before the change
+	// Time for each later attempt, and after a restart, when the site may be starting too.
+	trialTimeout = 3 * time.Minute
 )
 
 // trial is a configuration whose network may cut the host off.
@@ -29,7 +30,7 @@ type trial struct {
 	next, previous *spec.Config
 	peers          []netip.AddrPort // other hosts of the site
 	since          time.Time        // time when the network in use was applied
-	timeout        time.Duration    // of the current attempt
+	timeout        time.Duration    // timeout of the current attempt
 	reverted       bool             // the previous network is in use
 	resumed        bool             // the daemon restarted, and either network may be in use
 	cause          string           // why the new network failed its verification

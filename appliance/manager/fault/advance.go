@@ -178,8 +178,8 @@ type ages map[string]stateEntry
 
 type stateEntry struct {
 	state   api.State
-	entered time.Time // as stored in the alarm
-	began   time.Time // on the monotonic clock
+	entered time.Time // time as stored in the alarm
+	began   time.Time // time on the monotonic clock
 }
 
 // of returns the age of an alarm. monotonic is the current monotonic time. For an alarm seen for the first time, the

@@ -22,13 +22,13 @@ const (
 	sendBurst      = 10                    // requests sent without delay; after that, one per second
 	resyncInterval = time.Minute           // interval of full resyncs, in case the site lost state
 	sendTimeout    = 30 * time.Second
-	retryInterval  = 2 * time.Second // after a failed request
+	retryInterval  = 2 * time.Second // pause after a failed request
 
 	// startupGrace is the time that all sources get to report once. Until then the agent does not send the list of its
 	// sources, from which the site infers that others are gone.
 	startupGrace = 10 * time.Minute
 
-	maxBytes = 1 << 20 // of one source's conditions, and roughly of one request
+	maxBytes = 1 << 20 // maximum size of one source's conditions, and roughly of one request
 )
 
 // Site receives the conditions of a host. client.Client implements it.
@@ -47,9 +47,9 @@ type Agent struct {
 	mu       sync.Mutex // guards the fields below
 	sources  map[string]*source
 	began    time.Time
-	resynced time.Time // when the last full resync started
+	resynced time.Time // time when the last full resync started
 	serial   int64
-	epoch    int64 // of the controller that responded last
+	epoch    int64 // epoch of the controller that responded last
 }
 
 // source is the state of one producer of conditions, such as a probe.

@@ -11,8 +11,8 @@ import (
 type schedule struct {
 	destination string
 	interval    time.Duration
-	last        time.Time // of the newest backup that has arrived; zero if none has
-	failure     string    // of the last attempt, if it is known
+	last        time.Time // time of the newest backup that has arrived; zero if none has
+	failure     string    // error of the last attempt, if it is known
 }
 
 // uploadSchedule returns the uploads to the target, or else those to the hub. It is nil if the site has neither. The

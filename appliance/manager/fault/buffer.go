@@ -12,13 +12,13 @@ import (
 // writable while they last.
 type buffer struct {
 	mu    sync.Mutex                   // guards found
-	found map[string]bufferedCondition // by alarm ID
+	found map[string]bufferedCondition // conditions by alarm ID
 }
 
 type bufferedCondition struct {
 	api.Condition
-	began time.Time // on the monotonic clock
-	ended time.Time // on the monotonic clock; zero while the condition is present
+	began time.Time // time on the monotonic clock
+	ended time.Time // time on the monotonic clock; zero while the condition is present
 }
 
 // bufferRetention is how long a condition stays buffered after it ends, so that it can still be written once the store

@@ -14,7 +14,7 @@ import (
 // its disks and services. The result depends on all alarms, so it is computed on read.
 type causes struct {
 	alarms map[causeKey][]*api.Alarm
-	hosts  map[string]*api.Host // by ID
+	hosts  map[string]*api.Host // hosts by ID
 
 	placement *api.Placement
 }

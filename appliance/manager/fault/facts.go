@@ -47,10 +47,10 @@ type Facts struct {
 
 	Buffered []Buffered // conditions that could not be stored when they began
 
-	kinds *Kinds // with the overrides of the site and its hosts
+	kinds *Kinds // kinds with the overrides of the site and its hosts
 
 	site  *api.Topology     // nil: only the hosts are known
-	model *redundancy.Model // of site; built on first use
+	model *redundancy.Model // model of site; built on first use
 
 	config   *spec.SiteConfig    // nil on a seed
 	problems map[string][]string // validation errors of stored configurations, by entity

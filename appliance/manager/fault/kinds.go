@@ -12,7 +12,7 @@ import (
 // Kinds is the catalogue with the overrides of the site and its hosts. A nil *Kinds has no overrides.
 type Kinds struct {
 	site  spec.Alarms
-	hosts map[string]spec.Alarms // by host entity; each includes the site's overrides
+	hosts map[string]spec.Alarms // settings by host entity; each includes the site's overrides
 }
 
 // ReadKinds reads the alarm overrides from the stored configurations.

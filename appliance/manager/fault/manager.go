@@ -46,11 +46,11 @@ type Manager struct {
 
 	mu            sync.Mutex // guards the fields below
 	ages          ages
-	alarms        []*api.Alarm // as of the last review
+	alarms        []*api.Alarm // alarms as of the last review
 	reviewedKinds *Kinds       // used in the last review
 	due           time.Time    // next time-based transition, on the monotonic clock
 	dueWall       time.Time    // the same moment on the wall clock
-	trimmed       time.Time    // when old events were last dropped
+	trimmed       time.Time    // time when old events were last dropped
 
 	untrimmed atomic.Int64          // events logged since trimmed
 	kinds     atomic.Pointer[Kinds] // latest overrides

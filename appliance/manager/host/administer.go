@@ -98,7 +98,7 @@ func isOff(h *api.Host) bool { return h.Restart != nil && h.Restart.Off }
 type administration struct {
 	verb     string
 	precheck func(h *api.Host, site siteState) []api.Blocker
-	blockers func(*store.Tx, *api.Host) []api.Blocker // of other managers; may be nil
+	blockers func(*store.Tx, *api.Host) []api.Blocker // blockers of other managers; may be nil
 	done     func(*api.Host) bool                     // reports whether the request is already in effect
 	apply    func(*store.Tx, *api.Host)
 }

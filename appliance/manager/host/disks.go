@@ -11,7 +11,7 @@ import (
 
 const (
 	copyRate    = 100e6 // bytes per second: a link of 1 Gbit/s
-	fullPercent = 80    // of its OSDs that a host may use after the copy; Ceph warns at 85
+	fullPercent = 80    // share of its OSDs that a host may use after the copy; Ceph warns at 85
 )
 
 // MoveDisks locks a hypervisor, which then copies the local disks of its VMs to Ceph. Unless an operator has locked it

@@ -60,8 +60,8 @@ type Manager struct {
 
 	mu       sync.Mutex // guards the fields below
 	started  time.Time
-	reports  map[string]lastReport // by host ID
-	contacts map[string]contact    // by host ID
+	reports  map[string]lastReport // reports by host ID
+	contacts map[string]contact    // contacts by host ID
 	flushed  time.Time             // time when LastSeen was last written to the store
 	outage   *outage               // the outage that the hosts' reasons describe
 }

@@ -21,7 +21,7 @@ const maxTrialSilence = 5 * time.Minute
 type networkTurns struct {
 	mu       sync.Mutex // guards the fields below
 	built    time.Time
-	revision int64    // of the store at that time
+	revision int64    // revision of the store at that time
 	order    []string // IDs of the hosts in service; cached like [ring]
 }
 

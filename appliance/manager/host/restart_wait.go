@@ -17,7 +17,7 @@ const (
 	waitLimit    = 30 * time.Minute
 	pollInterval = 10 * time.Second // interval of checks
 
-	moveLimit    = 10 * time.Minute // for the next workload to move to another host
+	moveLimit    = 10 * time.Minute // time for the next workload to move to another host
 	moveInterval = time.Second
 )
 

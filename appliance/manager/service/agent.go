@@ -39,7 +39,7 @@ type Agent struct {
 // record is the content of placementFile.
 type record struct {
 	*api.Placement
-	Epoch int64 `json:"epoch,omitempty"` // of the controller that sent the placement
+	Epoch int64 `json:"epoch,omitempty"` // epoch of the controller that sent the placement
 }
 
 // Stored returns the placement that a host has stored, or else the one that its assignment implies.

@@ -23,7 +23,7 @@ type reserve struct {
 	effect  string
 	flag    func(*api.Placement) *bool
 	awaited func(*api.Placement, *spec.Config) bool
-	pods    bool // it also takes memory from pods
+	pods    bool // the reserve also takes memory from pods
 }
 
 func reserves() []reserve {
@@ -163,7 +163,7 @@ type hypervisor struct {
 	name          string
 	vms           []int // the largest first
 	cpuModels     []string
-	before, after int // that Nova offers without and with a reserve
+	before, after int // memory that Nova offers without and with a reserve
 }
 
 func (h hypervisor) used() (sum int) {

@@ -13,7 +13,7 @@ import (
 // edit is a change of the placement. The zero value means that none is due.
 type edit struct {
 	description string
-	routine     bool // it is not worth an audit record
+	routine     bool // the edit is not worth an audit record
 }
 
 // step makes at most one change to a placement, and returns it.

@@ -49,18 +49,19 @@ type Files interface {
 type Agent struct {
 	Engine      Engine
 	Files       Files
-	RootHash    string                           // of the running root image
+	RootHash    string                           // root hash of the running root image
 	Slot        string                           // slot with the running root image: a or b
 	Records     func() ([]slot.Installed, error) // contents of the slots
 	Kept        func() (*snapshot.Record, error) // state snapshot from before the last update; may be nil
-	Declaration *images.Declaration              // of the running release
+	Declaration *images.Declaration              // declaration of the running release
 	Retire      func(context.Context) error      // removes a fallback that can no longer run; may be nil
 	Blocked     func() bool                      // reports whether a restart waits indefinitely; may be nil
 	Begin       func() error                     // called before each update; may be nil
-	Timeout     time.Duration                    // to find and verify a release, which delays reports; 10 s when zero
-	Stage       *updater.Stage                   // holds a release ahead of its update; may be nil
-	Keys        *KeyAgent                        // may be nil
-	Log         *slog.Logger
+	// Time to find and verify a release, which delays reports; 10 s when zero.
+	Timeout time.Duration
+	Stage   *updater.Stage // holds a release ahead of its update; may be nil
+	Keys    *KeyAgent      // may be nil
+	Log     *slog.Logger
 
 	rate      atomic.Int64 // see Rate
 	armed     atomic.Bool  // the last report had that phase
@@ -81,7 +82,7 @@ type journal struct {
 	Failures []api.Failure `json:"failures,omitempty"`
 
 	KeepState bool      `json:"keepState,omitempty"` // the last orders asked to keep the state snapshot
-	Released  time.Time `json:"released,omitzero"`   // when they stopped asking
+	Released  time.Time `json:"released,omitzero"`   // time when they stopped asking
 }
 
 // Load reads the agent's persistent state.

@@ -19,7 +19,7 @@ import (
 // even after a rollback, or while the component is disabled.
 type dataSeries struct {
 	Schema int                       `json:"schema"` // 1
-	Series map[string]images.Version `json:"series"` // by component
+	Series map[string]images.Version `json:"series"` // series by component
 }
 
 // seriesRecords holds one object, named "site".

@@ -21,7 +21,7 @@ import (
 // References are NAME@DIGEST.
 type Fetcher struct {
 	Registry  string            // base URL
-	Transport http.RoundTripper // with the host's certificate
+	Transport http.RoundTripper // transport with the host's certificate
 	Keys      []*ecdsa.PublicKey
 	// Trusted, if set, returns the keys to use instead.
 	Trusted func() []*ecdsa.PublicKey

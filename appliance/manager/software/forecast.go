@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	defaultDuration = 15 * time.Minute // of a host's update, on a site that has had none
-	recentUpdates   = 3                // that determine a host's estimate, so that one long wait does not
+	defaultDuration = 15 * time.Minute // duration of a host's update, on a site that has had none
+	recentUpdates   = 3                // updates that determine a host's estimate, so that one long wait does not
 )
 
 // took returns how long the update of a host took, or 0 if it was not updated.

@@ -20,7 +20,7 @@ type system interface {
 	RunConfined(ctx context.Context, name string, argv []string, limit time.Duration) error
 }
 
-const gateTimeout = 60 * time.Second // for one gate program
+const gateTimeout = 60 * time.Second // timeout for one gate program
 
 // Gates runs the health gates of a release on this machine.
 type Gates struct {

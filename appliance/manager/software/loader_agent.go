@@ -46,7 +46,7 @@ type LoaderAgent struct {
 
 	work     sync.Mutex // held while the engine works; guards the fields below
 	checked  string     // state of the update at the last check
-	due      time.Time  // of the next check
+	due      time.Time  // time of the next check
 	stopping bool       // a restart has begun, and a check would cancel its trial
 
 	mu        sync.Mutex // guards the fields below

@@ -93,7 +93,7 @@ type Manager struct {
 	config Config
 
 	mu       sync.Mutex              // guards the fields below
-	progress map[string]progressMark // by host ID
+	progress map[string]progressMark // progress by host ID
 	prune    time.Time               // next time to prune the depot, by Now
 }
 

@@ -35,7 +35,7 @@ type MirrorConfig struct {
 // the loss of any controller. Every controller runs one. It never writes to the store.
 type Mirror struct {
 	config MirrorConfig
-	swept  time.Time // by Now
+	swept  time.Time // time of the last sweep, by Now
 
 	mu      sync.Mutex // guards lastErr
 	lastErr error

@@ -17,7 +17,7 @@ import (
 // Peers is a client for the depots of the site's other controllers.
 type Peers struct {
 	Self      string            // this controller's URL, as in the site record
-	Transport http.RoundTripper // with the certificate of this controller's host
+	Transport http.RoundTripper // transport with the certificate of this controller's host
 	Retry     depot.Options     // Stall, Retries and Pause; by default an unreachable controller fails within seconds
 	// ReplicaTimeout is how long a push waits for a second controller before the client must retry; 20 s when zero.
 	ReplicaTimeout time.Duration

@@ -16,7 +16,7 @@ import (
 const (
 	keepReleases  = 3              // newest releases of each name to keep, even if unused
 	pruneAge      = 24 * time.Hour // younger data may belong to a running push, or to an update about to start
-	pruneFirst    = time.Hour      // after the manager's start
+	pruneFirst    = time.Hour      // delay after the manager's start
 	pruneInterval = 24 * time.Hour
 )
 

@@ -15,7 +15,7 @@ import (
 const (
 	replacedState    = "REPLACED by another machine. Workloads and backups are stopped. Turn this machine off."
 	replacedInterval = 5 * time.Second
-	alarmDelivery    = 30 * time.Second // for which a host stays on the network after it has raised the alarm
+	alarmDelivery    = 30 * time.Second // time for which a host stays on the network after it has raised the alarm
 )
 
 // stopIfReplaced keeps the workloads of a controller stopped once another machine has replaced it. The control plane

@@ -41,7 +41,7 @@ type sealedHost struct {
 
 	attempt  encryption.SealedBoot
 	restarts bool          // the host restarts unless it gets its key
-	pause    time.Duration // before that
+	pause    time.Duration // pause before that
 
 	opening sync.Mutex // one attempt at a time, and none during a restart
 }

@@ -11,7 +11,7 @@ import (
 	"roost/images/sleep"
 )
 
-const witnessInterval = 5 * time.Second // between checks of the configuration
+const witnessInterval = 5 * time.Second // pause between checks of the configuration
 
 // witness starts the control plane's unit once this host is configured as a witness, and enables it for later boots.
 // The unit exits by itself when the site has removed the witness; until then the cluster may need its vote.

@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	stepTimeout = 30 * time.Minute // for a step that reports no progress
-	hubTimeout  = 90 * time.Second // for the final network, which includes a switch's spanning tree
+	stepTimeout = 30 * time.Minute // timeout for a step that reports no progress
+	hubTimeout  = 90 * time.Second // timeout for the final network, which includes a switch's spanning tree
 )
 
 // run carries out a job, and reports whether the disk is installed.

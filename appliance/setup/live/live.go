@@ -39,7 +39,7 @@ import (
 // Config connects the package to the daemon.
 type Config struct {
 	Machine   linux.Machine
-	Agent     enroll.Agent                              // for a further host; Install and Reboot are set here
+	Agent     enroll.Agent                              // agent for a further host; Install and Reboot are set here
 	Installer enroll.Installer                          // likewise
 	Configure func(context.Context, *spec.Config) error // applies a network configuration
 }

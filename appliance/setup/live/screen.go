@@ -20,7 +20,7 @@ type screen struct {
 	hub     atomic.Pointer[hubState] // nil before the first attempt
 	foreign atomic.Pointer[string]   // name of another site whose boot server responds
 	shown   []string
-	printed time.Time // of the entire text
+	printed time.Time // time of the entire text
 }
 
 type hubState struct {

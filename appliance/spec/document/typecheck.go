@@ -198,7 +198,7 @@ type field struct {
 	Type  reflect.Type
 	Index []int
 
-	Hidden bool // it is accepted, but not suggested
+	Hidden bool // the field is accepted, but not suggested
 }
 
 // fieldsOf returns the fields of a struct by lowercase name, because encoding/json ignores case.

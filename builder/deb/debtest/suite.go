@@ -16,9 +16,9 @@ import (
 // Suite is one suite of an archive for amd64.
 type Suite struct {
 	Codename   string
-	Packages   []Package // in the component main
-	Contrib    []Package // in the component contrib, which exists only if this is not empty
-	Firmware   []Package // in the component non-free-firmware, likewise
+	Packages   []Package // packages in the component main
+	Contrib    []Package // packages in the component contrib, which exists only if this is not empty
+	Firmware   []Package // packages in the component non-free-firmware, likewise
 	Date       time.Time
 	ValidUntil time.Time // zero for none
 	Keys       []*Key

@@ -61,7 +61,7 @@ type File struct {
 
 // Volume holds the formatting parameters.
 type Volume struct {
-	Label  string    // at most 11 characters: upper-case letters, digits, '-', '_' and blanks
+	Label  string    // label of at most 11 characters: upper-case letters, digits, '-', '_' and blanks
 	Serial uint32    // the volume's id; blkid shows it as UUID XXXX-XXXX
 	Time   time.Time // timestamp of all files; FAT supports 1980 to 2107
 	Sector int       // logical sector of the device, 512 (also when 0) or 4096

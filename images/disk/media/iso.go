@@ -41,7 +41,7 @@ const (
 type Enrollment struct {
 	Name         string            // owner of the keys
 	Created      time.Time         // timestamp of all files
-	Architecture string            // of the loader
+	Architecture string            // architecture of the loader
 	Loader       []byte            // systemd-boot
 	Updates      map[string][]byte // authenticated updates by variable: PK, KEK and db
 }

@@ -31,7 +31,7 @@ const (
 )
 
 const (
-	headerOffset  = 24 << 10 // in the system area of ISO 9660, after the GPT
+	headerOffset  = 24 << 10 // offset in the system area of ISO 9660, after the GPT
 	headerSize    = 4 << 10
 	headerMagic   = "ROOST-MEDIUM-1\n"   // frozen: written media have it
 	settingsMagic = "ROOST-SETTINGS-1\n" // frozen: written media have it

@@ -51,8 +51,9 @@ func (s *server) saveArchive(ctx context.Context, r *worker.Directory) error {
 
 // receivedArchive is a stream as a tree.
 type receivedArchive struct {
-	stream  *tarstream.Reader
-	spool   *os.File // has the current file, so that the repair of a damaged chunk can read it again; may be nil
+	stream *tarstream.Reader
+	// The spool has the current file, so that the repair of a damaged chunk can read it again; may be nil.
+	spool   *os.File
 	spooled bool
 }
 

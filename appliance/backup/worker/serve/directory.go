@@ -81,7 +81,7 @@ func entriesOf(files map[string]worker.File, now time.Time) []*repository.Entry 
 // servedFiles is the client of the control plane's socket.
 type servedFiles struct {
 	*http.Transport
-	body io.Closer // of the last response
+	body io.Closer // body of the last response
 }
 
 // send returns the body of the response, which is valid until the next call. The server closes the connection if it

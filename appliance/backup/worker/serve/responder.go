@@ -15,7 +15,7 @@ const progressInterval = time.Minute
 type responder struct {
 	mu   sync.Mutex
 	to   *json.Encoder
-	last time.Time // of a response
+	last time.Time // time of the last response
 }
 
 func (r *responder) send(response worker.Response) error {

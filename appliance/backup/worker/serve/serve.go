@@ -40,7 +40,7 @@ type server struct {
 	guard      egress.Guard
 	out        *responder
 	repository *repository.Repository // nil until it is needed
-	backups    []*repository.Backup   // of the last listing
+	backups    []*repository.Backup   // backups of the last listing
 	ceph       *rbd.Cluster           // nil until it is needed
 	staged     []string               // temporary names of the images of the restore in progress
 	files      *cephfs.FileSystem     // nil until it is needed

@@ -20,7 +20,7 @@ import (
 // Peers are the monitors on other hosts, as the host of a world sees them.
 type Peers struct {
 	Names  []string // their monitor map
-	Quorum bool     // they have a quorum without this host's monitor
+	Quorum bool     // the peers have a quorum without this host's monitor
 	Up     bool     // at least one of them runs
 }
 

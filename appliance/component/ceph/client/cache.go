@@ -52,7 +52,7 @@ type cacheState struct {
 	cluster *Status       // the last one that was read
 	at      time.Time     // time at which it arrived
 	reading chan struct{} // closed when the query in progress ends; nil if there is none
-	valid   bool          // it has not been invalidated
+	valid   bool          // the status has not been invalidated
 	serial  int           // counts invalidations, so that a query that overlaps one is not valid
 	healthy bool          // all steps succeeded with it; a cluster without disks is healthy too
 	since   time.Time     // time at which the cluster became unhealthy or was last invalidated

@@ -26,16 +26,16 @@ const (
 
 // State is an observation of this host's monitor.
 type State struct {
-	Exists   bool     // it has a database
-	running  bool     // it responds; the fields below are empty otherwise
-	inQuorum bool     // it is the leader or a peon
+	Exists   bool     // the monitor has a database
+	running  bool     // the monitor responds; the fields below are empty otherwise
+	inQuorum bool     // the monitor is the leader or a peon
 	names    []string // names in its map, by rank
 	quorum   []string
 	epoch    int
 	address  netip.Addr // address of the first monitor in its map
 
 	since     time.Time // time at which running or inQuorum last changed
-	hadQuorum bool      // it has been in the quorum since it began to respond
+	hadQuorum bool      // the monitor has been in the quorum since it began to respond
 }
 
 // stalled reports whether the monitor has been running without a quorum for a while.

@@ -41,9 +41,9 @@ type Plan struct {
 // Roles are the tasks of a host that need keys.
 type Roles struct {
 	KeepsMonitor bool // the host has a monitor that is not leaving
-	Manages      bool // it runs a manager and the configured services, and has the key of client.admin
-	Bootstraps   bool // it may create the cluster
-	Rebuilds     bool // it restores the monitor's database in a rebuild
+	Manages      bool // the host runs a manager and the configured services, and has the key of client.admin
+	Bootstraps   bool // the host may create the cluster
+	Rebuilds     bool // the host restores the monitor's database in a rebuild
 
 	MonitorKey string // name of the secret that the monitors share
 }

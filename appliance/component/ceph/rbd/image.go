@@ -6,7 +6,7 @@ import (
 )
 
 // stagingSuffix ends the name of an image until its restore is complete.
-const stagingSuffix = ".roost-restore" // as in the script
+const stagingSuffix = ".roost-restore" // the same as in the script
 
 // Settings are the properties of an image that a restore keeps. frozen: backups contain them
 type Settings struct {

@@ -26,7 +26,7 @@ import (
 const SnapshotPrefix = "backup.roost.snap." // frozen: such snapshots outlast a release
 
 const (
-	chunkSize  = 4 << 20 // as in the script
+	chunkSize  = 4 << 20 // the same as in the script
 	diffWindow = 8 << 30 // bytes of an image for one request
 )
 

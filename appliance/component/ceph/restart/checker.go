@@ -43,7 +43,7 @@ type Verdicts struct {
 type verdict struct {
 	monitorNeeded bool // the other monitors have no quorum
 	OSDsNeeded    bool // a placement group would become inactive
-	Inherent      bool // that would also happen with all OSDs up and all replicas recovered
+	Inherent      bool // the outage would also happen with all OSDs up and all replicas recovered
 	Incomplete    bool // a query failed
 }
 

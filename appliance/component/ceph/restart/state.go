@@ -15,7 +15,7 @@ type State struct {
 	Own         []int          // IDs of this host's OSDs
 	Creating    []string       // IDs of OSDs that are being created
 	Cluster     *client.Status // nil if it does not respond
-	silent      bool           // it has several monitors, and responded within silenceGrace
+	silent      bool           // the cluster has several monitors, and responded within silenceGrace
 	Imminent    bool           // the restart begins unless it is blocked
 	paired      bool           // one of two servers may continue alone
 	survivor    bool           // this host continues alone

@@ -85,7 +85,7 @@ type keyPair struct {
 // route maps requests for a host and a path to a service.
 type route struct {
 	host    string // *.example.org matches exactly one more label; empty: every host
-	path    string // without a trailing slash; empty: every path
+	path    string // path without a trailing slash; empty: every path
 	exact   bool
 	partial bool // the path may end within a segment, or with a slash
 	backend string

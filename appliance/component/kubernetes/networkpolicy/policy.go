@@ -56,9 +56,9 @@ type policyPort struct {
 // snapshot has all inputs for the rules of one node.
 type snapshot struct {
 	node       string
-	pods       map[string]kube.Pod       // by namespace/name
-	namespaces map[string]kube.Namespace // by name
-	policies   map[string]policy         // by namespace/name
+	pods       map[string]kube.Pod       // pods by namespace/name
+	namespaces map[string]kube.Namespace // namespaces by name
+	policies   map[string]policy         // policies by namespace/name
 	network    string                    // cluster CIDR
 }
 

@@ -32,8 +32,8 @@ type evacuator struct {
 	finished []api.Evacuation    // see [api.OpenStackStatus]
 	absent   []string            // hosts whose chassis is deleted
 	restored string              // ID of the last restore, which may have undone them
-	tried    map[string]attempt  // by VM ID
-	stranded map[string]stranded // by VM ID
+	tried    map[string]attempt  // attempts by VM ID
+	stranded map[string]stranded // stranded VMs by VM ID
 }
 
 // attempt is the last request to evacuate a VM.

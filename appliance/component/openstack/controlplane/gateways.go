@@ -110,7 +110,7 @@ func (a *Agent) placeGateways(ctx context.Context, options map[string]string) (m
 // gateway is the port of a router on a physical network.
 type gateway struct {
 	port, physical string
-	candidates     []candidate // at least one; the preferred first
+	candidates     []candidate // at least one candidate; the preferred first
 }
 
 // sorted returns the candidates in the desired order. Equal ones keep theirs, so a gateway never moves back. owner is

@@ -26,7 +26,7 @@ const (
 type CephAccess struct {
 	Address string            `json:"address"` // monitor addresses
 	FSID    string            `json:"fsid"`
-	Keys    map[string]string `json:"keys"` // by user
+	Keys    map[string]string `json:"keys"` // keys by user
 
 	OnlyStore bool `json:"-"` // glance has no images in files; it is observed, not stored
 }

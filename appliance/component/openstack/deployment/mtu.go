@@ -13,7 +13,7 @@ import (
 // MTUs are the MTUs that a host's configuration gives the links of VMs. A link without one has that of Ethernet.
 type MTUs struct {
 	tunnels  int
-	Physical map[string]int // by physical network
+	Physical map[string]int // MTUs by physical network
 }
 
 // MTUsOf returns the MTUs of a host. Its tunnels are on the link with the address that it advertises.

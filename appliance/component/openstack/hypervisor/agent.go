@@ -45,7 +45,7 @@ type Agent struct {
 	wasUp atomic.Bool // nova has had this hypervisor up, in a cloud on several hosts
 
 	mu          sync.Mutex // guards the fields in this group, and drain
-	resuming    bool       // it was uncordoned, and nova does not schedule VMs here yet
+	resuming    bool       // the host was uncordoned, and nova does not schedule VMs here yet
 	serving     time.Time  // start of the nova-compute that has taken requests
 	silentSince time.Time  // start of an outage of the APIs, as the forecasts of a restart see it
 	cpuModels   *cpuModels

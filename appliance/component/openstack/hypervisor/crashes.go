@@ -20,7 +20,7 @@ import (
 const (
 	maxRestarts   = 3 // restarts of a VM within restartWindow
 	restartWindow = time.Hour
-	restartPause  = 10 * time.Second // between two of them
+	restartPause  = 10 * time.Second // pause between two of them
 	rebootTimeout = time.Minute      // time after which a reboot that has not begun is requested again
 	novaTimeout   = 5 * time.Second  // time after which a VM starts without nova
 )

@@ -34,7 +34,7 @@ const (
 	maxAttempts  = 3                // attempts after which a VM's live migration counts as failed
 	attemptPause = 20 * time.Second // time from the start of one attempt to that of the next
 	failurePause = 5 * time.Minute  // that time once the migration has failed
-	pollPause    = 2 * time.Second  // between queries of a drain
+	pollPause    = 2 * time.Second  // pause between queries of a drain
 	outageLimit  = 30 * time.Minute // outage of the APIs after which a restart shuts the VMs down
 )
 
@@ -52,7 +52,7 @@ type drain struct {
 type departure struct {
 	nova.Server
 	stays  string // why it cannot migrate; empty if it can
-	noRoom bool   // it would migrate if another hypervisor had more free memory
+	noRoom bool   // the VM would migrate if another hypervisor had more free memory
 }
 
 // departures decides on each VM that runs on a host, or whose migration nova has not finished.

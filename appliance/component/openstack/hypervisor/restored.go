@@ -22,8 +22,8 @@ import (
 // host runs a VM that nova has on record for it. No disk is deleted.
 
 const (
-	restoredFile = "restored" // has the ID of the last restore that this host has followed
-	returnedFile = "returned" // has the IDs of the VMs that must start here after it
+	restoredFile = "restored" // the file has the ID of the last restore that this host has followed
+	returnedFile = "returned" // the file has the IDs of the VMs that must start here after it
 )
 
 // restoring reports whether the databases are being restored, or this host has yet to follow a restore of them or

@@ -30,7 +30,7 @@ type resident struct {
 	// It has started after a boot while nova did not respond, and may have been deleted before that.
 	Unverified bool `json:"unverified,omitempty"`
 	Crashed    bool `json:"crashed,omitempty"`
-	GivenUp    bool `json:"givenUp,omitempty"` // it has crashed, and is not restarted
+	GivenUp    bool `json:"givenUp,omitempty"` // the VM has crashed, and is not restarted
 }
 
 // follow takes over nova's record of the VM on this host, unless an operation is changing that.

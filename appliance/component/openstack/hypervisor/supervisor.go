@@ -20,7 +20,7 @@ import (
 	"roost/images/sleep"
 )
 
-const guestPoll = 2 * time.Second // between two listings of the running VMs
+const guestPoll = 2 * time.Second // pause between two listings of the running VMs
 
 // supervisor is the state with which a hypervisor keeps its VMs running, each on one host.
 type supervisor struct {
@@ -33,7 +33,7 @@ type supervisor struct {
 	// Whether the disks were in Ceph when the files of stopped VMs were copied; nil before that.
 	copiedStopped *bool
 
-	current sync.Map // has the IDs of the VMs whose root disks have no restored UEFI variables or TPM state
+	current sync.Map // IDs of the VMs whose root disks have no restored UEFI variables or TPM state
 
 	restarts   map[string][]time.Time // recent ones, by VM ID; only restartCrashed uses it
 	rolledBack []string               // IDs of migrations; only rollBackMigrations uses it

@@ -28,7 +28,7 @@ import (
 // One runs on each side, so the services at both ends use local addresses that never change. That of a hypervisor is
 // restarted when the control plane moves, which ends the connections to the former host.
 type Relay struct {
-	Server bool              `json:"server,omitempty"` // it listens with TLS; otherwise it connects with TLS
+	Server bool              `json:"server,omitempty"` // the relay listens with TLS; otherwise it connects with TLS
 	Routes map[string]string `json:"routes"`           // targets by listening address: HOST:PORT, or a socket's path
 	Peers  string            `json:"peers,omitempty"`  // path of the server's [PeersFile]
 

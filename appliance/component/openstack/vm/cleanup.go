@@ -15,7 +15,7 @@ import (
 
 const (
 	markPrefix = "roost:operation="
-	markKey    = "roost_operation" // in the metadata of a volume
+	markKey    = "roost_operation" // key in the metadata of a volume
 	// incomplete is the description of a server until its creation has ended. Unlike a tag, it can change in any state.
 	incomplete = "Roost is creating this VM."
 	// stalledPolls is the number of queries, three minutes' worth, after which a deletion is forced. A failover of the

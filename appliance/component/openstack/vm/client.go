@@ -34,7 +34,7 @@ var (
 
 const (
 	requestTimeout = 3 * time.Minute // nova takes the snapshots of volumes within one request
-	outageTimeout  = 5 * time.Minute // for which a wait tolerates unreachable APIs, as in their failover
+	outageTimeout  = 5 * time.Minute // time for which a wait tolerates unreachable APIs, as in their failover
 	maxMessage     = 500             // bytes of an error from OpenStack
 )
 
@@ -43,7 +43,7 @@ type client struct {
 	site    *session.Session // session of roostd's own user
 	volumes bool             // cinder has Ceph
 	shared  bool             // the cloud has several hosts, and their disks are in Ceph
-	pause   time.Duration    // between the queries of a wait
+	pause   time.Duration    // pause between the queries of a wait
 
 	copying, grouping *sync.Mutex // see [Manager]
 

@@ -53,7 +53,7 @@ type creation struct {
 
 	// The steps set these.
 	server  object // the request to nova
-	hints   object // for nova's scheduler
+	hints   object // hints for nova's scheduler
 	devices []object
 	created server
 }

@@ -14,7 +14,7 @@ import (
 	"roost/appliance/store"
 )
 
-const isoKey = "roost_iso" // in the metadata of a volume, the name of its ISO
+const isoKey = "roost_iso" // key in the metadata of a volume, the name of its ISO
 
 // volume is a volume in cinder's API.
 type volume struct {

@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	maxImports    = 8 // in progress; each runs rbd within the memory limit of the control plane
+	maxImports    = 8 // imports in progress; each runs rbd within the memory limit of the control plane
 	importTimeout = 7 * 24 * time.Hour
 )
 
@@ -29,7 +29,7 @@ type importation struct {
 	config   *Config
 	by       string
 	in       *api.VMImportRequest
-	networks []*network // of each NIC
+	networks []*network // network of each NIC
 	disks    []*importedDisk
 	transfer
 }
@@ -37,7 +37,7 @@ type importation struct {
 // importedDisk is a disk of an import. Its chunks are written to its file if it has one, and otherwise to its volume.
 type importedDisk struct {
 	api.VMImportDisk
-	digests []string // of its chunks
+	digests []string // digests of its chunks
 	file    *vmimage.DiskFile
 	volume  string // ID
 }

@@ -11,17 +11,17 @@ import (
 
 const (
 	operationTimeout = 20 * time.Minute
-	copyTimeout      = 6 * time.Hour // of an operation that may copy a disk or memory
+	copyTimeout      = 6 * time.Hour // timeout of an operation that may copy a disk or memory
 )
 
 // job is the work of an operation.
 type job struct {
 	*client
-	detail string // for the audit log
+	detail string // detail for the audit log
 	steps  []step
 
 	timeout time.Duration       // 0: that of its action
-	release func(failure error) // is called after its last step, and before the cleanup; may be nil
+	release func(failure error) // the function is called after its last step, and before the cleanup; may be nil
 }
 
 type step struct {

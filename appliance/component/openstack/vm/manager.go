@@ -19,9 +19,9 @@ type Config struct {
 	Store *store.Store
 	// SignIn is [openstack.Sessions.SignIn].
 	SignIn func(ctx context.Context, address string) (*session.Session, error)
-	Pause  time.Duration // between the queries of a wait; 0: two seconds
+	Pause  time.Duration // pause between the queries of a wait; 0: two seconds
 
-	Idle    time.Duration     // for which an import waits for the next request; 0: an hour
+	Idle    time.Duration     // time for which an import waits for the next request; 0: an hour
 	Staging *vmimage.Importer // keeps and converts the files of imported disks
 	// OpenVolume returns the data of a volume in cinder. Its writes are durable once it is closed.
 	OpenVolume func(ctx context.Context, id string) (Volume, error)

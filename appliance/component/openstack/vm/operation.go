@@ -42,13 +42,13 @@ const (
 
 const (
 	kind       = "vm-operation" // frozen: stored
-	maxRecords = 200            // of operations that have ended
+	maxRecords = 200            // records of operations that have ended
 	maxRunning = 50
 
 	cleanupTimeout  = 30 * time.Minute
-	cleanupAttempts = 5 // that OpenStack refuses; those during an outage do not count
+	cleanupAttempts = 5 // attempts that OpenStack refuses; those during an outage do not count
 
-	operatorPrefix = "operator/" // of an actor; the records omit it
+	operatorPrefix = "operator/" // prefix of an actor; the records omit it
 )
 
 func records() store.Table[api.VMOperation] { return store.TableOf[api.VMOperation](kind) }

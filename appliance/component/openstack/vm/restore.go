@@ -24,8 +24,8 @@ type Restoration struct {
 	Note    func(text string)   // reports a difference from the backup
 	Missing func(reason string) // reports data that does not come back
 
-	Definition []byte            // from its [Source]
-	Files      map[string][]byte // those of [DescriptiveFiles] that the backup has
+	Definition []byte            // definition from its [Source]
+	Files      map[string][]byte // files of [DescriptiveFiles] that the backup has
 	// VolumeBackup returns the backup of a volume whose time is nearest, or nil.
 	VolumeBackup func(id string) *api.DataBackup
 	// Fill replaces an empty image in Ceph with a disk of a backup.
@@ -49,7 +49,7 @@ type restoration struct {
 	*creation
 	in     *Restoration
 	saved  saved
-	flavor flavor // of the new VM
+	flavor flavor // flavor of the new VM
 }
 
 // cleanupWait is the time for which a restore waits for its cleanup. That continues during an outage of OpenStack,

@@ -12,10 +12,10 @@ import (
 
 // restoredDisk is a disk of the saved item.
 type restoredDisk struct {
-	name   string      // in the VM
+	name   string      // name in the VM
 	volume savedVolume // empty for a disk that nova has created
 	from   *api.DataBackup
-	data   api.DataBackupDisk // in that backup
+	data   api.DataBackupDisk // disk in that backup
 }
 
 // savedDisks returns the disks in the backup.

@@ -21,7 +21,7 @@ type saved struct {
 	OtherProject bool
 
 	domain    *domain // nil if the backup has none
-	variables []byte  // of UEFI, compressed; nil if the backup has none
+	variables []byte  // UEFI variables, compressed; nil if the backup has none
 }
 
 // savedServer has the fields of a server that a restore keeps.

@@ -23,9 +23,9 @@ type Source struct {
 	Kind, ID, Name string
 	Unsaved        string // the part of its data that no backup has; empty if there is none
 	Outside        bool   // that is its main part, so it can have no backup
-	Local          bool   // it is on the own disk of a host
-	Failed         bool   // it is a volume in an error status, which may never have had data
-	OtherProject   bool   // it is a VM that is not in the default project
+	Local          bool   // the item is on the own disk of a host
+	Failed         bool   // the item is a volume in an error status, which may never have had data
+	OtherProject   bool   // the item is a VM that is not in the default project
 
 	// [Manager.Describe] sets these.
 	Host       string // name of a VM's hypervisor
@@ -41,24 +41,25 @@ type SourceDisk struct {
 	Name     string
 	Image    string // POOL/NAME
 	Size     int64  // bytes that OpenStack has on record; 0: none
-	Snapshot string // of an image, which never changes
+	Snapshot string // snapshot of an image, which never changes
 }
 
 // definition has the resources of a source, as OpenStack's APIs return them. frozen: backups contain it
 type definition struct {
 	Server  json.RawMessage            `json:"server,omitempty"`
 	Ports   []json.RawMessage          `json:"ports,omitempty"`
-	Volumes map[string]json.RawMessage `json:"volumes,omitempty"` // by the name of the disk
-	Image   json.RawMessage            `json:"image,omitempty"`   // that of a VM only if it does not boot from a volume
+	Volumes map[string]json.RawMessage `json:"volumes,omitempty"` // volumes by the name of the disk
+	// Image of a VM only if it does not boot from a volume.
+	Image json.RawMessage `json:"image,omitempty"`
 
-	Names map[string]string `json:"names,omitempty"` // of the networks and security groups of the ports, by ID
+	Names map[string]string `json:"names,omitempty"` // names of the networks and security groups of the ports, by ID
 
 	// Release 0.4 has saved none of these, and no image properties in Server.
-	Groups       map[string]json.RawMessage `json:"securityGroups,omitempty"` // of the ports, by ID
+	Groups       map[string]json.RawMessage `json:"securityGroups,omitempty"` // security groups of the ports, by ID
 	Attachments  json.RawMessage            `json:"volumeAttachments,omitempty"`
 	Interfaces   json.RawMessage            `json:"interfaceAttachments,omitempty"`
-	KeyPair      json.RawMessage            `json:"keypair,omitempty"`      // it has only the public key
-	OtherProject bool                       `json:"otherProject,omitempty"` // it is not in the default project
+	KeyPair      json.RawMessage            `json:"keypair,omitempty"`      // the key pair has only the public key
+	OtherProject bool                       `json:"otherProject,omitempty"` // the item is not in the default project
 }
 
 // VolumeImage returns the image in Ceph of a volume, as POOL/NAME.

@@ -18,7 +18,7 @@ import (
 
 // Importer stages files and writes them to glance. Dir is required.
 type Importer struct {
-	Dir        string                          // for staged files; it belongs to this importer alone
+	Dir        string                          // directory for staged files; it belongs to this importer alone
 	Egress     *egress.Policy                  // proxy and CAs for downloads; may be nil
 	Allow      func(netip.Addr) error          // checks the addresses of servers; see [egress.Guard]
 	Space      func(dir string) (int64, error) // returns the bytes available to staged files; nil outside of tests

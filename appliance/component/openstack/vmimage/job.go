@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	maxImports  = 16        // in progress
-	keepOutcome = time.Hour // of an import that has ended
+	maxImports  = 16        // imports in progress
+	keepOutcome = time.Hour // retention of an import that has ended
 	// MaxPart is the largest part of a file that one request may send.
 	MaxPart = 16 << 20
 )
@@ -37,7 +37,7 @@ type job struct {
 	id        string // the same for each attempt, so that a client can resume
 	operation string // ID of this attempt
 	by        store.Actor
-	size      int64 // of the file that the client sends; 0: the site downloads it
+	size      int64 // size of the file that the client sends; 0: the site downloads it
 
 	received   chan error    // the result of the upload; it has room for one
 	progressed chan struct{} // signals a change of the status; it has room for one

@@ -20,7 +20,7 @@ import (
 
 const (
 	chunkSize = 4 << 20
-	keepFor   = 24 * time.Hour // of a partial file after its last write
+	keepFor   = 24 * time.Hour // lifetime of a partial file after its last write
 )
 
 // Source is a file and the image to create from it.
@@ -29,7 +29,7 @@ type Source struct {
 	Location       string            // URL or catalog name; for an upload, the name of the client's file
 	SHA256, SHA512 string            // expected digests; either may be empty
 	Format         string            // expected format; empty: any
-	Properties     map[string]string // of the image in glance
+	Properties     map[string]string // properties of the image in glance
 }
 
 // key is the name of the staged file.

@@ -25,7 +25,7 @@ import (
 
 const (
 	maxDocument = 4 << 20 // bytes of a manifest or index
-	maxDepth    = 4       // of nested indexes
+	maxDepth    = 4       // depth of nested indexes
 	tarTrailer  = 1024    // bytes
 )
 

@@ -30,7 +30,7 @@ type Image struct {
 	label     string // its name in the archive; may be empty
 	blobs     []blob
 	manifests []manifest // each after those that it lists
-	packed    bool       // it has a layer that is not a plain tar file
+	packed    bool       // the image has a layer that is not a plain tar file
 }
 
 type opener = func(ctx context.Context, offset int64) (io.ReadCloser, error)

@@ -39,8 +39,8 @@ type Kind string
 
 // Kinds of faults.
 const (
-	Damaged Kind = "volume-damaged" // it cannot be mounted without a repair
-	Failed  Kind = "volume-failed"  // it is mounted, and returns errors
+	Damaged Kind = "volume-damaged" // the volume cannot be mounted without a repair
+	Failed  Kind = "volume-failed"  // the volume is mounted, and returns errors
 )
 
 func (k Kind) lifetime() time.Duration {

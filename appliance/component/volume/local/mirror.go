@@ -31,10 +31,10 @@ import (
 
 const (
 	readers     = 8
-	shortRound  = 300 * time.Millisecond // after which a freeze is tried
-	frozenLimit = time.Second            // for the rounds during a freeze
+	shortRound  = 300 * time.Millisecond // duration of a round after which a freeze is tried
+	frozenLimit = time.Second            // time for the rounds during a freeze
 	maxFreezes  = 3
-	settleLimit = time.Minute // for rounds that become no smaller
+	settleLimit = time.Minute // time for rounds that become no smaller
 )
 
 // mirror copies the blocks of a volume that change.

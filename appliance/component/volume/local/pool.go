@@ -52,7 +52,7 @@ type Pool struct {
 type Volume struct {
 	Path string
 	Size int64 // bytes
-	Used bool  // it was given to a pod, so it may have data
+	Used bool  // the volume was given to a pod, so it may have data
 	// Holes is the number of bytes without blocks. A loop device frees those that its user discards or zeroes.
 	Holes int64
 }

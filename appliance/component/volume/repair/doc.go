@@ -19,6 +19,7 @@ const Topic = "volume-repair" // frozen: part of a route
 
 // orders is the orders of [Topic].
 type orders struct {
-	Repair   *api.VolumeRepair    `json:"repair,omitempty"`
-	Repaired map[string]time.Time `json:"repaired,omitempty"` // by volume; earlier faults are obsolete on all hosts
+	Repair *api.VolumeRepair `json:"repair,omitempty"`
+	// Times of repairs by volume; earlier faults are obsolete on all hosts.
+	Repaired map[string]time.Time `json:"repaired,omitempty"`
 }

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	actionRepair = "repair volume" // of the operation and of the audit log
+	actionRepair = "repair volume" // action of the operation and of the audit log
 	maxError     = 500             // bytes
 )
 
@@ -29,7 +29,7 @@ var volumeName = regexp.MustCompile(`^\w[\w.-]{0,79}/\w[\w.-]{0,79}$`)
 // Manager keeps the site's repairs.
 type Manager struct {
 	store  *store.Store
-	runner *operation.Runner // it only records the repairs, because hosts run them
+	runner *operation.Runner // the runner only records the repairs, because hosts run them
 	polls  *poll.Server[*api.VolumeRepair, orders]
 
 	publishing sync.Mutex // keeps older orders from replacing newer ones

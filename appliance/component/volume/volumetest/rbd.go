@@ -55,11 +55,11 @@ type state struct {
 	Devices map[string]string            // device to image
 	Locks   map[string]Lock              // locks of other hosts, by image
 
-	Parents map[string]string // by clone
+	Parents map[string]string // parents by clone
 	Clones  map[string]string // by shared volume: its snapshot until it is complete, then ""
-	Keys    []string          // of an omap
+	Keys    []string          // keys of an omap
 
-	Calls  *int // until they fail
+	Calls  *int // calls until they fail
 	Failed bool
 
 	Blocklist map[string]string // expiry in seconds, by client

@@ -46,7 +46,7 @@ type Plugin struct {
 const (
 	kubeletSocket = "kubelet.sock"
 	pollInterval  = 200 * time.Millisecond
-	idleInterval  = 2 * time.Second // without a change, or after an error
+	idleInterval  = 2 * time.Second // interval without a change, or after an error
 	callTimeout   = 10 * time.Second
 )
 

@@ -18,8 +18,8 @@ import (
 )
 
 const (
-	checkInterval   = time.Minute       // between comparisons with the kernel's table
-	disconnectAfter = 2 * poll.Interval // without a response of an active controller
+	checkInterval   = time.Minute       // pause between comparisons with the kernel's table
+	disconnectAfter = 2 * poll.Interval // time without a response of an active controller
 	alteredFor      = time.Hour         // duration of the alarm for rules that had to be restored
 )
 
@@ -35,8 +35,8 @@ type Agent struct {
 
 	mu      sync.Mutex // guards the fields below
 	desired policy
-	loaded  policy  // without a configuration until the first load
-	seen    listing // of loaded
+	loaded  policy  // policy in the kernel; it has no configuration until the first load
+	seen    listing // listing of the loaded policy
 	earlier uint64  // packets that previous tables denied
 	err     error
 	altered time.Time

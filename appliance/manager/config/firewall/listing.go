@@ -20,7 +20,7 @@ const maxDenials = 100
 // listing is the table as the kernel has it.
 type listing struct {
 	rules   string            // its definition, without counters
-	packets map[string]uint64 // by the comment of rules
+	packets map[string]uint64 // packet counts by the comment of rules
 	denials []element
 
 	forged   uint64 // frames of VMs with a host's address

@@ -15,15 +15,16 @@ import (
 
 // Members are the addresses of a site.
 type Members struct {
-	Hosts   []netip.Prefix `json:"hosts"`
-	NAT     []netip.Prefix `json:"nat,omitempty"` // of routers that hosts are behind, and share with strangers
-	Subnets []netip.Prefix `json:"subnets"`       // internal networks
+	Hosts []netip.Prefix `json:"hosts"`
+	// Addresses of routers that hosts are behind, and share with strangers.
+	NAT     []netip.Prefix `json:"nat,omitempty"`
+	Subnets []netip.Prefix `json:"subnets"` // internal networks
 	// Store has the members of the store. A host adds the former ones: two that return after the site has continued
 	// without them have a quorum, and stop only once the store's port has refused them.
 	Store []netip.Prefix `json:"store,omitempty"`
 
-	MACs  []string      `json:"macs,omitempty"`  // of the hosts
-	Ports []images.Port `json:"ports,omitempty"` // of the active controller, whose recipe may have more
+	MACs  []string      `json:"macs,omitempty"`  // MAC addresses of the hosts
+	Ports []images.Port `json:"ports,omitempty"` // ports of the active controller, whose recipe may have more
 }
 
 const maxFormer = 64 // addresses of former members of the store

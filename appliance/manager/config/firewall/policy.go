@@ -43,7 +43,7 @@ type rule struct {
 // policy has the inputs of a host's rules.
 type policy struct {
 	config       *spec.Config
-	ports        []images.Port // of the release
+	ports        []images.Port // ports of the release
 	members      Members       // no hosts: the site has not listed them
 	disconnected bool          // no active controller responds, so the members may be outdated
 }

@@ -153,7 +153,7 @@ func parsePMC(text string) (s ptpSample) {
 // ptpStatus is the last sample with a new Sync message.
 type ptpStatus struct {
 	ptpSample
-	at       time.Time // of the sample, or of the first query
+	at       time.Time // time of the sample, or of the first query
 	severity catalogue.Severity
 }
 

@@ -24,7 +24,7 @@ import (
 // Paths relative to the root.
 const (
 	program = "usr/sbin/wpa_supplicant"
-	runDir  = "run/roost/8021x" // has a directory for each NIC
+	runDir  = "run/roost/8021x" // the directory has a directory for each NIC
 )
 
 // sessionFile, in a NIC's directory, has the value of [Supplicants.session] with which the supplicant started.

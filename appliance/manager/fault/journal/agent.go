@@ -23,9 +23,9 @@ import (
 
 const (
 	pollTimeout   = 50 * time.Second // duration of one long poll
-	retryInterval = 5 * time.Second  // after a failed poll
+	retryInterval = 5 * time.Second  // pause after a failed poll
 	maxReaders    = 4                // concurrent reads
-	maxBuffered   = 16 << 20         // of lines buffered to reverse their order
+	maxBuffered   = 16 << 20         // bytes of lines buffered to reverse their order
 	maxEntrySize  = 4 << 20          // bytes
 )
 
@@ -49,7 +49,7 @@ type Agent struct {
 	Log   *slog.Logger
 
 	mu         sync.Mutex // guards the fields below
-	epoch      int64      // of the last orders
+	epoch      int64      // epoch of the last orders
 	reports    int        // reports since the last orders
 	cancelPoll func()     // cancels the current poll; nil before the first
 }

@@ -38,12 +38,14 @@ const (
 // Syslog has no acknowledgments. An entry counts as delivered once the server's TCP has acknowledged it and the
 // connection has lasted another interval. After a failure, all later entries are sent again.
 type Forwarder struct {
-	Config   func() *spec.Config // the configuration in use, or nil
-	Egress   *egress.Policy
-	Allow    func(netip.Addr) error // checks the address of the server; nil: [egress.RequireRoutable]
-	State    *durable.Dir
-	Start    func(ctx context.Context, args ...string) (io.ReadCloser, error) // as in [Agent]
-	Interval time.Duration                                                    // of checks and retries; 5 s if zero
+	Config func() *spec.Config // the configuration in use, or nil
+	Egress *egress.Policy
+	Allow  func(netip.Addr) error // checks the address of the server; nil: [egress.RequireRoutable]
+	State  *durable.Dir
+	// Starts the reader of the journal, as in [Agent].
+	Start func(ctx context.Context, args ...string) (io.ReadCloser, error)
+	// Interval of checks and retries; 5 s if zero.
+	Interval time.Duration
 	Log      *slog.Logger
 
 	failure atomic.Pointer[error]

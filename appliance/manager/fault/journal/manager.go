@@ -20,9 +20,9 @@ import (
 // Limits bounds a single read.
 type Limits struct {
 	Bytes  int           // 64 MiB when zero
-	Time   time.Duration // for reading existing lines; 15 minutes when zero
-	Follow time.Duration // for following the journal; 12 hours when zero
-	Host   time.Duration // for the host to accept the request, and again to start sending; 10 seconds when zero
+	Time   time.Duration // time for reading existing lines; 15 minutes when zero
+	Follow time.Duration // time for following the journal; 12 hours when zero
+	Host   time.Duration // time for the host to accept the request, and again to start sending; 10 seconds when zero
 }
 
 // Manager is the controller side: it relays journals from hosts to operators.
@@ -32,7 +32,7 @@ type Manager struct {
 
 	mu       sync.Mutex               // guards the fields below
 	queues   map[string]chan *session // unbuffered, by host ID
-	sessions map[string]*session      // by request ID
+	sessions map[string]*session      // sessions by request ID
 }
 
 // session is one read in progress.
@@ -42,7 +42,7 @@ type session struct {
 	readerCtx context.Context // canceled when the reader disconnects
 	started   chan struct{}
 	once      sync.Once
-	lines     chan []byte // from the host; closed at the end
+	lines     chan []byte // lines from the host; closed at the end
 	err       error       // error of the host's stream; valid after lines is closed
 }
 

@@ -19,14 +19,14 @@ const (
 	publishInterval = time.Second / 4
 	publishBurst    = 10
 
-	retryInterval = 2 * time.Second // after a failed request
+	retryInterval = 2 * time.Second // pause after a failed request
 	sendTimeout   = 30 * time.Second
 	maxSend       = 200 // messages per request
 
 	// Changes are saved to disk at once, but at most every saveInterval during a storm.
 	saveInterval = 5 * time.Second
 	saveBurst    = 5
-	saveRetry    = 30 * time.Second // after a failed save
+	saveRetry    = 30 * time.Second // pause after a failed save
 )
 
 const custom = "custom" // the kind of alarms that programs raise

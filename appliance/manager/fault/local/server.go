@@ -21,9 +21,10 @@ const (
 	savedFile   = "notices.jsonl"
 	journalFile = "run/roost/notices.jsonl"
 
-	maxCallerConnections    = 32                    // long-lived connections per caller
-	excessConnectionTimeout = 2 * time.Second       // for further connections; many may queue while the daemon is down
-	drainTimeout            = 20 * time.Millisecond // at shutdown, to read what was already written
+	maxCallerConnections = 32 // long-lived connections per caller
+	// Timeout for further connections; many may queue while the daemon is down.
+	excessConnectionTimeout = 2 * time.Second
+	drainTimeout            = 20 * time.Millisecond // time at shutdown, to read what was already written
 )
 
 // Files stores small files so that they survive a power loss; *durable.Dir implements it.

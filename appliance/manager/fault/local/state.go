@@ -35,9 +35,9 @@ type state struct {
 	alarms   int
 	messages []api.Message // not yet sent to the site, in serial order
 	spool    string        // identifies this sequence of serial numbers
-	serial   int64         // of the last message
+	serial   int64         // serial number of the last message
 	version  int64         // incremented on each change
-	limiter  *rate.Limiter // for the log messages of all programs
+	limiter  *rate.Limiter // rate limit for the log messages of all programs
 }
 
 type program struct {
@@ -62,7 +62,7 @@ type alarm struct {
 // change is one line of the journal.
 type change struct {
 	Program string       `json:"program,omitempty"`
-	Name    string       `json:"name,omitempty"`    // of an alarm
+	Name    string       `json:"name,omitempty"`    // name of an alarm
 	Alarm   *alarm       `json:"alarm,omitempty"`   // nil clears the alarm
 	Held    *api.Message `json:"held,omitempty"`    // the program's rate-limited message
 	Message *api.Message `json:"message,omitempty"` // a new message, which replaces the held one

@@ -19,11 +19,12 @@ type delivery struct {
 	Known   map[string]sentAlarm `json:"known,omitempty"`   // active alarms that were sent individually, by ID
 	Counted []string             `json:"counted,omitempty"` // IDs of active alarms that were only included in a count
 	Burst   burst                `json:"burst,omitzero"`
-	Summary time.Time            `json:"summary"` // when the last daily summary was due
+	Summary time.Time            `json:"summary"` // time when the last daily summary was due
 	// Initial marks a new receiver, which gets the existing active alarms without delay.
 	Initial bool `json:"initial,omitempty"`
 
-	Message   *api.Notification `json:"message,omitempty"` // in flight; no other is created until it is delivered
+	// Notification in flight; no other is created until it is delivered.
+	Message   *api.Notification `json:"message,omitempty"`
 	Delivered time.Time         `json:"delivered,omitzero"`
 }
 
@@ -44,7 +45,7 @@ type burst struct {
 
 // siteState is the input for deciding on a notification, in addition to the receiver and its delivery state.
 type siteState struct {
-	now           time.Time             // in the time zone of the daily summary
+	now           time.Time             // current time in the time zone of the daily summary
 	alarms        map[string]*api.Alarm // active or cleared within the last day, with their causes
 	inMaintenance map[string]bool       // entities (host/ID) of hosts that an operator took out of service
 	planned       map[string]*api.Alarm // causes that are never sent; see [fault.Maintenance]

@@ -12,7 +12,7 @@ import (
 
 // history is the part of the event log after a receiver's cursor, indexed by alarm.
 type history struct {
-	ids    []string // of all events
+	ids    []string // IDs of all events
 	alarms map[string]*timeline
 	kinds  *fault.Kinds
 }
@@ -21,7 +21,7 @@ type history struct {
 type timeline struct {
 	event string // ID of the event that raised it; empty if that is before the cursor, or the alarm has cleared
 	since time.Time
-	worse time.Time // when it escalated; zero if it did not
+	worse time.Time // time when it escalated; zero if it did not
 	worst api.Severity
 	past  []occurrence
 }

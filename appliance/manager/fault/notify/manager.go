@@ -19,7 +19,7 @@ import (
 
 const (
 	heartbeatInterval = 5 * time.Minute
-	heartbeatRetry    = 30 * time.Second // after a failed heartbeat
+	heartbeatRetry    = 30 * time.Second // pause after a failed heartbeat
 
 	// The backoff doubles from minBackoff to maxBackoff. After a day of failures it is longBackoff.
 	minBackoff  = 5 * time.Second
@@ -60,7 +60,7 @@ type attempt struct {
 	sending, sendingHeartbeat bool
 	validated                 bool // its settings were validated since this controller became active
 	failures                  int
-	rejections                int       // of the notification in flight
+	rejections                int       // rejections of the notification in flight
 	since                     time.Time // first of the consecutive failures
 	retry                     time.Time // time of the next attempt
 	seen                      string    // newest event when alerts were last sent

@@ -46,13 +46,13 @@ type Outage struct {
 
 	manager    *Manager
 	controller string // name
-	files      Files  // if nil, the state is not persisted
+	files      Files  // files for the state; if nil, it is not persisted
 
 	state    outageState
 	saved    string
 	loaded   bool
-	regained time.Time // when quorum returned; zero without quorum or without an alarm
-	cleared  time.Time // when the alarm last cleared
+	regained time.Time // time when quorum returned; zero without quorum or without an alarm
+	cleared  time.Time // time when the alarm last cleared
 	unstable bool
 	attempts map[string]*attempt
 }
@@ -61,7 +61,7 @@ type Outage struct {
 type outageState struct {
 	Schema     int                  `json:"schema"` // 1
 	Alarm      *api.Alarm           `json:"alarm,omitempty"`
-	Deliveries map[string]*delivery `json:"deliveries,omitempty"` // by receiver
+	Deliveries map[string]*delivery `json:"deliveries,omitempty"` // deliveries by receiver
 }
 
 // Outage returns the notifier of the controller with this name.

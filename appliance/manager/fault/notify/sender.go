@@ -14,7 +14,7 @@ type Sender struct {
 	manager *Manager
 
 	mu     sync.Mutex         // guards firing
-	firing map[string][]alert // by receiver
+	firing map[string][]alert // alerts by receiver
 }
 
 // NewSender returns a sender. allow checks each address before it connects to it.

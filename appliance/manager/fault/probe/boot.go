@@ -16,7 +16,7 @@ type bootProbe struct {
 	initialized bool
 
 	next string    // boot entry that the firmware would start instead of Roost
-	read time.Time // when next was read; reading it stalls some machines for milliseconds
+	read time.Time // time when next was read; reading it stalls some machines for milliseconds
 }
 
 const (

@@ -22,13 +22,13 @@ import (
 // IPv4 address in every ARP request, and for IPv6 the kernel runs duplicate address detection.
 type conflictProbe struct {
 	probes    *Probes
-	listeners map[string]*arpListener // by interface name
+	listeners map[string]*arpListener // listeners by interface name
 }
 
 // arpListener is a socket that receives ARP packets whose sender claims one of the addresses.
 type arpListener struct {
 	socket    int
-	addresses string // with the index of the link, which changes if it is created again
+	addresses string // addresses with the index of the link, which changes if it is created again
 }
 
 const conflictReportTime = 10 * time.Minute // how long a conflict is reported after the last packet

@@ -17,7 +17,7 @@ import (
 
 // DiskError is a problem that the kernel reports for a disk, or for the file system on a partition.
 type DiskError struct {
-	Device  string // without /dev/
+	Device  string // device name without /dev/
 	Problem string
 }
 

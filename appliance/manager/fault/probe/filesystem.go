@@ -56,7 +56,7 @@ const (
 	fillingFrom    = 60 // percent used below which the fill rate is ignored
 	sampleInterval = 15 * time.Minute
 	rateWindow     = 6 * time.Hour
-	minRateWindow  = 2 * time.Hour // of samples needed to compute a rate
+	minRateWindow  = 2 * time.Hour // time span of samples needed to compute a rate
 )
 
 // filesystemStatus is the result of checking one file system.

@@ -26,13 +26,13 @@ type healthProbe struct {
 	reports boundedCall[*smartReport]
 	cards   boundedCall[health]
 
-	last    map[part]health // of the previous check
+	last    map[part]health // results of the previous check
 	standby map[part]int    // consecutive checks that found a disk in standby
 }
 
 const (
 	healthInterval = 10 * time.Minute
-	healthTimeout  = 30 * time.Second // for one disk
+	healthTimeout  = 30 * time.Second // timeout for one disk
 
 	// A disk in standby is woken by the first check, and then once a day.
 	standbyChecks = int(day / healthInterval)

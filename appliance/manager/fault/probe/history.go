@@ -21,7 +21,7 @@ type history struct {
 	Names    map[string]string   `json:"names,omitempty"` // strings, such as the names of disks that may disappear
 
 	now     time.Time // time of the current run
-	changed bool      // since the last save
+	changed bool      // the history has changed since the last save
 	saved   time.Time
 	writing boundedCall[error]
 	late    bool // the last write timed out and is still running

@@ -36,7 +36,7 @@ const (
 	flapWindow       = 10 * time.Minute
 	speedWindow      = 7 * 24 * time.Hour
 	minPackets       = 10_000
-	resubscribeDelay = 5 * time.Second // before subscribing to link changes again
+	resubscribeDelay = 5 * time.Second // pause before subscribing to link changes again
 )
 
 // linkProbe checks network interfaces.

@@ -29,9 +29,9 @@ type Probes struct {
 
 	mu           sync.Mutex // guards the fields below
 	committed    *spec.Config
-	read         time.Time // when committed was read
+	read         time.Time // time when committed was read
 	reading      boundedCall[*spec.Config]
-	peers        []api.Peer // from the last orders
+	peers        []api.Peer // peers from the last orders
 	peersUpdated time.Time
 }
 
@@ -167,7 +167,7 @@ func (p *Probes) loop(ctx context.Context, l probe) {
 	p.save(l.name, past)
 }
 
-const shutdownGrace = time.Second // for a running probe to finish at shutdown
+const shutdownGrace = time.Second // time for a running probe to finish at shutdown
 
 // await waits for d or a signal on wake. It returns false if ctx is canceled first.
 func await(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
@@ -184,7 +184,7 @@ func await(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 
 // boundedCall runs calls that a broken device can block indefinitely, without blocking the caller.
 type boundedCall[T any] struct {
-	running map[string]chan T // by device name
+	running map[string]chan T // calls by device name
 }
 
 // do returns the result of call. It returns false if ctx is canceled first, or a nonzero limit expires. The call then

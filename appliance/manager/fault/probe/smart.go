@@ -27,7 +27,7 @@ type smartReport struct {
 			String, Severity string
 		}
 	}
-	Devices []struct{ Name, Type string } // of --scan
+	Devices []struct{ Name, Type string } // result of --scan
 
 	Device     struct{ Protocol string }
 	Family     string `json:"model_family"`

@@ -15,7 +15,7 @@ import (
 
 // period is the shape of a ring of rows.
 type period struct {
-	seconds int64 // of one step
+	seconds int64 // length of one step
 	steps   int32
 }
 

@@ -21,9 +21,9 @@ import (
 // Config configures a [Manager]. Only Store is required.
 type Config struct {
 	Store     *store.Store
-	Dir       string            // for the history; required for [Manager.Replicate]
+	Dir       string            // directory for the history; required for [Manager.Replicate]
 	Self      string            // this controller's URL, as in the site record
-	Transport http.RoundTripper // to the other controllers, with this host's certificate; nil: there are none
+	Transport http.RoundTripper // transport to the other controllers, with this host's certificate; nil: there are none
 	Now       func() time.Time
 	Log       *slog.Logger
 }
@@ -35,17 +35,17 @@ type Manager struct {
 	history func() *history // loads it on first use, so that it does not delay the start of a controller
 	file    file
 
-	synchronized time.Time // by the wall clock; only for [Manager.Replicate]
+	synchronized time.Time // time by the wall clock; only for [Manager.Replicate]
 
 	mu      sync.Mutex        // guards samples
-	samples map[string]sample // by subject
+	samples map[string]sample // samples by subject
 }
 
 // sample is the last usage that a host reported.
 type sample struct {
 	values
-	current  api.Usage // of [api.CurrentGauges]
-	received time.Time // by the monotonic clock
+	current  api.Usage // values of [api.CurrentGauges]
+	received time.Time // time by the monotonic clock
 }
 
 // New returns a manager.

@@ -18,7 +18,7 @@ import (
 	"roost/appliance/linux"
 )
 
-const sectorSize = 512 // in /proc/diskstats, for every disk (Linux: Documentation/block/stat.rst)
+const sectorSize = 512 // unit in /proc/diskstats, for every disk (Linux: Documentation/block/stat.rst)
 
 // reading is the state of a machine at one time. Whatever cannot be read is absent.
 type reading struct {

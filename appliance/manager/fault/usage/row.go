@@ -16,7 +16,7 @@ import (
 
 const (
 	columns  = 9    // gauges in a row
-	maxValue = 1e18 // of a gauge, so that sums and differences are finite
+	maxValue = 1e18 // limit of a gauge, so that sums and differences are finite
 	maxName  = 64   // bytes of a subject, an alarm's name or a version
 )
 
@@ -76,7 +76,7 @@ type row struct {
 	samples    uint32               // 0 if the row has only marks
 	mean, peak values               // invalid without samples
 	marked     unique.Handle[marks] // zero without marks
-	revision   uint64               // of the last change on this controller
+	revision   uint64               // revision of the last change on this controller
 }
 
 func (r *row) marks() marks {

@@ -20,9 +20,9 @@ import (
 // Fences power hosts off one at a time, and try again after 30 s. A dead BMC delays the next host by requestTimeout,
 // and a hung one by readTimeout.
 const (
-	requestTimeout = 10 * time.Second // for a connection, a TLS handshake or an IPMI request
-	readTimeout    = 25 * time.Second // for a Redfish resource
-	commandTimeout = time.Minute      // for a Redfish command
+	requestTimeout = 10 * time.Second // timeout for a connection, a TLS handshake or an IPMI request
+	readTimeout    = 25 * time.Second // timeout for a Redfish resource
+	commandTimeout = time.Minute      // timeout for a Redfish command
 )
 
 // device is a connection to a BMC whose identity is verified.

@@ -11,7 +11,8 @@ import (
 
 // eventLog is the end of a BMC's log. It is written together with the site's events, so each entry is logged once.
 type eventLog struct {
-	Address string         `json:"address"` // of the BMC, or empty in band; each protocol has its own IDs and texts
+	// Address of the BMC, or empty in band; each protocol has its own IDs and texts.
+	Address string         `json:"address"`
 	Entries []api.BMCEvent `json:"entries"`
 	Recent  []api.BMCEvent `json:"recent,omitempty"` // the last new entries, with the time at which they were read
 }

@@ -46,7 +46,7 @@ type Manager struct {
 
 	mu      sync.Mutex // guards the fields below, and the mutable fields of each hostState
 	hosts   map[string]*hostState
-	standby map[string]standbyCheck // by ID of the BMC record
+	standby map[string]standbyCheck // checks by ID of the BMC record
 }
 
 // hostState is what the active controller keeps in memory for a host.

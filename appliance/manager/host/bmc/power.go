@@ -15,7 +15,7 @@ import (
 
 const (
 	connectTimeout = time.Minute
-	sendWindow     = time.Minute                  // for repeating a command; then its precheck is out of date
+	sendWindow     = time.Minute                  // time for repeating a command; then its precheck is out of date
 	switchTimeout  = commandTimeout + time.Minute // leaves time to read the result of the slowest command
 	maxReadBacks   = 60
 	resendAfter    = 5 // readings; a BMC may refuse or ignore a command during a transition

@@ -17,7 +17,7 @@ const serviceRoot = "/redfish/v1/"
 type redfishDevice struct {
 	client    *redfishClient
 	transport *transport
-	system    *resource // as last read
+	system    *resource // the system as last read
 	shared    bool      // the service has other systems that can boot
 	verify    func(identity) error
 }

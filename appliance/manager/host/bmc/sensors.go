@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	maxSensors = 500  // in a reading; faulty ones may double that
+	maxSensors = 500  // sensors in a reading; faulty ones may double that
 	maxEvents  = 20   // newest log entries in a reading
 	maxRecords = 8192 // members of a collection or a log that are read
 )

@@ -14,7 +14,7 @@ const credentialsFile = "encryption-credentials"
 // Settings are the two forms of the settings for a [Record].
 type Settings struct {
 	Public          json.RawMessage
-	WithCredentials json.RawMessage // for 802.1X and the proxy
+	WithCredentials json.RawMessage // settings with credentials for 802.1X and the proxy
 }
 
 func (a *Agent) permitCredentials(permit bool) error {

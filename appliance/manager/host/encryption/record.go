@@ -25,7 +25,7 @@ type state struct {
 	Slots    []slot   `json:"slots,omitempty"`
 	Done     string   `json:"done,omitempty"` // ID of the last completed request
 
-	Recorded images.Digest `json:"recorded,omitempty"` // of the content of the last [Record]
+	Recorded images.Digest `json:"recorded,omitempty"` // digest of the content of the last [Record]
 
 	// The boot that has requested a bridge during the conversion, and its reason.
 	BridgeBoot   string `json:"bridgeBoot,omitempty"`
@@ -79,7 +79,7 @@ type Record struct {
 	Identity string          `json:"identity"` // private key, PEM; it gives no access to the site
 	Escrow   []byte          `json:"escrow"`   // see [trust.OpenEscrow]
 	Settings json.RawMessage `json:"settings"` // network and hub, as on an installation medium
-	PCRs     luks.PCRs       `json:"pcrs"`     // of the last boot, to explain a refusal
+	PCRs     luks.PCRs       `json:"pcrs"`     // PCRs of the last boot, to explain a refusal
 }
 
 // record returns the record for the header. root is the site's root certificate, PEM.

@@ -16,7 +16,7 @@ const (
 // SealedBoot is a boot in which the state partition has remained sealed.
 type SealedBoot struct {
 	Started    boot.Started
-	Restarts   uint8 // since the partition was last open, without those of counted boots
+	Restarts   uint8 // restarts since the partition was last open, without those of counted boots
 	SecureBoot bool
 }
 

@@ -45,7 +45,7 @@ type slot struct {
 	luks.Binding
 	Created string `json:"created,omitempty"` // the boot that has enrolled it
 	Boot    string `json:"boot,omitempty"`    // the last boot that has requested it for the next one
-	Reason  string `json:"reason,omitempty"`  // for a bridge
+	Reason  string `json:"reason,omitempty"`  // reason for a bridge
 }
 
 // releases describes the slots of a host.

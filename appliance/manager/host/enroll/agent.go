@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	restartDelay   = 5 * time.Minute  // before a machine that found no site reboots to retry
-	attemptTimeout = 5 * time.Minute  // for one enrollment attempt, excluding the wait and the installation
-	installTimeout = 30 * time.Minute // for one stage of an installation that reports no progress
+	restartDelay   = 5 * time.Minute  // delay before a machine that found no site reboots to retry
+	attemptTimeout = 5 * time.Minute  // timeout for one enrollment attempt, excluding the wait and the installation
+	installTimeout = 30 * time.Minute // timeout for one stage of an installation that reports no progress
 )
 
 // errRetryNow ends a failed installation whose error is logged, and whose retry delay has passed.
@@ -44,7 +44,7 @@ type Agent struct {
 	Reboot    func(context.Context) error
 	Console   func(line string)
 	Dial      func(*client.Config) // adjusts the client configuration; nil outside of tests
-	Timeout   time.Duration        // for one long poll for the grant; 25 s if zero
+	Timeout   time.Duration        // timeout for one long poll for the grant; 25 s if zero
 	Pause     time.Duration        // initial retry delay, doubled up to a minute; 2 s if zero
 	Expect    func(time.Duration)  // watchdog: called at each step with the time until the next; may be nil
 	Now       func() time.Time

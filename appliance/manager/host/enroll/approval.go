@@ -155,10 +155,11 @@ type candidate struct {
 	replaced []*api.Host // previous records of the same hardware
 	others   []*api.Host // all other hosts that remain
 
-	config    *spec.Config     // of the host that is reinstalled or approved again; otherwise nil
+	config    *spec.Config     // configuration of the host that is reinstalled or approved again; otherwise nil
 	overrides *spec.Difference // likewise; only they show which of the site's settings it has removed
 
-	usual, requested *spec.Config // without and with the choices of the request; usual is nil if it has none
+	// Configuration without and with the choices of the request; usual is nil if it has none.
+	usual, requested *spec.Config
 }
 
 func (m *Manager) checkApproval(tx *store.Tx, by store.Actor, ref string, approval *api.Approval) (*candidate, error) {

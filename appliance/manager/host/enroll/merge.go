@@ -51,7 +51,7 @@ func isDiscovered(h *api.Host) bool { return h.Phase == api.Discovered }
 
 type merger struct {
 	current  *store.Tx
-	admitted []*api.Host  // in the current store
+	admitted []*api.Host  // hosts in the current store
 	first    *spec.Config // configuration of the backup's first controller; may be nil
 }
 

@@ -34,7 +34,7 @@ type AgentConfig struct {
 	Secret       []byte // the same in each boot
 	Site         poll.Site
 	State        *durable.Dir
-	ProbeFile    string // on the system disk
+	ProbeFile    string // file on the system disk
 	Machine      Machine
 	VoterLost    func() // called when a voter, which may be the active controller, stops answering
 	Log          *slog.Logger
@@ -47,10 +47,10 @@ type Agent struct {
 	loop   poll.Loop[api.GuardStatus, api.GuardOrders]
 	wake   chan struct{}
 
-	applied    api.GuardOrders // as the guard has them
+	applied    api.GuardOrders // orders as the guard has them
 	lent       bool            // systemd has closed the watchdog
 	failure    string          // the last one of the watchdog
-	retryAfter time.Time       // of the watchdog
+	retryAfter time.Time       // earliest time to retry the watchdog
 
 	mu     sync.Mutex // guards the fields below
 	orders api.GuardOrders

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	frozenNotice = 10 * time.Minute // for which a freeze is an alarm
+	frozenNotice = 10 * time.Minute // time for which a freeze is an alarm
 )
 
 // nextGuard returns a host's guard record, or nil if it has none. It never returns the stored one.

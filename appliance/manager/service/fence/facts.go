@@ -16,12 +16,12 @@ import (
 // site is the input of one round of decisions.
 type site struct {
 	now      time.Time // monotonic
-	date     time.Time // for records
+	date     time.Time // date for records
 	hosts    map[string]*host
-	ids      []string      // of the hosts, sorted
+	ids      []string      // IDs of the hosts, sorted
 	voters   []string      // host IDs, sorted
 	active   string        // host ID of this controller
-	monitors api.Instances // of Ceph
+	monitors api.Instances // monitors of Ceph
 	config   *spec.Fencing
 	newID    func() string
 
@@ -45,8 +45,8 @@ type host struct {
 	services   bool // an exclusive service could move to another host, or Ceph could continue there
 	volumes    bool // one of those services, or a VM, has its data in Ceph
 	podsMove   bool // another host could run its pods
-	bmc        bool // it has a usable BMC, and the site may use it
-	poweredOff bool // by an operator
+	bmc        bool // the host has a usable BMC, and the site may use it
+	poweredOff bool // powered off by an operator
 	applied    bool // the consequences of its fence are in effect
 	undone     bool
 }

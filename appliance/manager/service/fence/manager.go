@@ -20,7 +20,7 @@ import (
 // Config configures a [Manager]. All fields are required.
 type Config struct {
 	Store     *store.Store
-	Host, URL string // of this controller
+	Host, URL string // ID and URL of this controller
 	Power     Power
 	BMCs      BMCs
 	Unlinked  func(netip.Addr) bool // reports whether an address of this controller has lost its link
@@ -41,7 +41,7 @@ type Manager struct {
 
 	mu         sync.Mutex // guards the fields below, and serializes the writes of records
 	tracker    tracker
-	handedOver time.Time // of the last attempt
+	handedOver time.Time // time of the last attempt
 }
 
 // Times between rounds.

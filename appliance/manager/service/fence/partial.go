@@ -10,7 +10,7 @@ import (
 
 // Durations of a partial failure after which the site acts.
 const (
-	impairedAfter = 30 * time.Second // it is recorded, and an active controller hands over
+	impairedAfter = 30 * time.Second // after this time it is recorded, and an active controller hands over
 	partialAfter  = 2 * time.Minute  // the host is fenced; systemd restarts a hung daemon sooner
 )
 
@@ -19,7 +19,7 @@ type partial struct {
 	part    api.HostPart // empty if there is none
 	since   time.Time    // a dead disk may take the daemon with it, which does not restart this time
 	blocker string       // why the site does not fence the host
-	blocked time.Time    // when it last had a blocker
+	blocked time.Time    // time when it last had a blocker
 }
 
 // observePartial updates the partial failures of all hosts.

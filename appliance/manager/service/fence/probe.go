@@ -15,7 +15,7 @@ import (
 const (
 	probeInterval = 10 * time.Second
 	writeTimeout  = 10 * time.Second
-	dialTimeout   = 2500 * time.Millisecond // for two SYNs
+	dialTimeout   = 2500 * time.Millisecond // timeout for two SYNs
 )
 
 // probes is the state of a host's checks for partial failures. A daemon whose pages are cached outlives its disk.

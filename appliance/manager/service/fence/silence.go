@@ -11,33 +11,33 @@ import (
 )
 
 const (
-	probeTimeout = 400 * time.Millisecond // for the first request of a host whose heartbeats are missing
-	pollTimeout  = 3 * time.Second        // for each later one
-	brakeDelay   = time.Minute            // after the storm brake releases, before silence counts again
-	downAfter    = 10 * time.Minute       // of silence, after which a host no longer counts for the storm brake
+	probeTimeout = 400 * time.Millisecond // timeout for the first request of a host whose heartbeats are missing
+	pollTimeout  = 3 * time.Second        // timeout for each later one
+	brakeDelay   = time.Minute            // delay after the storm brake releases, before silence counts again
+	downAfter    = 10 * time.Minute       // time of silence, after which a host no longer counts for the storm brake
 )
 
 const stormReason = "half of the hosts or more are silent, which indicates a network failure"
 
 // memory is what the active controller remembers about a host. A new one starts without it.
 type memory struct {
-	missed   time.Time // since when most voters miss its heartbeats; zero if they do not
+	missed   time.Time // time since when most voters miss its heartbeats; zero if they do not
 	probed   time.Time // time of the oldest probe that it has not answered
-	silent   time.Time // since when it is silent; zero if it is not
-	changing time.Time // since when the site waits for a sign of life to disarm or excuse it
-	powerCut time.Time // when a host that was silent together with it last returned in a new boot
+	silent   time.Time // time since when it is silent; zero if it is not
+	changing time.Time // time since when the site waits for a sign of life to disarm or excuse it
+	powerCut time.Time // time when a host that was silent together with it last returned in a new boot
 	partial  partial
 	power    powerState
-	alarms   []api.Condition // as last reconciled; nil before that
+	alarms   []api.Condition // alarms as last reconciled; nil before that
 
-	revision int64          // of the configuration
+	revision int64          // revision of the configuration
 	prefixes []netip.Prefix // its static addresses there
 }
 
 // tracker follows the silence of hosts.
 type tracker struct {
 	hosts  map[string]*memory
-	braked time.Time // when the storm brake was last engaged
+	braked time.Time // time when the storm brake was last engaged
 }
 
 func (t *tracker) of(id string) *memory {

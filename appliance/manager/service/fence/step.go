@@ -11,14 +11,14 @@ import (
 
 // Times of silence after which the site acts.
 const (
-	revokeAfter  = 24 * time.Second // at least; a host that returns earlier loses nothing
+	revokeAfter  = 24 * time.Second // minimum delay; a host that returns earlier loses nothing
 	heldAfter    = 50 * time.Second // beyond the tolerated silence; without a proof, an operator is needed
 	blockedDelay = time.Minute      // added if its heartbeats had not been arriving, so that a daemon can restart
 )
 
 const (
 	probation = 2 * time.Minute
-	maxFences = 3 // in 24 hours; then the host returns locked
+	maxFences = 3 // fences in 24 hours; then the host returns locked
 	// forceTimeout ends an operator's order, so that a BMC that recovers hours later does not carry it out.
 	forceTimeout = 5 * time.Minute
 )

@@ -14,7 +14,7 @@ const trialWait = 30 * time.Second
 // trial is the state of a host's network trial.
 type trial struct {
 	running     bool
-	first, last time.Time // of the requests to begin one
+	first, last time.Time // times of the requests to begin one
 }
 
 func (t trial) isActive() bool { return t.running || time.Since(t.last) < trialWait }

@@ -38,7 +38,7 @@ type AgentConfig struct {
 	// Watchdogs switches the enforcement of WatchdogSec= for all services of the host.
 	Watchdogs func(ctx context.Context, on bool) error
 	Unlinked  func() []string    // returns the addresses that the host keeps although their link is down; optional
-	Changed   func(group string) // is called when an instance has changed its state; optional
+	Changed   func(group string) // the function is called when an instance has changed its state; optional
 	Log       *slog.Logger
 }
 

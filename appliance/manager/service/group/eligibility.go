@@ -12,7 +12,7 @@ import (
 // facts are the input of a placement, other than the group's record and configuration.
 type facts struct {
 	now   time.Time
-	epoch int64 // of the site
+	epoch int64 // epoch of the site
 	// The controller has just become active, so a host without a status has not had the time to send one.
 	early bool
 	nodes []*node

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	stuckAfter  = 3 * time.Minute // of failing attempts to stop
+	stuckAfter  = 3 * time.Minute // time of failing attempts to stop
 	keysTimeout = time.Minute
 )
 

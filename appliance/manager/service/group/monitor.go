@@ -76,7 +76,7 @@ func (r *runner) setFault(m member, failure error) {
 // checkState is the recent history of a check.
 type checkState struct {
 	due      time.Time
-	failures int // in a row
+	failures int // failures in a row
 	last     error
 }
 

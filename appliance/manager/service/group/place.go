@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	failureTimeout = 10 * time.Minute // for which a host gets no instance of a group that has failed there
+	failureTimeout = 10 * time.Minute // time for which a host gets no instance of a group that has failed there
 	maxRetryDelay  = 30 * time.Minute
 	maxText        = 300 // bytes of a text from a host
 )

@@ -54,7 +54,7 @@ type status struct {
 	AtStart bool      `json:"atStart,omitempty"` // the failure occurred during the start
 	Stuck   string    `json:"stuck,omitempty"`   // why it cannot be stopped
 
-	Faults map[string]api.UnitFault `json:"faults,omitempty"` // by unit
+	Faults map[string]api.UnitFault `json:"faults,omitempty"` // faults by unit
 }
 
 // runs reports whether any part of the instance may be running.

@@ -22,7 +22,7 @@ const retryInterval = 2 * time.Second
 // local is the state of a group on this host. It is stored in /run before each effect, so it ends with the boot.
 type local struct {
 	status
-	Instance assignment `json:"instance"` // of the epoch in status
+	Instance assignment `json:"instance"` // assignment of the epoch in status
 	Standby  bool       `json:"standby"`  // the standby units may be running
 	Order    order      `json:"order"`    // the last one
 }

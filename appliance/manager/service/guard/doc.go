@@ -29,10 +29,10 @@ const Port = 7445
 
 // Timers of the protocol.
 const (
-	Interval    = 500 * time.Millisecond // between heartbeats
-	PathTimeout = 2 * time.Second        // without a heartbeat, after which a path is down
+	Interval    = 500 * time.Millisecond // time between heartbeats
+	PathTimeout = 2 * time.Second        // time without a heartbeat, after which a path is down
 	LeaseTime   = 10 * time.Second
-	margin      = 5 * time.Second // for clock rates, and for the lifetime of a service's address
+	margin      = 5 * time.Second // time for clock rates, and for the lifetime of a service's address
 )
 
 // RevocationTime returns the time from the last renewal of a lease until the host has certainly stopped its workloads.

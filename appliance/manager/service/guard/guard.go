@@ -42,7 +42,7 @@ type Config struct {
 type Guard struct {
 	Workloads Workloads
 	Watchdog  Watchdog
-	Send      func(to netip.Addr, packet []byte) // to a voter; it must not block
+	Send      func(to netip.Addr, packet []byte) // sends to a voter; it must not block
 	Now       func() time.Duration
 	// Status is the result of the last step. A guard that restarts begins with that of its predecessor.
 	Status api.GuardStatus
@@ -63,9 +63,9 @@ type peer struct {
 	mac        hash.Hash
 	nonce      nonce
 	answered   time.Duration                // send time of the heartbeat that got the nonce
-	upUntil    map[netip.Addr]time.Duration // by path
+	upUntil    map[netip.Addr]time.Duration // times by path
 	leaseEnd   time.Duration
-	refusalEnd time.Duration // until then, its last refusal counts
+	refusalEnd time.Duration // time until which its last refusal counts
 }
 
 // Configure replaces the orders. The next step enforces them.

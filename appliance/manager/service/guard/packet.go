@@ -27,7 +27,7 @@ func idOf(text string) id {
 // nonce proves to a voter that a heartbeat is not a replay.
 type nonce struct {
 	process uint64        // random for each start of the voter's guard
-	issued  time.Duration // by the voter's clock
+	issued  time.Duration // time by the voter's clock
 }
 
 // packet is a heartbeat, or its answer with another kind and nonce. Both have the same size, so that a voter does not
@@ -36,7 +36,7 @@ type packet struct {
 	kind              byte
 	host, boot, voter id
 	path              [16]byte      // the address to which the host sent it
-	sent              time.Duration // by the host's clock
+	sent              time.Duration // time by the host's clock
 	nonce             nonce
 }
 

@@ -29,10 +29,10 @@ type client struct {
 	revocation api.Revocation
 
 	added    time.Duration
-	boot     id            // of the last heartbeat
-	sent     time.Duration // of the last heartbeat, by the host's clock
+	boot     id            // boot ID of the last heartbeat
+	sent     time.Duration // time of the last heartbeat, by the host's clock
 	silentAt time.Duration // the host counts as silent from this time
-	awaited  time.Duration // until this time, its silence is no failure
+	awaited  time.Duration // time until which its silence is no failure
 	granted  time.Duration // time of the last renewal
 }
 

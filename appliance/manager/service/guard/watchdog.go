@@ -33,7 +33,7 @@ type device struct {
 	open     func() (timer, error)
 	now      func() time.Duration
 	running  bool // this guard or a predecessor has started it
-	verified bool // it counts down, or cannot report that
+	verified bool // the device counts down, or cannot report that
 
 	timer   timer
 	driver  string

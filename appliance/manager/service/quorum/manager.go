@@ -55,7 +55,7 @@ type Manager struct {
 
 	probing          chan struct{}        // a lock, so that probes are recorded in order; guards the fields below
 	epoch            int64                // the epoch in which unreachableSince was measured
-	unreachableSince map[string]time.Time // by member ID
+	unreachableSince map[string]time.Time // times by member ID
 }
 
 // New returns a manager.

@@ -24,15 +24,15 @@ type seat struct {
 	dataLost     bool // its previous member has lost its data
 	unreachable  bool // unreachable for longer than memberTimeout
 	neverStarted bool // added, but not started within memberTimeout
-	networkTrial bool // it may still roll its network back, and lose the member's address
+	networkTrial bool // the host may still roll its network back, and lose the member's address
 
-	witness bool // it votes, but runs no control plane
+	witness bool // the host votes, but runs no control plane
 }
 
 // state is the active controller's view of the cluster.
 type state struct {
 	members     []store.Member
-	seats       []seat // in the order of their requests
+	seats       []seat // seats in the order of their requests
 	selfRemoved bool   // this controller's host has no seat
 }
 

@@ -22,7 +22,7 @@ type sighting struct {
 // finding is what one source shows.
 type finding struct {
 	text  string // one sentence
-	alive bool   // it shows another controller alive
+	alive bool   // the finding shows another controller alive
 }
 
 // Report records the sightings of a host, and returns the controllers that it is to probe.

@@ -28,8 +28,8 @@ import (
 
 // Config configures a [Manager]. All fields are required, and no function may need quorum.
 type Config struct {
-	Host, Name string            // of this controller
-	Root       *x509.Certificate // of the site
+	Host, Name string            // ID and name of this controller
+	Root       *x509.Certificate // root certificate of the site
 	// Others returns the other members of the store.
 	Others func(context.Context) ([]api.OtherMember, error)
 	// Precheck runs the checks of the store; see [store.Store.CheckNewCluster].

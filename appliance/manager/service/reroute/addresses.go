@@ -10,7 +10,7 @@ import (
 // Addresses are the static addresses of a host.
 type Addresses struct {
 	Main         netip.Addr     `json:"main"`
-	Alternatives []netip.Prefix `json:"alternatives"` // of the same family, on other links
+	Alternatives []netip.Prefix `json:"alternatives"` // addresses of the same family, on other links
 }
 
 // addressesOf returns the addresses in a valid configuration, which may be nil.

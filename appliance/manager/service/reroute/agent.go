@@ -19,7 +19,7 @@ import (
 
 const (
 	ordersFile = "reroute.json"
-	idleCheck  = 10 * time.Second // between checks whether the host has a second network
+	idleCheck  = 10 * time.Second // pause between checks whether the host has a second network
 )
 
 // Agent maintains the routes of one host. They remain when it stops, so that a restart does not interrupt the store.
@@ -33,7 +33,7 @@ type Agent struct {
 	orders atomic.Pointer[Orders]
 	status atomic.Pointer[Status]
 
-	choices map[netip.Addr]choice // by the peer's main address
+	choices map[netip.Addr]choice // choices by the peer's main address
 	clean   bool                  // the kernel has no route of this package
 	failing bool                  // the last change of routes failed
 }

@@ -8,9 +8,9 @@ import (
 const (
 	round = 500 * time.Millisecond // interval and timeout of pings
 
-	failRounds = 2  // without a reply, after which the first network has failed
-	lostRounds = 6  // without a reply, after which the failure can cause a switchover
-	holdRounds = 10 // before a route is removed, so that a flapping link is not used
+	failRounds = 2  // rounds without a reply, after which the first network has failed
+	lostRounds = 6  // rounds without a reply, after which the failure can cause a switchover
+	holdRounds = 10 // rounds before a route is removed, so that a flapping link is not used
 )
 
 // choice is the state of the route to one peer.

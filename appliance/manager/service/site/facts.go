@@ -115,7 +115,7 @@ type Candidate struct {
 	*api.Host
 	Vote     *api.Member
 	Config   *spec.Config
-	Instance api.Instance // in the state joining
+	Instance api.Instance // instance in the state joining
 }
 
 // Candidates returns the members of the store that are online, have committed their release, and are not leaving the

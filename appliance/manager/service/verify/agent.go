@@ -27,7 +27,7 @@ type Agent struct {
 	Machine      Machine
 	Now          func() time.Time
 	Config       func() *spec.Config  // returns nil if the host has none yet
-	Components   map[string]Component // by family
+	Components   map[string]Component // components by family
 }
 
 // Run works until ctx ends. A task that hangs, as on a dead disk, does not delay the next one.

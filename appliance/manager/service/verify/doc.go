@@ -43,11 +43,11 @@ type task struct {
 	ID   string `json:"id"`
 	Kind string `json:"kind"`
 
-	Address netip.AddrPort `json:"address,omitzero"` // of the listener of a network check
-	From    netip.Addr     `json:"from,omitzero"`    // of its sender
+	Address netip.AddrPort `json:"address,omitzero"` // address of the listener of a network check
+	From    netip.Addr     `json:"from,omitzero"`    // address of its sender
 	Token   string         `json:"token,omitempty"`  // authenticates the sender
-	MTU     int            `json:"mtu,omitempty"`    // of the sender's link
-	Pool    string         `json:"pool,omitempty"`   // of a test volume
+	MTU     int            `json:"mtu,omitempty"`    // MTU of the sender's link
+	Pool    string         `json:"pool,omitempty"`   // pool of a test volume
 	BootID  string         `json:"bootID,omitempty"` // boot that the watchdog resets
 
 	Component string   `json:"component,omitempty"` // family that runs test workloads
@@ -60,9 +60,9 @@ type outcome struct {
 	Error   string `json:"error,omitempty"`
 	Skipped string `json:"skipped,omitempty"` // why the task does not apply
 
-	Value float64       `json:"value,omitempty"` // in the unit of the check
+	Value float64       `json:"value,omitempty"` // value in the unit of the check
 	Text  string        `json:"text,omitempty"`
-	Time  time.Time     `json:"time,omitzero"`   // by the host's clock
+	Time  time.Time     `json:"time,omitzero"`   // time by the host's clock
 	Limit time.Duration `json:"limit,omitempty"` // time that a lease allows for the watchdog's reset
-	Hosts []outcome     `json:"hosts,omitempty"` // in the order of the task's
+	Hosts []outcome     `json:"hosts,omitempty"` // outcomes in the order of the task's
 }

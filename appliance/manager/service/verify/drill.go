@@ -87,8 +87,8 @@ type facts struct {
 	active   bool       // the host is the active controller
 	blockers []api.Blocker
 	bootTime time.Duration
-	reset    *outcome // of the drill's task; nil until it arrives
-	refusal  error    // of the last order to fence the host
+	reset    *outcome // outcome of the drill's task; nil until it arrives
+	refusal  error    // error of the last order to fence the host
 }
 
 // drill advances a drill until it has ended. Each order follows the commit of its stage.

@@ -22,7 +22,7 @@ const (
 	peerTimeout  = 5 * time.Second
 	echoTimeout  = 200 * time.Millisecond
 	minPacket    = 128   // bytes, with the headers and the token
-	maxPacket    = 65535 // of IP
+	maxPacket    = 65535 // size of the largest IP packet
 )
 
 func (t *task) isAuthentic(b []byte) bool {

@@ -14,8 +14,8 @@ import (
 
 const (
 	volumeTimeout = time.Minute
-	startTimeout  = 90 * time.Second // of a test pod or VM
-	removeTimeout = 3 * time.Minute  // in addition, to create it, and to remove it and an earlier one
+	startTimeout  = 90 * time.Second // timeout of a test pod or VM
+	removeTimeout = 3 * time.Minute  // additional time to create it, and to remove it and an earlier one
 	batchSize     = 8                // test workloads at a time; nova's default quota is 10 VMs
 )
 

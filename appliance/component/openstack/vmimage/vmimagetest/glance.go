@@ -23,7 +23,7 @@ type Glance struct {
 
 	mu      sync.Mutex // guards the fields below
 	images  []map[string]any
-	data    map[string][]byte // by ID
+	data    map[string][]byte // contents by ID
 	created int
 	free    float64
 	used    string
