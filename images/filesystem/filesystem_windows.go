@@ -57,14 +57,16 @@ func open(name string, flag int, perm fs.FileMode) (windows.Handle, error) {
 	if err := cmp.Or(invalid, err); err != nil {
 		return 0, err
 	}
-	access, disposition := uint32(windows.GENERIC_READ), uint32(windows.OPEN_EXISTING)
+	access := uint32(windows.GENERIC_READ)
+	disposition := uint32(windows.OPEN_EXISTING)
 	if flag&(os.O_WRONLY|os.O_RDWR) != 0 {
 		access |= windows.GENERIC_WRITE
 	}
 	switch flag &^ (os.O_WRONLY | os.O_RDWR | NoFollow) {
 	case 0:
 	case os.O_CREATE | os.O_EXCL:
-		disposition, flag = windows.CREATE_NEW, flag|NoFollow
+		disposition = windows.CREATE_NEW
+		flag |= NoFollow
 	case os.O_CREATE, os.O_CREATE | os.O_TRUNC:
 		disposition = windows.OPEN_ALWAYS // CREATE_ALWAYS excludes NoFollow
 	default:
