@@ -125,7 +125,7 @@ func TestMoveInterrupted(t *testing.T) {
 		for d := (api.Desired{}); len(d.Calls) == 0 && lines.Decode(&d) == nil; {
 		}
 	}()
-	if err := <-ended; err == nil || !strings.Contains(err.Error(), "has not moved yet") {
+	if err := <-ended; !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v, although the site is in its former fleet", err)
 	}
 }
