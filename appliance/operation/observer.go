@@ -33,7 +33,7 @@ type Machine struct {
 	// Current returns the operations that its state shows.
 	Current func(*store.Tx) []Observation
 	// Result returns the failure of an operation that Current has not returned for some time, nil if it is done, or
-	// [ErrUndecided].
+	// [ErrUndecided]. The operation has the ID that Current gave it.
 	Result func(tx *store.Tx, op api.Operation, absent time.Duration) error
 }
 
@@ -45,10 +45,12 @@ type Observation struct {
 	AuditSubject string
 	// Instead tells a user who wants to cancel it what to do. It may be empty.
 	Instead string
+	// Recurrence applies if the operation with this ID has ended.
+	Recurrence Recurrence
 }
 
-// DerivedID returns the ID of an operation that has none of its own. An operation replaces an earlier one with the same
-// kind and key.
+// DerivedID returns the ID of an operation that has none of its own. If a later one can have the same kind and key,
+// its observation needs a [Recurrence].
 func DerivedID(kind, key string) string {
 	sum := sha256.Sum256([]byte(kind + " " + key))
 	return hex.EncodeToString(sum[:8])
@@ -87,7 +89,7 @@ func (o *Observer) list(tx *store.Tx) (list []api.Operation) {
 	for _, m := range o.machines {
 		stored := m.stored(tx)
 		var current []api.Operation
-		for _, seen := range m.Current(tx) {
+		for _, seen := range identify(m.Current(tx), stored) {
 			current = append(current, seen.complete(find(stored, seen.ID), tx.Now()))
 		}
 		list = append(list, current...)
@@ -135,7 +137,7 @@ func (o *Observer) refuse(ctx context.Context, _ store.Actor, id string) (*api.O
 		}
 		instead := ""
 		for _, m := range o.machines {
-			for _, seen := range m.Current(tx) {
+			for _, seen := range identify(m.Current(tx), m.stored(tx)) {
 				if seen.ID == id {
 					instead = seen.Instead
 				}
@@ -195,7 +197,7 @@ func (o *Observer) record(ctx context.Context, absent absences) error {
 
 // changes returns the records of the operations whose state differs from the stored one.
 func (m Machine) changes(tx *store.Tx, stored []api.Operation, absent absences) (changed []api.Operation) {
-	current := m.Current(tx)
+	current := identify(m.Current(tx), stored)
 	for _, seen := range current {
 		delete(absent, seen.ID)
 		record := find(stored, seen.ID)
@@ -218,7 +220,9 @@ func (m Machine) changes(tx *store.Tx, stored []api.Operation, absent absences) 
 			continue
 		}
 		absent[op.ID] = cmp.Or(absent[op.ID], tx.Now())
-		failure := m.Result(tx, op, tx.Now().Sub(absent[op.ID]))
+		known := op
+		known.ID, _ = splitID(op.ID)
+		failure := m.Result(tx, known, tx.Now().Sub(absent[op.ID]))
 		if errors.Is(failure, ErrUndecided) {
 			continue
 		}

@@ -90,7 +90,9 @@ func TestObserver(t *testing.T) {
 	}
 
 	o.result = nil
-	all := o.pass(drain("a", "evicting"))
+	repeated := drain("a", "evicting")
+	repeated.Recurrence = Replacing
+	all := o.pass(repeated)
 	if len(all) != 1 || all[0].HasEnded() || !all[0].Started.After(first.Started) {
 		t.Errorf("when it starts again: %+v", all)
 	}
@@ -130,5 +132,49 @@ func TestObserverOfLargeSite(t *testing.T) {
 	running := (api.OperationFilter{Running: true}).Select(all).Items
 	if len(all) != len(current) || len(running) > 0 || find(all, "old") != nil {
 		t.Errorf("%d operations remain, of which %d run", len(all), len(running))
+	}
+}
+
+func TestEndedOperationDoesNotRunAgain(t *testing.T) {
+	o := newObserved(t)
+	o.pass(drain("a", "evicting"))
+	ended := o.pass()[0]
+	for _, current := range [][]Observation{{drain("a", "evicting")}, nil} {
+		if all := o.pass(current...); len(all) != 1 || all[0] != ended {
+			t.Errorf("got %+v, want %+v", all, ended)
+		}
+	}
+}
+
+func TestLaterAttemptIsANewOperation(t *testing.T) {
+	o := newObserved(t)
+	o.observer.machines[0].Result = func(_ *store.Tx, op api.Operation, _ time.Duration) error {
+		if op.ID != "a" {
+			return errors.New("the machine does not know it")
+		}
+		return nil
+	}
+	running := drain("a", "evicting")
+	running.Recurrence = Numbered
+	failed := running
+	failed.Error = "no room"
+	for i, c := range []struct {
+		current []Observation
+		want    string
+	}{
+		{[]Observation{failed}, "map[a:failed]"},
+		{[]Observation{failed}, "map[a:failed]"},
+		{[]Observation{running}, "map[a:failed a.2:running]"},
+		{[]Observation{running}, "map[a:failed a.2:running]"},
+		{nil, "map[a:failed a.2:done]"},
+		{[]Observation{running}, "map[a:failed a.2:done a.3:running]"},
+	} {
+		states := map[string]string{}
+		for _, op := range o.pass(c.current...) {
+			states[op.ID] = op.Status()
+		}
+		if got := fmt.Sprint(states); got != c.want {
+			t.Errorf("pass %d: got %s, want %s", i, got, c.want)
+		}
 	}
 }

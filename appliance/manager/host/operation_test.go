@@ -3,6 +3,7 @@ package host
 import (
 	"fmt"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/operation"
@@ -23,6 +24,11 @@ func TestOperationResults(t *testing.T) {
 	}
 	unlock := func(h *api.Host) { h.Lock = nil }
 	restart := func(h *api.Host) { h.Restart = &api.Restart{ID: "1"} }
+	shutdown := func(h *api.Host) { h.Restart = &api.Restart{ID: "2", Off: true} }
+	rollback := func(h *api.Host) { h.Software.Rollback = "3" }
+	phase := func(phase api.UpdatePhase) edit {
+		return func(h *api.Host) { h.Software = api.Software{Phase: phase} }
+	}
 	encryption := func(state api.EncryptionState) edit {
 		return func(h *api.Host) { h.Encryption = &api.Encryption{State: state} }
 	}
@@ -44,7 +50,12 @@ func TestOperationResults(t *testing.T) {
 			restartOf, restart, func(h *api.Host) { h.Restart = &api.Restart{ID: "2", Off: true} },
 			"a shutdown has replaced it",
 		},
-		"encrypted": {conversionOf, encryption(api.Encrypting), encryption(api.Encrypted), "<nil>"},
+		"off":          {powerOffOf, shutdown, func(h *api.Host) { h.Availability = api.Offline }, "<nil>"},
+		"not off":      {powerOffOf, shutdown, restart, "a restart has replaced it"},
+		"rolling back": {rollbackOf, rollback, phase(api.UpdateRollingBack), operation.ErrUndecided.Error()},
+		"rolled back":  {rollbackOf, rollback, phase(api.UpdateRolledBack), "<nil>"},
+		"refused":      {rollbackOf, rollback, phase(api.UpdateRefused), "the host has not rolled back"},
+		"encrypted":    {conversionOf, encryption(api.Encrypting), encryption(api.Encrypted), "<nil>"},
 		"not encrypted": {
 			conversionOf, encryption(api.EncryptionPending), encryption(api.Unencrypted),
 			"the host is not encrypted; see roost host show a",
@@ -73,5 +84,17 @@ func TestFailedInstallationIsAFailedOperation(t *testing.T) {
 	h.Reason = "the disk is not empty"
 	if seen := installationOf(h); seen.Error != h.Reason {
 		t.Errorf("got %+v", seen)
+	}
+}
+
+func TestRestartOfOfflineHostIsBlocked(t *testing.T) {
+	for lastSeen, want := range map[int64]string{1: "the host is offline; see roost host show a", 3: ""} {
+		h := &api.Host{Name: "a"}
+		h.Availability = api.Offline
+		h.Restart = &api.Restart{ID: "1", Time: time.Unix(2, 0)}
+		h.LastSeen = time.Unix(lastSeen, 0)
+		if got := restartOf(h).Blocker; got != want {
+			t.Errorf("last seen at %d: got %q, want %q", lastSeen, got, want)
+		}
 	}
 }

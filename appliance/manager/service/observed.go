@@ -64,13 +64,17 @@ func observeChange(p *api.Placement, f *facts, change api.Operation) *operation.
 		ID: operation.DerivedID(change.Kind, change.Subject), Kind: change.Kind, Subject: "host/" + change.Subject,
 		By: actor().Name, Step: change.Step, Progress: change.Progress, Blocker: change.Blocker,
 	}}
+	seen.Recurrence = operation.Numbered
 	switch change.Kind {
 	case api.OperationJoin:
 		seen.Action = "start control planes"
+		seen.Recurrence = operation.Replacing
 	case api.OperationMove:
 		seen.Action = "move to subnets"
+		seen.Recurrence = operation.Replacing
 	case api.OperationReplicate:
 		seen.Action = "replicate data"
+		seen.Recurrence = operation.Replacing
 		seen.Subject = subjectCeph
 	case api.OperationRetireDisk:
 		seen.Action = "retire disk"
@@ -126,7 +130,7 @@ func observeRebuild(p *api.Placement, changes []api.Operation) *operation.Observ
 			op.Blocker = change.Blocker
 		}
 	}
-	return &operation.Observation{Operation: op, AuditSubject: subjectCeph}
+	return &operation.Observation{Operation: op, AuditSubject: subjectCeph, Recurrence: operation.Numbered}
 }
 
 func repairID(id int64) string {
@@ -156,6 +160,7 @@ func observeRestore(p *api.Placement) *operation.Observation {
 		ID: restoreID(order.ID), Kind: api.OperationRestoreOpenStack, Action: "restore openstack",
 		Subject: subjectOpenStack, Step: "restoring the databases from their " + order.From, Error: order.Error,
 	}}
+	seen.Recurrence = operation.Numbered // an order that has failed may be tried again
 	if order.From == api.FromDump {
 		seen.AuditSubject = subjectOpenStack
 	} else {
