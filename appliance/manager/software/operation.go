@@ -16,12 +16,12 @@ import (
 
 // OperationSource publishes the updates as operations. A cancellation aborts one.
 func (m *Manager) OperationSource() operation.Source {
-	return operation.Source{Tables: []string{"update"}, List: updateOperations, Cancel: m.cancelOperation}
+	return operation.Source{Tables: []string{"update", "host"}, List: updateOperations, Cancel: m.cancelOperation}
 }
 
 func updateOperations(tx *store.Tx) (list []api.Operation) {
 	for _, u := range store.Updates().Scan(tx) {
-		list = append(list, operationOf(u))
+		list = append(list, operationOf(u, completingHosts(tx, u)))
 	}
 	return list
 }
@@ -34,17 +34,30 @@ func (m *Manager) cancelOperation(ctx context.Context, by store.Actor, id string
 	if err != nil {
 		return nil, err
 	}
-	return new(operationOf(u)), nil
+	var op api.Operation
+	err = m.config.Store.View(ctx, func(tx *store.Tx) error {
+		op = operationOf(u, completingHosts(tx, u))
+		return nil
+	})
+	return &op, err
 }
 
-// operationOf returns an update as an operation, which has failed unless every host is done.
-func operationOf(u *api.Update) api.Operation {
+// operationOf returns an update as an operation, which has failed unless every host is done. An aborted one runs
+// until none of its hosts is completing it.
+func operationOf(u *api.Update, completing []string) api.Operation {
 	op := api.Operation{
 		ID: u.ID, Kind: api.OperationUpdate, Action: "update site",
 		Subject: releaseSubject(u.Release.Name, u.Release.Version), By: u.By, State: api.Running, Started: u.Started,
 	}
 	if u.Undoes != "" {
 		op.Action = "undo update"
+	}
+	if len(completing) > 0 {
+		op.Canceled = true
+		op.Code = api.CodeCanceled
+		op.Error = u.Reason
+		op.Step = "completing the update of " + hostList(completing)
+		return op
 	}
 	if u.State == api.Done {
 		op.State = api.Done
@@ -72,10 +85,8 @@ func operationOf(u *api.Update) api.Operation {
 		op.Step = "paused"
 		op.Code = api.CodePaused
 		op.Blocker = u.Reason + "; see roost update status"
-	case len(names) > 3:
-		op.Step = fmt.Sprintf("updating %d hosts", len(names))
 	case len(names) > 0:
-		op.Step = "updating " + strings.Join(names, ", ")
+		op.Step = "updating " + hostList(names)
 	case u.WaitsFor != "":
 		op.Step = u.Reason
 	default:
@@ -83,6 +94,14 @@ func operationOf(u *api.Update) api.Operation {
 		op.Blocker = u.Reason
 	}
 	return op
+}
+
+// hostList returns the names of a few hosts, and the number of more.
+func hostList(names []string) string {
+	if len(names) > 3 {
+		return fmt.Sprintf("%d hosts", len(names))
+	}
+	return strings.Join(names, ", ")
 }
 
 func releaseSubject(name string, version images.Version) string {

@@ -2,6 +2,7 @@ package software
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -99,7 +100,8 @@ func (m *Manager) Skip(ctx context.Context, by store.Actor, id string, want *api
 	})
 }
 
-// Abort ends an update. A host on trial finishes its trial; the others keep their current release.
+// Abort ends an update. A host that has begun completes its update, unless its restart is blocked (see [Agent.Apply]).
+// The others keep their current release.
 func (m *Manager) Abort(ctx context.Context, by store.Actor, id string) (*api.Update, error) {
 	return m.change(ctx, by, id, "abort update", func(tx *store.Tx, u *api.Update) error {
 		if u.State == api.Done {
@@ -113,22 +115,69 @@ func (m *Manager) Abort(ctx context.Context, by store.Actor, id string) (*api.Up
 func abort(tx *store.Tx, by store.Actor, u *api.Update) {
 	for i := range u.Hosts {
 		hu := &u.Hosts[i]
-		if h := store.Hosts().Get(tx, hu.Host); h != nil && hu.State == running {
+		if hu.State == waiting {
+			hu.State = skipped
+			hu.Finished = tx.Now()
+		}
+	}
+	result := abortSummary(u)
+	for i := range u.Hosts {
+		hu := &u.Hosts[i]
+		if hu.State != running {
+			continue
+		}
+		hu.State = skipped // release 0.4 expects no running host in an update that is done
+		hu.Finished = tx.Now()
+		if h := store.Hosts().Get(tx, hu.Host); h != nil {
+			if u.Undoes == "" && h.Software.Attempted == h.Software.Attempt && advances(h.Software.Phase) {
+				hu.Phase = h.Software.Phase
+				hu.Note = "it had begun before the abort; see roost host show " + h.Name
+			}
 			store.SetTarget(tx, h.ID, released(h, u))
 			if runs(h, u) && u.Undoes == "" {
 				hu.Note = "it already runs the release; to leave it, run roost host rollback " + h.Name
 			}
-		}
-		if hu.State == waiting || hu.State == running {
-			hu.State = skipped
-			hu.Finished = tx.Now()
 		}
 	}
 	u.PausedBy = ""
 	u.WaitsFor = ""
 	u.State = api.Done
 	u.Finished = tx.Now()
-	u.SetReason(api.CodeAborted, "aborted by "+by.Name+": "+summary(u)) // frozen: release 0.4 matches the prefix
+	u.SetReason(api.CodeAborted, "aborted by "+by.Name+": "+result) // frozen: release 0.4 matches the prefix
+}
+
+// abortSummary is like [summary], and also has the hosts that are in progress.
+func abortSummary(u *api.Update) string {
+	n := count(u, running)
+	if n == 0 {
+		return summary(u)
+	}
+	work := "update unless its restart is blocked"
+	if u.Undoes != "" {
+		work = "rollback"
+	}
+	text := fmt.Sprintf("%s, %d in progress; a host that has begun completes its %s", summary(u), n, work)
+	return strings.TrimPrefix(text, ", ")
+}
+
+// advances reports whether a host in this phase is on its way to a new release.
+func advances(phase api.UpdatePhase) bool { return phase.Busy() && !phase.RollingBack() }
+
+// completingHosts returns the hosts that had begun an update when it was aborted, and are still on their way to its
+// release. Once there is a later update, the phase of a host may belong to that.
+func completingHosts(tx *store.Tx, u *api.Update) (names []string) {
+	if u.ReasonCode != api.CodeAborted || store.Updates().Last(tx).ID != u.ID {
+		return nil
+	}
+	for _, hu := range u.Hosts {
+		if hu.State != skipped || hu.Failure != nil || !advances(hu.Phase) {
+			continue
+		}
+		if h := store.Hosts().Get(tx, hu.Host); h != nil && advances(h.Software.Phase) {
+			names = append(names, hu.Name)
+		}
+	}
+	return names
 }
 
 func (m *Manager) change(
