@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -70,7 +71,18 @@ func completeOperations(selects func(api.Operation) bool) cobra.CompletionFunc {
 	}
 }
 
-func operationTitle(op api.Operation) string { return cmp.Or(op.Action, op.Kind) + " " + op.Subject }
+// operationTitle returns the action, and the part of the subject that does not repeat its last word.
+func operationTitle(op api.Operation) string {
+	action := cmp.Or(op.Action, op.Kind)
+	object := strings.ToLower(action[strings.LastIndex(action, " ")+1:])
+	switch prefix, name, _ := strings.Cut(op.Subject, "/"); {
+	case op.Subject == object || op.Subject == "component/"+object:
+		return action
+	case name != "" && strings.Contains(prefix, object):
+		return action + " " + name
+	}
+	return action + " " + op.Subject
+}
 
 // printWaitHint names the command that follows the newest running operation of a kind, for a verb that has started it
 // and does not wait. subject may be empty. It prints nothing if the site lists none, as with release 0.4.

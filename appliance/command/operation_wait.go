@@ -55,6 +55,10 @@ func checkResult(op *api.Operation) error {
 		return nil
 	case op.Code == api.CodePaused:
 		return fmt.Errorf("operation %s (%s) is paused: %s", op.ID, operationTitle(*op), op.Blocker)
+	case op.Code == api.CodeCanceled && op.Error == api.VMCanceled:
+		return fmt.Errorf("operation %s (%s) was canceled", op.ID, operationTitle(*op))
+	case op.Code == api.CodeCanceled || op.Canceled:
+		return fmt.Errorf("operation %s (%s) was canceled: %s", op.ID, operationTitle(*op), op.Error)
 	}
 	return fmt.Errorf("operation %s (%s) has failed: %s", op.ID, operationTitle(*op), op.Error)
 }

@@ -43,7 +43,7 @@ func cancelOperationEffect(p *page) (*effect, error) {
 	}
 	view := taskView{Operation: *op}
 	return &effect{
-		Stops: []string{view.Title() + ": " + view.Name()}, Stays: []string{"the parts of its work that are complete"},
+		Stops: []string{view.Label()}, Stays: []string{"the parts of its work that are complete"},
 		Undo: "Start it again.",
 	}, nil
 }
@@ -75,10 +75,24 @@ func (p *page) mayCancel(op api.Operation) bool {
 // Title returns what the operation does.
 func (t taskView) Title() string { return capital(cmp.Or(t.Action, t.Kind)) }
 
-// Name returns the subject without its prefix.
+// Name returns the subject without its prefix, or "" if the title names it.
 func (t taskView) Name() string {
+	if strings.HasSuffix(strings.ToLower(t.Action), " "+strings.TrimPrefix(t.Subject, "component/")) {
+		return ""
+	}
 	_, name, _ := strings.Cut(t.Subject, "/")
 	return cmp.Or(name, t.Subject)
+}
+
+// Label returns the title with the name.
+func (t taskView) Label() string { return strings.TrimSpace(t.Title() + " " + t.Name()) }
+
+// DismissLabel returns the label of the button that leaves a confirmation, which must differ from that of its action.
+func (p *page) DismissLabel() string {
+	if strings.HasPrefix(p.Title(), "Cancel") {
+		return "Go back"
+	}
+	return "Cancel"
 }
 
 // Link returns the page that has the subject or the details of the operation, or "".

@@ -57,7 +57,7 @@ func TestOperationsPage(t *testing.T) {
 	}
 	for _, want := range []string{
 		`Lock host <a href="/hosts/worker-0">worker-0</a>`, `href="/workloads/vms/web"`, "by ben", "by the site",
-		"40 %", "5 min", "&lt;b&gt;no host&lt;/b&gt; has room", "roost operation list",
+		"40 %", "5 min", "&lt;b&gt;no host&lt;/b&gt; has room", "roost operation list", "<code>resize</code>",
 	} {
 		if !strings.Contains(page, want) {
 			t.Errorf("the page does not have %s: %s", want, page)
@@ -97,9 +97,25 @@ func TestCancelOperation(t *testing.T) {
 		}
 	}
 	const path = "/operations/image/cancel"
-	seal := captures(`name="seal" value="(\w+)"`, ask(h, path).Body.String())
+	page := ask(h, path).Body.String()
+	if !strings.Contains(page, ">Go back</a>") || strings.Contains(page, ">Cancel</a>") {
+		t.Errorf("the buttons are not distinct: %s", page)
+	}
+	seal := captures(`name="seal" value="(\w+)"`, page)
 	next := press(h, path, url.Values{"seal": {seal}}).Header().Get("Location")
 	if calls := strings.Join(h.calls, "\n"); next != operationsPage || calls != "POST /v1"+path+" null" {
 		t.Errorf("it leads to %q after the calls %s", next, calls)
+	}
+}
+
+func TestOperationLabelDoesNotRepeatItsSubject(t *testing.T) {
+	for want, op := range map[string]api.Operation{
+		"Verify site":    {Action: "verify site", Subject: "site"},
+		"Repair Ceph":    {Action: "repair Ceph", Subject: "component/ceph"},
+		"Lock host host": {Action: "lock host", Subject: "host/host"},
+	} {
+		if got := (taskView{Operation: op}).Label(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

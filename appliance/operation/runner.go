@@ -70,7 +70,9 @@ func find(list []api.Operation, id string) *api.Operation {
 }
 
 func notFound(id string) error {
-	return api.NotFound.Errorf("cannot find operation %.80q: only the recent ones are kept", id)
+	problem := api.NotFound.Errorf("cannot find operation %.80q: only the recent ones are kept", id)
+	problem.Hint = "run roost operation list"
+	return problem
 }
 
 // Start records an operation, which [Runner.Run] then executes. If work is nil, that of the kind applies.

@@ -47,7 +47,7 @@ func TestOperations(t *testing.T) {
 
 	m.run("operation list --running", "No operations.")
 	m.run("fleet operation list", "No operations.")
-	m.run("! operation show nothing", "cannot find operation")
+	m.run("! operation show nothing", "cannot find operation", "roost operation list")
 	m.run("! operation wait nothing", "cannot find operation")
 	m.run("! operation list --kind nothing", "repair-volume")
 	m.run("! operation list --limit 0", "want 1 to 2000")
@@ -79,10 +79,10 @@ func (m *member) cancelImport() {
 	m.until("operation list --running --subject till", "receiving (25 %)")
 	id := m.newestOperation("--kind import-image")
 	m.run("operation show "+id+" --site hub:lab", "vm-images/till", "running", "Cancelable:  yes")
-	m.run("__complete operation cancel "+id[:1], id+"\tadd vm image vm-images/till")
+	m.run("__complete operation cancel "+id[:1], id+"\tadd vm image till")
 	m.run("! operation cancel "+id+" --site $/rita.json", "needs the role operator")
 	m.run("operation cancel "+id+" --wait --site hub:lab", "it was canceled")
-	m.run("! operation wait "+id, "has failed: it was canceled")
+	m.run("! operation wait "+id, "(add vm image till) was canceled")
 	m.run("! vm image remove till", "cannot find")
 	m.run("audit", "cancel operation")
 }
