@@ -128,7 +128,7 @@ func TestRotationResumes(t *testing.T) {
 			for _, step := range strings.Fields("1.1 back 1.1 2 loader back loader 2 loader 3 back 3") {
 				for !m.take(t, step) {
 					wasCut = true
-					runs = runs + 1
+					runs++
 					m.restart(seed)
 					if !m.on(t, seed) {
 						t.Fatalf("cut at %d, seed %d: nothing boots:\n%s", at, seed, m.describe())

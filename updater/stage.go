@@ -220,7 +220,7 @@ func (s *Stage) fill(ctx context.Context, order StageOrder) error {
 		progress.Size += part.Size
 		if i := slices.Index(others, part.Digest.Hex()); i >= 0 { // a file gets its name once it is verified
 			others = slices.Delete(others, i, i+1)
-			progress.Stored = progress.Stored + part.Size
+			progress.Stored += part.Size
 		} else {
 			missing = append(missing, kind)
 		}

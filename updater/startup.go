@@ -109,7 +109,7 @@ func (s State) firstStart(e Started, onTarget, onFrom bool) State {
 	switch {
 	case onTarget:
 		s.Boot = e.Boot
-		s.Starts = s.Starts + 1
+		s.Starts++
 		return s.enter(Trial)
 	case !onFrom:
 		return s.unexpectedBoot(e)

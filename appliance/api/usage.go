@@ -152,7 +152,7 @@ func (g *Graphs) Summary(gauge string) (last, mean, peak float64, ok bool) {
 				peak = p.Peak[gauge]
 			}
 			last = value
-			mean = mean + (value-mean)/n
+			mean += (value - mean) / n
 		}
 	}
 	return last, mean, peak, n > 0

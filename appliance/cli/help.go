@@ -151,7 +151,7 @@ func wrap(text string, indent int) string {
 				at++
 			}
 			b.WriteString(word)
-			at = at + size
+			at += size
 			begin = false
 		}
 	}

@@ -186,7 +186,7 @@ func (s *sections) files(d *diff.Diff) {
 
 // counted appends changes of which the format table only counts the routine ones.
 func (s *sections) counted(heading string, all []diff.Change, routine string, isRoutine func(diff.Change) bool) {
-	heading = heading + ": " + countKinds(all)
+	heading += ": " + countKinds(all)
 	shown := all
 	if !s.wide {
 		shown = slices.DeleteFunc(slices.Clone(all), isRoutine)

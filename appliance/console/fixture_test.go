@@ -68,7 +68,7 @@ func (h *harbour) Call(_ context.Context, who *api.Session, method, path string,
 		asked, _ := url.ParseQuery(query)
 		selected := all.Select(api.DataBackupFilter{Item: asked.Get("item"), Newest: asked.Has("newest")})
 		answer = selected
-		h.backupsSent = h.backupsSent + len(selected.Items)
+		h.backupsSent += len(selected.Items)
 	}
 	text, err := json.Marshal(answer)
 	if err != nil || out == nil {

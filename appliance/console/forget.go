@@ -26,8 +26,8 @@ func forgetActions() (list []action) {
 			}
 			want.Force = force
 			if force {
-				a.path = a.path + "/force"
-				a.verb = a.verb + " --force"
+				a.path += "/force"
+				a.verb += " --force"
 				a.title = "Force: " + strings.ToLower(a.title[:1]) + a.title[1:]
 			}
 			list = append(list, a)

@@ -111,7 +111,7 @@ func (n nodeView) Segments() (out []segment) {
 	add := func(class, title string, bytes int64) {
 		width := 100 * float64(bytes) / float64(max(n.Memory, 1))
 		out = append(out, segment{class, title, bytes, x, width})
-		x = x + width
+		x += width
 	}
 	for _, pages := range n.HugePages {
 		class := "huge"

@@ -27,8 +27,8 @@ func powerActions() []action {
 				effect: func(p *page) (*effect, error) { return powerEffect(p, want) },
 			}
 			if force {
-				a.path = a.path + "/force"
-				a.verb = a.verb + " --force"
+				a.path += "/force"
+				a.verb += " --force"
 				a.title = "Force: " + strings.ToLower(a.title)
 			}
 			list = append(list, a)

@@ -156,7 +156,7 @@ func (c *Control) requestHubBackup(tx *store.Tx, replaced bool) {
 	}
 	if state != r.BackupState {
 		r.BackupState = state
-		r.BackupDue = r.BackupDue + 1
+		r.BackupDue++
 		memberships().PutAs(tx, membershipKind, r)
 	}
 }

@@ -84,7 +84,7 @@ func (r *diskReserve) check() error {
 			return err
 		}
 		allocated = true
-		free = free - r.size
+		free -= r.size
 	}
 	switch {
 	case allocated && free >= r.headroom:

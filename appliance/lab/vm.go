@@ -228,8 +228,8 @@ func (m vm) slotArguments() (a []string) {
 func (m vm) connected(nic, port string) []string {
 	tap := "tap,id=" + port + ",ifname=" + port + ",script=no,downscript=no"
 	if m.ExtraBridge != "" && m.ExtraBridge != SecondBridge {
-		tap = tap + ",vnet_hdr=off"
-		nic = nic + ",speed=1000,duplex=full"
+		tap += ",vnet_hdr=off"
+		nic += ",speed=1000,duplex=full"
 	}
 	return []string{"-netdev", tap, "-device", nic + ",netdev=" + port}
 }

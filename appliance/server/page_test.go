@@ -38,8 +38,8 @@ func TestPagesFit(t *testing.T) {
 		if err := json.Unmarshal(answer.Body.Bytes(), &list); err != nil {
 			t.Fatal(err)
 		}
-		seen = seen + len(list.Items)
-		pages = pages + 1
+		seen += len(list.Items)
+		pages++
 		after = list.Next
 	}
 	if seen != 42 || pages < 2 {

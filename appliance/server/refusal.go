@@ -46,7 +46,7 @@ func (r *refusalLimiter) detail(caller, text string, now time.Time) (string, boo
 	if c.skipped > 0 {
 		text = fmt.Sprintf("%s (and %d refused requests before it)", text, c.skipped)
 	}
-	c.tokens = c.tokens - 1
+	c.tokens--
 	c.skipped = 0
 	return text, true
 }

@@ -21,7 +21,7 @@ func TestRefusalsAreBounded(t *testing.T) {
 	for range 1000 {
 		now = now.Add(60 * time.Millisecond)
 		if text, ok := r.detail("operator/eve", "denied", now); ok {
-			lines = lines + 1
+			lines++
 			last = text
 		}
 	}

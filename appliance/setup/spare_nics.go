@@ -92,7 +92,7 @@ func (n *nicMapper) match(fits func(NICMapping) bool) {
 			p.To = nic
 			if fits(p) {
 				first = at
-				candidates = candidates + 1
+				candidates++
 			}
 		}
 		if first < 0 {
@@ -104,7 +104,7 @@ func (n *nicMapper) match(fits func(NICMapping) bool) {
 			other.To = n.free[first]
 			if fits(other) {
 				bonded := master != nil && master.Kind == spec.KindBond && other.link.Master == master.Name
-				links = links + 1
+				links++
 				equivalent = equivalent && (other.link == p.link || bonded)
 			}
 		}

@@ -168,7 +168,7 @@ func (c Ceph) validateLeaving() error {
 			leaving = &d
 		} else {
 			after[d.Host] = true
-			disks = disks + 1
+			disks++
 		}
 	}
 	switch {

@@ -106,8 +106,8 @@ func (b *backlog) push(changes []*clientv3.Event) (bool, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.batches = append(b.batches, batch)
-	b.events = b.events + len(batch)
-	b.bytes = b.bytes + size
+	b.events += len(batch)
+	b.bytes += size
 	b.notify()
 	return b.events < backlogEvents && b.bytes < backlogBytes, nil
 }

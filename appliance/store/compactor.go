@@ -46,7 +46,7 @@ type sample struct {
 
 // next records the state of the store, and returns the revision to compact to, or 0.
 func (c *compactor) next(now time.Time, revision int64, u Usage) int64 {
-	c.grown = c.grown + max(0, u.Bytes-c.used)
+	c.grown += max(0, u.Bytes-c.used)
 	c.used = u.Bytes
 	c.samples = append(c.samples, sample{now, revision, c.grown})
 	if !c.settled && now.Sub(c.samples[0].at) >= inheritedAge {

@@ -153,8 +153,8 @@ func WriteDiff(w io.Writer, changes []Change) error {
 			delta = c.New.Installed - c.Old.Installed
 			size = c.New.Size
 		}
-		download = download + size
-		installed = installed + delta
+		download += size
+		installed += delta
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", c.Kind(), c.Name, versions, signed(delta))
 	}
 	if err := t.Flush(); err != nil {

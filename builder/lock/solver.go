@@ -149,7 +149,7 @@ func (s *solver) check(n int) int {
 			return none
 		case unassigned:
 			last = l
-			count = count + 1
+			count++
 		}
 	}
 	switch count {

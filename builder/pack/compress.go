@@ -78,7 +78,7 @@ func (f *frameWriter) collect(w io.Writer, jobs <-chan *job) (err error) {
 		<-x.done
 		f.free.Put(new(x.plain))
 		x.Offset = offset
-		offset = offset + x.Size
+		offset += x.Size
 		f.made.Frames = append(f.made.Frames, x.frameInfo)
 		if err == nil {
 			_, err = w.Write(x.packed)

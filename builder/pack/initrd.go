@@ -151,7 +151,7 @@ func addModules(a *cpio, in Input, modules *moduleSet) error {
 		}
 		name := strings.TrimPrefix(e.Path, "/usr/")
 		if len(content) >= largeDriver && strings.HasPrefix(e.Path, path.Join(modules.home, driversDir)) {
-			name = name + ".zst"
+			name += ".zst"
 			content = encoder.EncodeAll(content, nil)
 		}
 		if err := a.file(name, 0o644, content); err != nil {

@@ -83,8 +83,8 @@ func matchElements(pattern, file []string) bool {
 			p++
 			continue
 		case f < len(file) && matchElement(pattern[p], file[f]):
-			p = p + 1
-			f = f + 1
+			p++
+			f++
 			continue
 		}
 		if star < 0 || resume >= len(file) {
@@ -109,8 +109,8 @@ func matchElement(pattern, name string) bool {
 			resume = n
 			p++
 		case p < len(pattern) && (pattern[p] == '?' || pattern[p] == name[n]):
-			p = p + 1
-			n = n + 1
+			p++
+			n++
 		case star >= 0:
 			resume++
 			p = star + 1

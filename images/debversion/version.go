@@ -111,8 +111,8 @@ func comparePart(a, b string) int {
 			if x, y := weight(a, i), weight(b, j); x != y {
 				return sign(x - y)
 			}
-			i = i + 1
-			j = j + 1
+			i++
+			j++
 		}
 		i0 := i
 		j0 := j

@@ -57,7 +57,7 @@ func (r *reader) next() error {
 		return fmt.Errorf("cannot apply patch %d bytes before its end: %v", r.left, err)
 	}
 	r.unread = r.output
-	r.left = r.left - int64(len(r.output))
+	r.left -= int64(len(r.output))
 	return nil
 }
 
@@ -122,7 +122,7 @@ func (r *reader) execute() error {
 		differences = differences[add:]
 		literals = literals[insert:]
 		out = out[add+insert:]
-		offset = offset + int64(add)
+		offset += int64(add)
 	}
 	if commands.Len()+len(differences)+len(literals) > 0 {
 		return errors.New("a segment has unused data")

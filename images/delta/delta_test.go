@@ -57,7 +57,7 @@ func edit(r *rand.Rand, base []byte, edits int) (target []byte, added int) {
 		switch r.IntN(5) {
 		case 0:
 			target = slices.Insert(target, at, noise(r.Uint64(), n+1)...)
-			added = added + n + 1
+			added += n + 1
 		case 1:
 			target = slices.Delete(target, at, at+n)
 		case 2:

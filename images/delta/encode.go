@@ -172,8 +172,8 @@ func (s *scanner) extendForward(limit int) int {
 	score := 0
 	for at := s.start; at < limit; at++ {
 		n := min(s.exact(at, s.shift), limit-at)
-		at = at + n
-		score = score + n
+		at += n
+		score += n
 		if score > 0 {
 			end = at
 			score = 0

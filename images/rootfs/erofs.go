@@ -148,7 +148,7 @@ func allocate(inodes []*inode) (*layout, error) {
 		block := blocks
 		if available > unitsPerBlock {
 			available = unitsPerBlock
-			blocks = blocks + 1
+			blocks++
 			if i == 0 {
 				available -= rootUnit
 			}

@@ -155,7 +155,7 @@ func (n *inode) split(limit int) {
 	n.full = n.size / blockSize
 	n.tail = int(n.size % blockSize)
 	if n.tail > 0 && inodeSize+len(n.xattrs)+n.tail > limit {
-		n.full = n.full + 1
+		n.full++
 		n.tail = 0
 	}
 }
@@ -170,7 +170,7 @@ func (n *inode) directorySize() int64 {
 	for _, c := range n.children {
 		need := direntSize + len(c.name)
 		if used+need > blockSize {
-			size = size + blockSize
+			size += blockSize
 			used = 0
 		}
 		used += need

@@ -76,7 +76,7 @@ func (s *Site) ListTarget(ctx context.Context) (list string, err error) {
 		return "", err
 	}
 	for o := range client.ListObjects(ctx, "backups", minio.ListObjectsOptions{Recursive: true}) {
-		list = list + fmt.Sprintln(o.Key, o.LastModified)
+		list += fmt.Sprintln(o.Key, o.LastModified)
 		err = cmp.Or(err, o.Err)
 	}
 	return list, err

@@ -280,8 +280,8 @@ func (m *Image) WriteAt(p []byte, offset int64) (int, error) {
 			m.written[sector] = data
 		}
 		n := copy(data[offset%sectorSize:], p[done:])
-		done = done + n
-		offset = offset + int64(n)
+		done += n
+		offset += int64(n)
 	}
 	return len(p), nil
 }

@@ -73,8 +73,8 @@ func (b *buffer) ReadAt(p []byte, offset int64) (int, error) {
 		}
 		chunk := b.chunks[offset/chunkBytes]
 		n := copy(p[done:], chunk[offset%chunkBytes:min(chunkBytes, b.size-offset+offset%chunkBytes)])
-		done = done + n
-		offset = offset + int64(n)
+		done += n
+		offset += int64(n)
 	}
 	return done, nil
 }

@@ -195,7 +195,7 @@ func (g *Gateway) Read(ctx context.Context, bucket string, save func(*repository
 		case err != errUnsteady:
 			return err
 		}
-		skipped = skipped + 1
+		skipped++
 		first = cmp.Or(first, fmt.Errorf("%.200q: %w", e.Path, err))
 		return repository.ErrSkip
 	}

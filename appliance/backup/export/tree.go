@@ -60,7 +60,7 @@ func (t *tree) note(name repository.Bytes, err error) error {
 	if err == nil || errors.Is(err, filesystem.ErrFull) {
 		return err
 	}
-	t.failed = t.failed + 1
+	t.failed++
 	t.first = cmp.Or(t.first, fmt.Errorf("%.200q: %w", name, err))
 	return nil
 }

@@ -80,7 +80,7 @@ func (d *streamedDisk) write(ctx context.Context, p []byte, offset int64) error 
 		}
 		n := copy((*d.buffer)[offset%d.chunkSize:], p)
 		p = p[n:]
-		offset = offset + int64(n)
+		offset += int64(n)
 	}
 	return nil
 }

@@ -146,11 +146,11 @@ func (t *Transfer) copyDisks(ctx context.Context, final bool) (digests []string,
 				return nil, fmt.Errorf("disk %s: %w", d.Name, err)
 			}
 			all = append(all, p.digests...)
-			sent = sent + p.sent
+			sent += p.sent
 			t.Progress(d.Name, min(int64(len(all))*api.VMChunkSize, d.Size), d.Size)
 		}
 		digests = append(digests, api.VMDiskDigest(all))
-		total = total + d.Size
+		total += d.Size
 	}
 	name := either(final, either(t.waited, "final copy", "copy"), "first copy")
 	t.Report(fmt.Sprintf("The %s has sent %d of %d MiB in %s.", name,

@@ -87,7 +87,7 @@ func (m *machine) UnitStarted(_ context.Context, unit string) (time.Time, error)
 
 func (m *machine) StartUnit(_ context.Context, unit string) error {
 	m.started[unit] = time.Now()
-	m.starts = m.starts + 1
+	m.starts++
 	return nil
 }
 

@@ -110,7 +110,7 @@ func (p plan) unit() component.Unit {
 	program := "/usr/sbin/chronyd -n -U"
 	capabilities := "CAP_NET_BIND_SERVICE CAP_SYS_TIME"
 	if p.contained || p.ptp {
-		program = program + " -x"
+		program += " -x"
 		capabilities = "CAP_NET_BIND_SERVICE"
 	}
 	lines := []string{

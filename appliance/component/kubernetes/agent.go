@@ -133,7 +133,7 @@ func (a *Agent) configured(c *spec.Config, memory int64) plan {
 	p.protection = a.protectionOf(c, memory)
 	p.egress = egressEnvironment(c)
 	if machines := string(c.CPU.Machines); c.OpenStack != nil && a.RunsWorkloads && machines != "" {
-		p.reservedCPUs = p.reservedCPUs + "," + machines
+		p.reservedCPUs += "," + machines
 		p.strictCPUs = true
 	}
 	return p

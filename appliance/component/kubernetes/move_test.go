@@ -49,7 +49,7 @@ func TestMoveKeepsReplicasReady(t *testing.T) {
 				accepted := random.IntN(3) > 0 // by a disruption budget
 				if accepted && slices.ContainsFunc(evict, func(e nodePod) bool { return e.String() == p.String() }) {
 					pods[i].Metadata.Deleted = "now"
-					missing = missing + 1
+					missing++
 				}
 				if pods[i].serves() {
 					ready++
@@ -68,7 +68,7 @@ func TestMoveKeepsReplicasReady(t *testing.T) {
 			switch i := random.IntN(len(pods) + 1); {
 			case i == len(pods) && missing > 0:
 				pods = append(pods, replica(fmt.Sprint(n), "two", "ReplicaSet", false))
-				missing = missing - 1
+				missing--
 			case i == len(pods):
 			case pods[i].Metadata.Deleted != "":
 				pods = slices.Delete(pods, i, i+1)

@@ -98,8 +98,8 @@ func (p plan) mirror(mirror string) string {
 	}
 	url := scheme + "://" + host
 	if path != "" { // used by proxies of several registries
-		url = url + "/v2/" + path
-		rest = rest + "  override_path = true\n"
+		url += "/v2/" + path
+		rest += "  override_path = true\n"
 	}
 	return "[host." + quoted(url) + "]\n  capabilities = [\"pull\", \"resolve\"]\n" + rest
 }

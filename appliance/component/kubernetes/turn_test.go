@@ -41,7 +41,7 @@ func (l *leaseAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case l.down:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.Method == http.MethodPost && l.holder == "":
-		l.created = l.created + 1
+		l.created++
 		l.holder = in.Spec.HolderIdentity
 	case l.holder == "":
 		w.WriteHeader(http.StatusNotFound)

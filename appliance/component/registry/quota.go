@@ -43,7 +43,7 @@ func measure(list []*image) *usage {
 			key := i.key(b.Digest)
 			u.users[key]++
 			if more := b.Size - u.sizes[key]; more > 0 { // manifests may disagree on a size
-				u.bytes = u.bytes + more
+				u.bytes += more
 				u.sizes[key] = b.Size
 			}
 		}

@@ -175,8 +175,8 @@ func (c *Client) dial(ctx context.Context, _, _ string) (winner net.Conn, _ erro
 		var slow <-chan time.Time
 		if i := next; winner == nil && i < len(urls) {
 			go func() { conns[i], errs[i] = c.dialURL(ctx, urls[i]); ended <- i }()
-			next = next + 1
-			running = running + 1
+			next++
+			running++
 			slow = time.After(stagger)
 		}
 		select {

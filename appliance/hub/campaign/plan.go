@@ -43,14 +43,14 @@ func Plan(c api.Campaign, candidates []Candidate, now time.Time) (api.Campaign, 
 		s := api.CampaignSite{Site: site.ID, Name: site.Name, State: api.TaskWaiting, Since: now}
 		if !site.Canary && !c.StageOnly {
 			if room == 0 {
-				wave = wave + 1
+				wave++
 				room = len(candidates)
 				if wave <= len(c.Waves) {
 					room = (len(candidates)*c.Waves[wave-1] + 99) / 100
 				}
 			}
 			s.Wave = wave
-			room = room - 1
+			room--
 		}
 		sites = append(sites, s)
 	}

@@ -279,7 +279,7 @@ func describeFailures(sites []api.CampaignSite) string {
 	last := ""
 	for i := range sites {
 		if s := &sites[i]; isFailure(s) {
-			failures = failures + 1
+			failures++
 			last = s.Name + ": " + s.Reason
 		}
 	}
@@ -388,7 +388,7 @@ func stage(c *api.Campaign, sites []api.CampaignSite, observed []Site, now time.
 			o := &observed[i]
 			if s.State == api.TaskWaiting && o.Connected && !o.Elsewhere && (s.Wave == 0) == canaries && free > 0 {
 				*s = enter(*s, api.TaskStaging, s.Reason, now)
-				free = free - 1
+				free--
 			}
 		}
 	}

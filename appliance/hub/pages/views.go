@@ -115,7 +115,7 @@ func newBar(waves ...map[api.TaskState]int) (b bar) {
 	for _, state := range taskStates() {
 		if n := c.Count(state); n > 0 && !state.Pending() {
 			b.Segments = append(b.Segments, segment{state, from, n})
-			from = from + n
+			from += n
 		}
 	}
 	b.Total = c.Count()

@@ -68,7 +68,7 @@ func macWarnings(machine *api.Inventory, have, next *spec.Config) (warnings []st
 		text := "%s gets the MAC address %s instead of %s, so DHCP reservations and port security need a change."
 		if mac == "" {
 			mac = "that the host generates"
-			text = text + " To keep it, set macaddress on %[1]s with roost host config."
+			text += " To keep it, set macaddress on %[1]s with roost host config."
 		}
 		warnings = append(warnings, fmt.Sprintf(text, desired[n].Name, mac, present[0]))
 	}

@@ -87,7 +87,7 @@ func freeInCeph(hosts []*api.Host) (free int64, known bool) {
 		}
 		size := h.Data.Capacity / 100 * fullPercent
 		sizes = append(sizes, size)
-		total = total + size
+		total += size
 		if h.Data.Replicas > 0 {
 			data = *h.Data
 		}
@@ -100,8 +100,8 @@ func freeInCeph(hosts []*api.Host) (free int64, known bool) {
 	room := total / int64(data.Replicas)
 	replicas := int64(data.Replicas)
 	for _, size := range slices.Backward(sizes) {
-		total = total - size
-		replicas = replicas - int64(max(data.ReplicasPerHost, 1))
+		total -= size
+		replicas -= int64(max(data.ReplicasPerHost, 1))
 		if replicas > 0 {
 			room = min(room, total/replicas)
 		}

@@ -40,11 +40,11 @@ func TestNetworkTurns(t *testing.T) {
 				h := store.Hosts().Get(tx, names[random.IntN(len(names))])
 				if c := store.Configs().Get(tx, h.ID); h.NetworkTrial {
 					h.NetworkTrial = false
-					events = events + h.ID
+					events += h.ID
 				} else if h.Config != c.Revision && networkBlocker(tx, order, h, c) == "" {
 					h.NetworkTrial = true
 					h.Config = c.Revision
-					events = events + strings.ToUpper(h.ID)
+					events += strings.ToUpper(h.ID)
 				}
 				store.Hosts().Put(tx, h)
 			}

@@ -37,8 +37,8 @@ func (r *ring) successors(tx *store.Tx, id string, now time.Time) (out []api.Pee
 	byHost := func(p api.Peer, id string) int { return strings.Compare(p.Host, id) }
 	first, found := slices.BinarySearchFunc(r.all, id, byHost)
 	if found {
-		first = first + 1
-		others = others - 1
+		first++
+		others--
 	}
 	for i := range min(others, maxPeers) {
 		out = append(out, r.all[(first+i)%len(r.all)])

@@ -48,7 +48,7 @@ func TestRotationOrder(t *testing.T) {
 				restart = dueRestart(p, f)
 				if restart != "" {
 					f.Host(restart).Restart = &api.Restart{}
-					restarts = restarts + restart
+					restarts += restart
 				}
 			}
 			if behind && (restart != "" || r.Stage != stage) {

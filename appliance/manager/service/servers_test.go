@@ -138,7 +138,7 @@ func TestServersInAnyOrder(t *testing.T) {
 			unelected := false
 			for id, p := range s.stored {
 				if p.Servers.Members().Has(id) {
-					schedulers = schedulers + 1
+					schedulers++
 					unelected = unelected || !p.Clustered
 				}
 			}

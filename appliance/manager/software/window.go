@@ -102,8 +102,8 @@ func controllersNeed(u *api.Update, site siteState) (need time.Duration) {
 			(hu.Canary == (slots > 0) || u.ControllersFirst):
 			return 0
 		case hu.State == waiting && !runs(h, u) && (slots == 0 || n < slots):
-			need = need + expected(u, hu)
-			n = n + 1
+			need += expected(u, hu)
+			n++
 		}
 	}
 	return need

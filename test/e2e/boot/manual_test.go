@@ -79,7 +79,7 @@ func (m *screen) await(ctx context.Context, pattern string) (found string, err e
 				log[max(0, len(log)-1500):])
 		}
 		found = string(log[at[len(at)-2]:at[len(at)-1]])
-		m.seen = m.seen + at[1]
+		m.seen += at[1]
 		fmt.Fprintf(m.site.Out, "      %s: %s\n", m.Name, bytes.TrimSpace(log[at[0]:at[1]]))
 		return nil
 	})

@@ -38,7 +38,7 @@ func (s *site) verifyWorkloads(ctx context.Context) error {
 		left, err := s.Kubectl(ctx, "", "get", "pods,pvc,pv", "--all-namespaces")
 		for _, list := range []string{"server list --all-projects", "image list --private", "flavor list --all"} {
 			out, failed := s.openstackText(ctx, strings.Fields(list)...)
-			left = left + out
+			left += out
 			err = errors.Join(err, failed)
 		}
 		if strings.Contains(left, "roost-verify") {

@@ -131,7 +131,7 @@ func (s *site) addBootImages(ctx context.Context) error {
 func (s *site) cloudInventory(ctx context.Context) (all string, err error) {
 	for _, kind := range []string{"server", "volume", "volume snapshot", "port", "floating ip", "image"} {
 		out, failed := s.openstackText(ctx, words(kind+" list -f value -c ID --sort-column ID")...)
-		all = all + kind + ": " + strings.Join(words(out), " ") + "\n"
+		all += kind + ": " + strings.Join(words(out), " ") + "\n"
 		err = errors.Join(err, failed)
 	}
 	return all, err

@@ -77,8 +77,8 @@ func (s *site) loadSteps(duration time.Duration) {
 		for end := time.Now().Add(duration); err == nil && time.Now().Before(end) && sleep.For(ctx, time.Minute); {
 			text, _ := os.ReadFile("/proc/loadavg") // Sscan fails without it
 			_, err = fmt.Sscan(string(text), &load)
-			sum = sum + load
-			samples = samples + 1
+			sum += load
+			samples++
 			var f api.HostFencing
 			if s.Query(ctx, &f, "host", "fence", "controller-0") == nil && f.Guard.IsArmed() {
 				armed++

@@ -116,7 +116,7 @@ func (s *site) withOwner(name string, run func(ctx context.Context, host string)
 func (s *site) onControllers(ctx context.Context, script string) (all string, err error) {
 	for _, host := range threeControllers {
 		out, failed := s.Exec(ctx, s.MachineOf(host), script)
-		all = all + out + "\n"
+		all += out + "\n"
 		err = errors.Join(err, failed)
 	}
 	return all, err

@@ -68,7 +68,7 @@ func (t *Tree) Write(dir, text string) error { return t.change(func() { t.Dirs[d
 func (t *Tree) Size(dir string) (n int64, found bool, err error) {
 	for name, text := range t.Dirs {
 		if name == dir || strings.HasPrefix(name, dir+"/") {
-			n = n + int64(len(text))
+			n += int64(len(text))
 			found = true
 		}
 	}

@@ -78,7 +78,7 @@ func summarize(p plan.Plan, c *client.Status, last api.DataStatus, trusted bool)
 	capacity := int64(0)
 	for _, h := range replication.AllHosts(c) {
 		out.Hosts = append(out.Hosts, h.Name)
-		capacity = capacity + h.Capacity
+		capacity += h.Capacity
 	}
 	if step := capacity / 100; step > 0 {
 		out.Stored = (c.Stored()/step + 1) * step

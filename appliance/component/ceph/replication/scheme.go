@@ -99,7 +99,7 @@ func (r Scheme) shares(hosts []Host) []float64 {
 			if room(i) > epsilon {
 				part := min(room(i), rest*float64(h.Capacity)/capacity)
 				shares[i] = shares[i] + part
-				placed = placed + part
+				placed += part
 			}
 		}
 		rest -= placed

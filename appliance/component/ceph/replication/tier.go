@@ -90,9 +90,9 @@ func (t Tier) Hosts(without ...client.PlacedOSD) (list []Host) {
 			list = append(list, Host{Name: o.Host})
 		}
 		h := &list[len(list)-1]
-		h.OSDs = h.OSDs + 1
-		h.Down = h.Down + 1 - o.Up
-		h.Capacity = h.Capacity + int64(o.Weight)*client.WeightUnit
+		h.OSDs++
+		h.Down += 1 - o.Up
+		h.Capacity += int64(o.Weight) * client.WeightUnit
 	}
 	return list
 }

@@ -79,7 +79,7 @@ func (l layout) imageStores() []oslo.Section {
 	list := []oslo.Section{oslo.NewSection("local", "filesystem_store_datadir", deployment.ImagesDir,
 		"filesystem_thin_provisioning", "true")}
 	if l.Ceph != nil {
-		backends = backends + "," + cephBackend + ":rbd"
+		backends += "," + cephBackend + ":rbd"
 		first = cephBackend
 		if l.Ceph.OnlyStore {
 			backends = cephBackend + ":rbd"

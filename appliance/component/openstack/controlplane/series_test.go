@@ -50,8 +50,8 @@ func TestMigrationIsAllOrNothing(t *testing.T) {
 					t.Fatalf("seed %d: series %s starts on %+v after %d writes", seed, own, now, accepted)
 				}
 				if now.boot == "" {
-					now.writes = now.writes + 1
-					accepted = accepted + 1
+					now.writes++
+					accepted++
 				} else if random.IntN(3) == 0 {
 					now.boot = ""
 					now.migrator = ""

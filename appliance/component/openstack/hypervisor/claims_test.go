@@ -99,7 +99,7 @@ func (w *world) end(p process) {
 func (w *world) cutPower(h *Agent) {
 	w.end(process{h, "db"})
 	w.end(process{h, "web"})
-	h.BootID = h.BootID + "'"
+	h.BootID += "'"
 	h.vms.serial = 0
 }
 

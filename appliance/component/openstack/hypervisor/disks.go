@@ -82,8 +82,8 @@ func (a *Agent) reportLocalDisks() (out api.LocalDisks) {
 		return out
 	}
 	for _, file := range a.localDisks() {
-		out.Count = out.Count + 1
-		out.Bytes = out.Bytes + a.dataOf(file)
+		out.Count++
+		out.Bytes += a.dataOf(file)
 	}
 	if out.Count > 0 {
 		out.Bytes = (out.Bytes + 1<<30 - 1) >> 30 << 30

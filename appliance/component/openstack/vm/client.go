@@ -159,7 +159,7 @@ func (c *client) await(ctx context.Context, done func() (bool, error)) error {
 			return errLost
 		default:
 			reached = time.Now()
-			polls = polls + 1
+			polls++
 		}
 		if c.canceled != nil {
 			if err := c.canceled(ctx); err != nil {

@@ -129,7 +129,7 @@ func (m *Manager) Migrate(
 		j.detail = "from " + s.Host
 		if in.Host != "" {
 			target = in.Host
-			j.detail = j.detail + " to " + in.Host
+			j.detail += " to " + in.Host
 		}
 		j.add("migrating", func(ctx context.Context) error { return j.migrate(ctx, s, target) })
 		return j.checkRoom(ctx, s.Flavor.withoutDisk(), func(host string) bool {

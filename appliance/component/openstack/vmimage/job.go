@@ -55,7 +55,7 @@ func newJob(by store.Actor, r *api.VMImageRequest) *job {
 	s := Source{Name: r.Name, Location: r.Source, SHA256: strings.ToLower(r.SHA256), SHA512: strings.ToLower(r.SHA512)}
 	id := "import-" + s.key()
 	if r.UEFI {
-		id = id + "-uefi"
+		id += "-uefi"
 		s.Properties = map[string]string{firmwareProperty: "uefi", "hw_machine_type": "q35"}
 	}
 	j := &job{

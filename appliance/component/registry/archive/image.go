@@ -85,7 +85,7 @@ func (i *Image) addImage(m manifest, find func(gcr.Descriptor) (opener, error)) 
 			return err
 		}
 		i.blobs = append(i.blobs, blob{release.Descriptor{Digest: digest, Size: d.Size}, open})
-		i.Size = i.Size + d.Size
+		i.Size += d.Size
 		if d.MediaType.IsConfig() {
 			i.addPlatform(open)
 		} else if d.MediaType != types.OCIUncompressedLayer && d.MediaType != types.DockerUncompressedLayer {

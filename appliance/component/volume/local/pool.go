@@ -108,8 +108,8 @@ func (p Pool) Available() (int64, error) {
 	room := headroom(int64(s.Blocks-s.Bfree)*s.Frsize, int64(s.Bavail)*s.Frsize)
 	left := p.Limit
 	for _, v := range all {
-		room = room - v.Holes
-		left = left - v.Size
+		room -= v.Holes
+		left -= v.Size
 	}
 	if p.Limit > 0 {
 		room = min(room, left)

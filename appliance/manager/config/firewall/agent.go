@@ -181,7 +181,7 @@ func (a *Agent) converge(ctx context.Context, next policy) error {
 	err := next.load(ctx, a.Machine)
 	if err == nil {
 		a.loaded = next
-		a.earlier = a.earlier + a.seen.dropped()
+		a.earlier += a.seen.dropped()
 		a.seen, err = list(ctx, a.Machine, next)
 	}
 	return err

@@ -63,7 +63,7 @@ func (m *Manager) retryDeferred(ctx context.Context, p outgoing) {
 	l := p.deferred
 	now := m.config.Now()
 	l.sending = false
-	l.failures = l.failures + 1
+	l.failures++
 	l.retry = now.Add(backoff(l.failures, 0))
 	var partialErr *partialError
 	if errors.As(err, &partialErr) {

@@ -118,7 +118,7 @@ func (p *plan) remind() *api.Notification {
 	for _, a := range alarms {
 		sent := p.Known[a.ID]
 		sent.Sent = p.state.now.UTC()
-		sent.Reminders = sent.Reminders + 1
+		sent.Reminders++
 		p.Known[a.ID] = sent
 	}
 	return p.message(reminder, alarms)

@@ -78,7 +78,7 @@ func TestGraphsSummarizeSamples(t *testing.T) {
 			for _, p := range g.Points {
 				var mean, peak float64
 				for _, v := range steps[g.StepOf(p.Time)] {
-					mean = mean + v/float64(len(steps[g.StepOf(p.Time)]))
+					mean += v / float64(len(steps[g.StepOf(p.Time)]))
 					peak = max(peak, v)
 				}
 				if len(p.Mean) != 1 || math.Abs(p.Mean["cpu"]-mean)+math.Abs(p.Peak["cpu"]-peak) > 1e-4 {

@@ -208,7 +208,7 @@ func (m *model) trial() {
 		}
 		return m.agent.Bridge(m.Context(), "a test")
 	})
-	m.firmware = m.firmware + changes
+	m.firmware += changes
 	m.fallback = next
 	for range 1 + m.random.IntN(2) {
 		m.running, m.fallback, m.arguments, arguments = m.fallback, m.running, arguments, m.arguments

@@ -71,8 +71,8 @@ func CheckSpace(p *api.Placement, f *site.Facts, h *api.Host) string {
 	for _, other := range f.Hosts {
 		if n := min(site.OSDsOf(other), perHost); other.ID != h.ID && n > 0 && site.Online(other) &&
 			!site.Drains(other) {
-			hosts = hosts + 1
-			replicas = replicas + n
+			hosts++
+			replicas += n
 			space += min(other.Data.Capacity/100*fullPercent, int64(n)*data.Stored)
 		}
 	}

@@ -109,7 +109,7 @@ func TestMonitorsAfterRestore(t *testing.T) {
 	epoch := s.Epoch
 	s.Placement = s.Placement.Clone()
 	s.Placement.Monitors = s.Placement.Monitors[:1]
-	s.Placement.Revision = s.Placement.Revision + 1
+	s.Placement.Revision++
 	votes := s.Facts.Votes
 	s.Facts.Votes = nil
 	s.Converge()

@@ -139,7 +139,7 @@ func stepRebuild(p *api.Placement, f *site.Facts) string {
 	r := *p.Rebuild
 	hosts := daemonHosts(p, f)
 	if r.State == api.Restoring && len(p.Monitors) == 0 {
-		r.ID = r.ID + 1
+		r.ID++
 		r.State = api.Collecting
 		r.Since = f.Now
 		r.Source = ""

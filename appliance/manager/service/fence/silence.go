@@ -53,8 +53,8 @@ func (s *site) votes(h *host) (receive, miss, failed int) {
 		if voter := s.hosts[id]; s.isFresh(voter) && voter.last.Status.Voter != nil {
 			switch seen := voter.last.Status.Voter; {
 			case slices.Contains(seen.Silent, h.ID):
-				miss = miss + 1
-				failed = failed + 1
+				miss++
+				failed++
 			case slices.Contains(seen.Awaited, h.ID):
 				miss++
 			default:

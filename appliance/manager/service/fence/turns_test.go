@@ -22,7 +22,7 @@ func TestHangingBMCsTakeTurns(t *testing.T) {
 		if h == nil {
 			t.Fatalf("no attempt follows %q", tried)
 		}
-		tried = tried + h.ID
+		tried += h.ID
 		s.now = s.now.Add(powerRetry)
 		h.power = powerState{fence: h.ID, failure: "timeout", ended: s.now}
 	}

@@ -110,7 +110,7 @@ func (w *world) do(command string) error {
 		}
 	case "reboot":
 		*h = simulated{node: h.node}
-		h.BootID = h.BootID + "'"
+		h.BootID += "'"
 		h.fence = nil
 		h.node.status = nil
 	case "probation":
@@ -133,7 +133,7 @@ func (w *world) do(command string) error {
 		w.backup = w.record
 	case "restore":
 		w.record = cmp.Or(w.backup, w.record)
-		w.epoch = w.epoch + 1_000_000
+		w.epoch += 1_000_000
 		fallthrough
 	case "failover":
 		for _, n := range w.nodes {

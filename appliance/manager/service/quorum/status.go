@@ -109,8 +109,8 @@ func fragile(members []store.Member, hasWitness bool) (bool, string) {
 		case member.Learner:
 			learners++
 		case member.Reachable:
-			voters = voters + 1
-			reachable = reachable + 1
+			voters++
+			reachable++
 		default:
 			voters++
 		}

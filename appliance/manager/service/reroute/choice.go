@@ -28,8 +28,8 @@ func (c choice) lost() bool { return c.rerouted() && c.missed >= lostRounds && c
 
 // next returns the state after a round, given whether the first network answered, and the alternatives that did.
 func (c choice) next(direct bool, working []path) choice {
-	c.missed = c.missed + 1
-	c.needless = c.needless + 1
+	c.missed++
+	c.needless++
 	if direct {
 		c.missed = 0
 	} else if len(working) > 0 {

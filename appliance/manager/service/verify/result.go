@@ -145,7 +145,7 @@ func judgeClock(s *subject, offset, uncertainty time.Duration) api.CheckResult {
 		warns:  certain > clockWarning || uncertainty.Milliseconds() > clockFailure, fails: certain > clockFailure,
 	}
 	if text := cmp.Or(s.alarms["clock-unsynchronised"], s.alarms["clock-source-lost"]); text != "" {
-		m.detail = m.detail + "; " + text
+		m.detail += "; " + text
 		m.warns = true
 	}
 	return m.judge(outcome{Value: offset.Seconds() * 1e3})

@@ -91,7 +91,7 @@ func (g *Glance) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		image := map[string]any{"id": fmt.Sprint(g.created), "status": "queued"}
 		_ = json.Unmarshal(body, &image)
 		g.images = append(g.images, image)
-		g.created = g.created + 1
+		g.created++
 		w.WriteHeader(http.StatusCreated)
 		json.NewEncoder(w).Encode(image)
 	case at < 0:

@@ -122,11 +122,11 @@ func (s *Cluster) Act(name string) {
 	case quorum != nil && n.Database && !n.Joined && !inMap:
 		s.MonitorMap = append(s.MonitorMap, name)
 		n.Joined = true
-		s.Epoch = s.Epoch + 1
+		s.Epoch++
 	case i >= 0 && keeps && inMap && n.Database && (len(s.MonitorMap) == 2 && s.stalled(name) ||
 		len(left) > (len(s.MonitorMap)-1)/2 && left[0] == name):
 		s.MonitorMap = slices.Delete(slices.Clone(s.MonitorMap), i, i+1)
-		s.Epoch = s.Epoch + 1
+		s.Epoch++
 		if s.Quorum() == nil {
 			s.T.Fatalf("%s removes a monitor that the quorum needs: %s", name, strings.Join(s.Log, "\n"))
 		}
