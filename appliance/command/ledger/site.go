@@ -97,7 +97,8 @@ func Open(hub *hubclient.Client, listed api.FleetSite, name string) (s *Site, er
 	if err = errors.Join(err, readEntry(s.Site, &s.Entry)); err != nil {
 		return nil, err
 	}
-	if last != nil && last.Site != s.Site && last.Version.Compare(s.Version) > 0 {
+	// Admissions of two sites have equal versions if they were signed in the same second.
+	if last != nil && last.Site != s.Site && last.Version.Compare(s.Version) >= 0 {
 		return nil, fmt.Errorf("cannot trust the hub's record of site %s: it is that of an earlier site of this name; "+
 			"remove it with roost fleet remove", name)
 	}
