@@ -134,7 +134,7 @@ type Control struct {
 	predecessor     predecessor
 	storeConditions atomic.Pointer[[]api.Condition] // conditions of this host's store; nil before the first check
 
-	// writingDir serializes the writers of files in the control plane's directory. Each opens it anew, which removes
+	// writingDir serializes the writers of files in the control plane's directory. Each reopens it, which removes
 	// the temporary file of another.
 	writingDir sync.Mutex
 

@@ -18,7 +18,7 @@ const aloneSocket = "/run/roost/alone"
 // terminal does not show the byte.
 const acknowledge = "\x06"
 
-// confirmAlone tells [delegateAlone] that the service has succeeded. A failure to write means that nobody listens.
+// confirmAlone reports success to [delegateAlone]. A failure to write means that nobody listens.
 func confirmAlone(out io.Writer) {
 	_, _ = io.WriteString(out, acknowledge)
 }
