@@ -11,6 +11,8 @@ type KubernetesStatus struct {
 	DNS []string `json:"dns,omitempty"`
 	// IDs of departed hosts that no longer have a node; reported by the coordinator.
 	Removed []string `json:"removed,omitempty"`
+	// Users of the operators whose roles are bound; reported by the coordinator.
+	Accounts []string `json:"accounts,omitempty"`
 }
 
 // ProtectionBlocker is why kubernetes.protectHosts, or a larger reserve for Ceph, could disturb the pods of a node.

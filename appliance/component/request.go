@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -36,19 +37,54 @@ type Caller struct {
 	Role string        // their role in this request
 }
 
-// Access issues an operator's personal credentials for a component.
+// Binder is an [Authority] whose credentials work only once a host has bound the operator's account.
+type Binder interface {
+	// LacksAccount reports whether the hosts have yet to bind an account.
+	LacksAccount([]*api.Host, api.Account) bool
+}
+
+// bindLimit is how long credentials are held back for a new account. They are valid anyway, so a component that is
+// down must not keep them from an operator who wants to repair it.
+const bindLimit = 20 * time.Second
+
+// Access issues an operator's personal credentials for a component. For a new account, it returns once they work.
 func (m *Manager) Access(
 	ctx context.Context, by store.Actor, caller Caller, component string, request *api.CredentialRequest,
 ) (*api.Credentials, error) {
-	return m.issue(ctx, component, request, by, func(tx *store.Tx) (Requester, error) {
+	var account api.Account
+	out, err := m.issue(ctx, component, request, by, func(tx *store.Tx) (Requester, error) {
 		out := Requester{Operator: strings.TrimPrefix(by.Name, "operator/"), Role: caller.Role}
 		out.Config = m.config.Site(tx)
 		o := store.Operator(tx, store.Sites().Get(tx, "site"), caller.Key)
 		if o == nil || o.Role != caller.Role { // a browser session may have a lower role
 			return out, api.Denied.Errorf("cannot issue credentials of %s: request them with your own key", component)
 		}
-		out.Account = new(o.Account())
+		account = o.Account()
+		out.Account = &account
 		return out, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	authority, _ := m.authority(component) // it has issued the credentials
+	if binder, ok := authority.(Binder); ok {
+		m.awaitAccount(ctx, binder, account)
+	}
+	return out, nil
+}
+
+func (m *Manager) awaitAccount(ctx context.Context, binder Binder, account api.Account) {
+	ctx, done := context.WithTimeout(ctx, bindLimit)
+	defer done()
+	m.config.Store.Follow(ctx, []string{"host"}, 0, bindLimit, func(ctx context.Context) {
+		lacks := false
+		err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+			lacks = binder.LacksAccount(store.Hosts().Scan(tx), account)
+			return nil
+		})
+		if err != nil || !lacks {
+			done()
+		}
 	})
 }
 

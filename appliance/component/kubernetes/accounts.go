@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 
+	"roost/appliance/api"
 	"roost/appliance/component/kubernetes/kube"
 )
 
@@ -112,8 +113,37 @@ func (r *reconciler) bindAccounts(ctx context.Context) error {
 				failures = append(failures, client.Apply(ctx, want.object()))
 			}
 		}
-		return errors.Join(append(failures, err)...)
+		if err := errors.Join(append(failures, err)...); err != nil {
+			return err
+		}
+		r.observe(func(s *api.KubernetesStatus) { s.Accounts = r.accountUsers() })
+		return nil
 	})
+}
+
+func (p plan) accountUsers() (users []string) {
+	if !p.hasAccounts() {
+		return nil
+	}
+	for _, a := range p.placement.Accounts.Kubernetes {
+		users = append(users, a.User)
+	}
+	return users
+}
+
+// LacksAccount implements [component.Binder]. It is false without a report: the cluster is still starting, or a
+// coordinator of release 0.4 binds the groups of the roles.
+func (Authority) LacksAccount(hosts []*api.Host, account api.Account) (lacks bool) {
+	for _, h := range hosts {
+		if h.Kubernetes == nil || len(h.Kubernetes.Accounts) == 0 {
+			continue
+		}
+		if slices.Contains(h.Kubernetes.Accounts, account.User) {
+			return false
+		}
+		lacks = true
+	}
+	return lacks
 }
 
 // roleBindingsNamed returns the RoleBindings with a name, in all namespaces.

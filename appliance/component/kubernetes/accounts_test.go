@@ -62,6 +62,15 @@ func TestAccountBindings(t *testing.T) {
 		if !slices.Equal(got, []string{step.admins, step.editors, step.viewer}) {
 			t.Errorf("%s: got %q", step.name, got)
 		}
+		hosts := []*api.Host{{}, {}}
+		h.Report(config, &hosts[1].ServiceStatus)
+		for _, user := range []string{"ann-1", "bob-1", "bob-2"} {
+			bound := slices.ContainsFunc(step.accounts, func(a api.KubernetesAccount) bool { return a.User == user })
+			var binder component.Binder = Authority{}
+			if lacks := binder.LacksAccount(hosts, api.Account{User: user}); lacks != (!bound && step.accounts != nil) {
+				t.Errorf("%s: the cluster lacks %s: %v", step.name, user, lacks)
+			}
+		}
 		c.put(rbacPath+"/rolebindings", `{"items":[`+c.get(local+name)+`]}`)
 	}
 	c.mu.Lock()

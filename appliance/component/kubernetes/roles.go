@@ -185,6 +185,7 @@ func (a *Agent) Report(c *spec.Config, out *api.ServiceStatus) {
 	if !own.coordinates {
 		status.DNS = nil
 		status.Removed = nil
+		status.Accounts = nil
 	}
 	out.Kubernetes = &status
 }
