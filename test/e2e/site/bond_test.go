@@ -38,7 +38,6 @@ func TestOldBond(t *testing.T) {
 	s.Virtual = true
 	s.WithReleased(e2e.OlderRelease, func() { s.BuildEdge() })
 	s.WithReleased(e2e.PreviousRelease, func() { s.Build("0.4", "edge-2") })
-	s.ShortenAudit()
 	s.Build("2", "edge-next")
 	s.WithReleased(e2e.OlderRelease, func() {
 		s.Step("make the switch, the lab and the site file", s.makeBondedSite)
@@ -56,7 +55,7 @@ func TestOldBond(t *testing.T) {
 		return err
 	})
 	s.Step("update to these sources", s.UpdateAll("2", "controller-0"))
-	s.AuditSteps()
+	s.Step("the firewall audits", s.AwaitFirewall(spec.FirewallAudit)) // so the site has migrated its defaults
 	s.Step("the rate of LACP is an ordinary setting", func(ctx context.Context) error {
 		var c spec.SiteConfig
 		if err := s.Query(ctx, &c, "site", "config"); err != nil {
@@ -76,7 +75,7 @@ func TestOldBond(t *testing.T) {
 		return err
 	})
 	s.WithReleased(e2e.PreviousRelease, func() {
-		s.Step("the firewall still enforces", s.AwaitFirewall(spec.FirewallEnforce))
+		s.Step("the firewall still audits", s.AwaitFirewall(spec.FirewallAudit))
 		s.Step("the bond is still the same", s.expectBond(bond))
 	})
 }
