@@ -80,7 +80,7 @@ func TestFencing(t *testing.T) {
 	s.Step("a test of a BMC drains the host and cycles its power", s.testFence)
 	s.withOwner("without an automatic proof, the service waits for an operator", s.fenceByOperator)
 	s.withOwner("the daemon stops: its host is powered off, and on again", s.stopDaemon)
-	s.withOwner("hosts return 0, 5 and 15 minutes after a power cut: none is powered off", s.bootSlowly)
+	s.withOwner("hosts return 0, 1 and 8 minutes after a power cut: none is powered off", s.bootSlowly)
 	s.withOwner("the epochs never interleave", func(ctx context.Context, host string) error {
 		memory, err := s.Exec(ctx, s.MachineOf(host),
 			`grep -h '^Pss:' /proc/$(systemctl show -P MainPID roost-guard)/smaps_rollup`)

@@ -114,12 +114,13 @@ func (s *site) stopDaemon(ctx context.Context, host string) (err error) {
 	return s.AwaitReturn(beforeWatchdog, host)
 }
 
-// bootSlowly cuts the power of all hosts, which have BMCs. The service's host is the slowest to boot.
+// bootSlowly cuts the power of all hosts, which have BMCs. The service's host is the slowest to boot: it
+// outlasts the five minutes for which a new voter awaits it, and then its lease.
 func (s *site) bootSlowly(ctx context.Context, owner string) error {
 	before, err := s.countPowerOffs(ctx)
 	others := slices.DeleteFunc(slices.Clone(threeControllers), func(host string) bool { return host == owner })
 	hosts := append([]string{owner}, others...)
-	delays := []time.Duration{15 * time.Minute, 5 * time.Minute, 0}
+	delays := []time.Duration{8 * time.Minute, time.Minute, 0}
 	for _, host := range hosts {
 		if err == nil {
 			err = s.MachineOf(host).PowerOff()
@@ -146,7 +147,7 @@ func (s *site) bootSlowly(ctx context.Context, owner string) error {
 		return err
 	}
 	after, err := s.countPowerOffs(ctx)
-	s.Figure("hosts return 0, 5 and 15 minutes after a power cut: power-offs (target 0)", fmt.Sprint(after-before))
+	s.Figure("hosts return 0, 1 and 8 minutes after a power cut: power-offs (target 0)", fmt.Sprint(after-before))
 	if err == nil && (after != before || before == 0) {
 		err = fmt.Errorf("the audit log had %d power-offs from earlier steps, and has %d", before, after)
 	}
