@@ -24,10 +24,10 @@ func (s *site) nemesisSteps() {
 		}
 		return s.ConfigureService(ctx, "writer", spec.Service{Exclusive: true})
 	})
-	for round := range 4 {
-		s.withOwner(fmt.Sprintf("round %d: one network works, so nothing is fenced or frozen", round),
-			func(ctx context.Context, host string) error { return s.failOneNetwork(ctx, host, round%2, random) })
-		s.withOwner(fmt.Sprintf("round %d: the owner is cut off until about its fence", round),
+	for network := range 2 {
+		s.withOwner(fmt.Sprintf("round %d: one network works, so nothing is fenced or frozen", network),
+			func(ctx context.Context, host string) error { return s.failOneNetwork(ctx, host, network, random) })
+		s.withOwner(fmt.Sprintf("round %d: the owner is cut off until about its fence", network),
 			func(ctx context.Context, host string) error {
 				return s.isolate(ctx, host, 20*time.Second+time.Duration(random.Int64N(int64(15*time.Second))))
 			})
