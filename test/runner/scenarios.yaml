@@ -610,8 +610,9 @@
     parts:
     - {name: sites, tier: gate, lane: waits, where: containers, limit: 60m,
        packages: [./test/e2e/site], tests: [TestFleet],
-       shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: good and bad
-               releases, mistyped URLs and proxies, a load balancer, a restore drill, a revert, and a removal"}
+       shows: "three container sites behind NAT and proxies, on a bad link, beside 2,000 simulated: a good release
+               and one that cuts the uplink, mistyped URLs and proxies, a load balancer, a restore drill, a revert, and
+               a removal"}
     - {name: reach, tier: gate, lane: waits, where: containers, limit: 60m, after: kubernetes-build,
        needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
        packages: [./test/e2e/kubernetes], tests: [TestThroughHub],

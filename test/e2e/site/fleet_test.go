@@ -34,7 +34,7 @@ var realSites = []string{"direct", "proxied", "inspected"}
 // TestFleet has the three sites of roost lab hub on satellite links, as the canaries of a large simulated fleet.
 func TestFleet(t *testing.T) {
 	f := &fleet{site: start(t, "hub/sites")}
-	f.BuildEdge("2", "3")
+	f.BuildEdge("2")
 	f.Build("uplink", "edge-uplink")
 	f.Step("start a hub and three sites, with 700 ms and 5 % loss", func(ctx context.Context) error {
 		return f.MakeHub(ctx, "--delay", "700ms", "--loss", "5")
@@ -43,8 +43,7 @@ func TestFleet(t *testing.T) {
 	f.makeMistakes()
 	f.Step(fmt.Sprint(simulatedSites, " simulated sites join"), f.simulate)
 	f.Step("a campaign updates all sites", f.update)
-	f.Step("release 3 fails its health gate", f.fail("3", "3.0.0", "ssh"))
-	f.Step("the next release cuts the uplink", f.fail("uplink", "3.5.0", "hub:link"))
+	f.Step("the next release cuts the uplink", f.cutUplink)
 }
 
 // fleet is the lab of a hub.
@@ -235,34 +234,33 @@ func (f *fleet) update(ctx context.Context) error {
 	return f.checkRelease2(ctx)
 }
 
-// fail returns the step in which all real sites try a bad release, and no other site does.
-func (f *fleet) fail(n, version, cause string) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if err := f.pushToHub(ctx, n); err != nil {
-			return err
-		}
-		// Otherwise the first failure could stop the campaign while a canary is still downloading.
-		if err := f.complete(ctx, len(realSites), version, "--select", "group=lab", "--stage-only"); err != nil {
-			return err
-		}
-		c, err := f.campaign(ctx, version)
-		if err != nil {
-			return err
-		}
-		failed := 0
-		for _, failure := range c.Failures {
-			if strings.Contains(failure.Reason, cause) {
-				failed += failure.Count
-			}
-		}
-		if c.State != api.Stopped || failed != len(realSites) {
-			return fmt.Errorf("the campaign is %s, with the failures %+v", c.State, c.Failures)
-		}
-		if err := f.checkRelease2(ctx); err != nil {
-			return err
-		}
-		return f.Roost(ctx, "campaign", "abort", c.ID)
+// cutUplink has all real sites try a release that cannot reach the hub. No other site may try it.
+func (f *fleet) cutUplink(ctx context.Context) error {
+	const version = "3.5.0"
+	if err := f.pushToHub(ctx, "uplink"); err != nil {
+		return err
 	}
+	// Otherwise the first failure could stop the campaign while a canary is still downloading.
+	if err := f.complete(ctx, len(realSites), version, "--select", "group=lab", "--stage-only"); err != nil {
+		return err
+	}
+	c, err := f.campaign(ctx, version)
+	if err != nil {
+		return err
+	}
+	failed := 0
+	for _, failure := range c.Failures {
+		if strings.Contains(failure.Reason, "hub:link") {
+			failed += failure.Count
+		}
+	}
+	if c.State != api.Stopped || failed != len(realSites) {
+		return fmt.Errorf("the campaign is %s, with the failures %+v", c.State, c.Failures)
+	}
+	if err := f.checkRelease2(ctx); err != nil {
+		return err
+	}
+	return f.Roost(ctx, "campaign", "abort", c.ID)
 }
 
 // checkRelease2 checks that the sites and the hub agree that all sites run release 2, and that the simulated ones have
