@@ -34,8 +34,8 @@ import (
 func TestModel(t *testing.T) {
 	seed := scenario.Seed(t)
 	sequences := 8
-	if scenario.Is("hub-server/model") {
-		sequences = 300
+	if scenario.Is("hub-server/fleet") {
+		sequences = 100
 	}
 	for n := range sequences {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -39,7 +39,7 @@ func (g *glewlwyd) signIn(f *fixture, user string) *consoletest.Tab {
 
 // TestRealIssuer signs in with Chromium at Glewlwyd, as users with each role and with none.
 func TestRealIssuer(t *testing.T) {
-	scenario.Require(t, "hub-server/oidc")
+	scenario.Require(t, "hub-server/postgresql")
 	f := newFixture(t, "")
 	g := startGlewlwyd(t, "https://"+f.address+"/oidc/callback")
 	f.config.OIDC = &session.OIDC{

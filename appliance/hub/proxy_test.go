@@ -145,8 +145,8 @@ func (f *fixture) moveTo(urls ...string) {
 	check(f.t, f.NewHub(f.config.Dir, urls...))
 }
 
-// TestReverseProxies keeps a site and a call idle for longer than the timeout of each proxy. The scenario has the
-// shipped times.
+// TestReverseProxies keeps a site and a call idle for longer than the timeout of each proxy. The scenario
+// hub-server/postgresql has the shipped times.
 func TestReverseProxies(t *testing.T) {
 	t.Parallel()
 	var running sync.WaitGroup // they only wait, so they need not take turns like parallel tests
@@ -163,7 +163,7 @@ func testReverseProxy(t *testing.T, heading string, keepalives bool) {
 	timeout := scenario.Stretch(2 * time.Second)
 	rounds := 1
 	f.config.Keepalive = timeout / 20
-	if scenario.Is("hub-server/proxies") {
+	if scenario.Is("hub-server/postgresql") {
 		timeout = 0
 		rounds = 4
 		f.config.Keepalive = 0

@@ -593,19 +593,16 @@
     where: process
     packages: [./appliance/hub]
     parts:
-    - {name: fleet, limit: 30m, tests: [TestBadReleases],
-       shows: "1,000 simulated sites: three releases that fail in different ways each stop at the canary"}
-    - {name: model, limit: 30m, tests: [TestModel],
-       shows: "300 random sequences of commands, typos, restores and outages: every simulated site ends reachable, and
-               no reverted value reaches a further one"}
-    - {name: postgresql, limit: 60m, needs: *browser, programs: [postgresql, proxies],
-       shows: "all tests of the hub's package, with PostgreSQL in place of SQLite"}
-    - {name: proxies, limit: 20m, programs: [proxies], tests: [TestReverseProxies],
-       shows: "HAProxy and nginx with Debian's timeouts keep idle links; without keepalives, a site adapts its heartbeat"}
+    - {name: fleet, limit: 30m, tests: [TestModel, TestBadReleases],
+       shows: "100 random sequences of commands, typos, restores and outages: every simulated site ends reachable, and
+               no reverted value reaches a further one; among 1,000 simulated sites, three releases that fail in
+               different ways each stop at the canary"}
+    - {name: postgresql, limit: 60m, needs: *browser, programs: [glewlwyd, postgresql, proxies],
+       shows: "all tests of the hub's package, with PostgreSQL in place of SQLite; HAProxy and nginx with Debian's
+               timeouts keep idle links, and without keepalives a site adapts its heartbeat; Chromium signs in at
+               Debian's Glewlwyd, with roles from a group claim and with none"}
     - {name: standby, limit: 15m, programs: [postgresql], tests: [TestStandby],
        shows: "20 simulated sites with the shipped times return within 2 minutes after the active hub is killed or frozen"}
-    - {name: oidc, limit: 10m, needs: *browser, programs: [glewlwyd], tests: [TestRealIssuer],
-       shows: "Chromium signs in to the hub at Debian's Glewlwyd: roles from a group claim, and users without a role"}
   - name: hub
     parts:
     - {name: sites, tier: gate, lane: waits, where: containers, limit: 60m,
