@@ -404,11 +404,8 @@
     parts:
     - {name: replace, tier: gate, lane: computes,
        tests: [TestReplace],
-       shows: "a disk and every host are replaced, with a power cut in each operation"}
-    - {name: secrets, tier: gate, lane: computes,
-       tests: [TestSecrets],
-       shows: "a stolen controller is replaced; the secrets of Ceph are rotated through a power cut
-               while clients write, and each old credential is refused"}
+       shows: "a disk and every host are replaced, and the secrets of Ceph are rotated, while clients write and with a
+               power cut in each operation; each old credential is refused"}
     - {name: faults, tier: soak,
        tests: [TestFaults],
        shows: "lost monitors, a full disk, a foreign disk, hosts that vanish and return"}

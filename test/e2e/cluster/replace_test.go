@@ -13,20 +13,24 @@ import (
 	"roost/test/e2e"
 )
 
-// TestReplace replaces a disk and every host of a site while clients write. A power cut of the active controller
+// TestReplace replaces a disk and every host of a site, and rotates its secrets, while clients write. A power cut
 // interrupts each operation.
 func TestReplace(t *testing.T) {
 	s := start(t, "ceph-repair/replace")
 	s.Build("1", "ceph")
 	s.installThree(containers("1"))
-	s.Step("clients write to RBD, CephFS and S3", s.startClients)
+	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
+		return s.trySecrets(ctx, "copy", "accepted")
+	})
+	s.Step("clients write to S3, and with a user of their own to RBD and CephFS", s.startOwnClients)
 	s.Step("a host cannot leave while the others are too few", func(ctx context.Context) error {
 		return s.Refused(ctx, []string{"copies"}, "host", "forget", third, "--drain")
 	})
+	s.Step("a host loses its system disk with the secrets, is reinstalled, and keeps its OSD", s.reinstall)
 	s.Step("retire a disk", s.retireDisk)
 	s.Step("add a fourth host, and drain the active controller", s.drainHost)
+	s.rotationSteps()
 	s.Step("the first host dies, and a blank machine takes its name", s.replaceFirst)
-	s.Step("reinstall a host, which keeps its OSD", s.reinstall)
 	s.finish()
 }
 
@@ -183,17 +187,23 @@ func (s *site) blank(ctx context.Context, host, machine string) (err error) {
 
 // reinstall erases the system disk of a host, and approves the machine again. A power cut interrupts its join.
 func (s *site) reinstall(ctx context.Context) error {
-	osd, err := s.osdsOn(ctx, fourth)
+	osd, err := s.osdsOn(ctx, third)
 	if err != nil {
 		return err
 	}
-	if err := s.powerOff(fourth); err != nil {
+	if err := s.powerOff(third); err != nil {
 		return err
 	}
-	if err := s.awaitFailover(ctx, fourth); err != nil {
+	if err := s.awaitHost(ctx, third, offline); err != nil {
 		return err
 	}
-	m := s.machines[fourth]
+	if err := s.Refused(ctx, []string{third + " is offline"}, "site", "rotate-secrets", "--yes"); err != nil {
+		return err
+	}
+	if err := s.awaitFailover(ctx, third); err != nil {
+		return err
+	}
+	m := s.machines[third]
 	kept := s.Path("kept.raw")
 	if err := os.Rename(m.DataPath(0), kept); err != nil {
 		return err
@@ -201,28 +211,31 @@ func (s *site) reinstall(ctx context.Context) error {
 	if err := m.Remove(); err != nil {
 		return err
 	}
-	if err := s.blank(ctx, fourth, m.Name); err != nil {
+	if err := s.blank(ctx, third, m.Name); err != nil {
 		return err
 	}
 	if err := os.Rename(kept, m.DataPath(0)); err != nil {
 		return err
 	}
-	if err := s.forget(ctx, fourth, "--keep-disks"); err != nil {
+	if err := s.forget(ctx, third, "--keep-disks"); err != nil {
 		return err
 	}
-	if err := s.join(ctx, fourth); err != nil {
+	if err := s.awaitAlarm(ctx, "secrets-exposed", "roost site rotate-secrets"); err != nil {
 		return err
 	}
-	if err := s.powerOff(fourth); err != nil {
+	if err := s.join(ctx, third); err != nil {
 		return err
 	}
-	if err := s.powerOn(ctx, fourth); err != nil {
+	if err := s.powerOff(third); err != nil {
+		return err
+	}
+	if err := s.powerOn(ctx, third); err != nil {
 		return err
 	}
 	if err := s.awaitHealed(ctx); err != nil {
 		return err
 	}
-	if now, err := s.osdsOn(ctx, fourth); err != nil || now != osd {
+	if now, err := s.osdsOn(ctx, third); err != nil || now != osd {
 		return fmt.Errorf("the host had the OSD %s, and has %s: %w", osd, now, err)
 	}
 	return nil

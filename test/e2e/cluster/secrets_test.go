@@ -11,26 +11,21 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
-// TestSecrets replaces a stolen controller, and rotates the secrets of Ceph while clients write.
-func TestSecrets(t *testing.T) {
-	s := start(t, "ceph-repair/secrets")
-	s.Build("1", "ceph")
-	s.installThree(containers("1"))
-	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
-		return s.trySecrets(ctx, "copy", "accepted")
-	})
-	s.Step("a controller is stolen, forgotten and replaced", s.replaceStolen)
-	s.Step("clients write to S3, and with a user of their own to RBD and CephFS", func(ctx context.Context) error {
-		if err := s.ceph(ctx, nil, "auth", "get-or-create", "client.writer", "mon", "allow *",
-			"osd", "allow *", "mds", "allow *", "--format=plain", "-o", "ceph.client.writer.keyring"); err != nil {
-			return err
-		}
-		return s.startClients(ctx)
-	})
+// startOwnClients starts the clients. Those of RBD and CephFS have a user of their own, which no rotation changes.
+func (s *site) startOwnClients(ctx context.Context) error {
+	if err := s.ceph(ctx, nil, "auth", "get-or-create", "client.writer", "mon", "allow *",
+		"osd", "allow *", "mds", "allow *", "--format=plain", "-o", "ceph.client.writer.keyring"); err != nil {
+		return err
+	}
+	return s.startClients(ctx)
+}
+
+// rotationSteps rotate the secrets of Ceph through a power cut. The first host must have copied the credentials.
+func (s *site) rotationSteps() {
+	s.T.Helper()
 	s.Step("a rotation starts, and waits for the active controller, which loses its power", s.interruptRotation)
 	s.Step("the rotation completes", func(ctx context.Context) error {
 		began := time.Now()
@@ -50,7 +45,6 @@ func TestSecrets(t *testing.T) {
 	s.Step("each old credential is refused", func(ctx context.Context) error {
 		return s.trySecrets(ctx, "try", "refused")
 	})
-	s.finish()
 }
 
 // TestCloudSecrets rotates the secrets of all components on a controller and a worker, while a VM and pods write.
@@ -243,35 +237,11 @@ func (s *site) trySecrets(ctx context.Context, verb, outcome string) error {
 	return nil
 }
 
-func (s *site) replaceStolen(ctx context.Context) error {
-	if err := s.powerOff(third); err != nil {
-		return err
-	}
-	if err := s.awaitHost(ctx, third, offline); err != nil {
-		return err
-	}
-	if err := s.Refused(ctx, []string{third + " is offline"}, "site", "rotate-secrets", "--yes"); err != nil {
-		return err
-	}
-	if err := s.await(ctx, func() error { return s.forget(ctx, third) }); err != nil {
-		return err
-	}
-	if err := s.awaitAlarm(ctx, "secrets-exposed", "roost site rotate-secrets"); err != nil {
-		return err
-	}
-	if err := s.join(ctx, fourth); err != nil {
-		return err
-	}
-	if err := s.ChangeSite(ctx, func(c *spec.SiteConfig) {
-		c.Ceph.Disks = []spec.CephDisk{s.disk(first, 0), s.disk(second, 0), s.disk(fourth, 0)}
-	}); err != nil {
-		return err
-	}
-	return s.awaitRedundant(ctx)
-}
-
 // interruptRotation cuts the power while the keys of the monitors and of client.admin change.
 func (s *site) interruptRotation(ctx context.Context) error {
+	if err := s.awaitHealed(ctx); err != nil {
+		return err
+	}
 	active, err := s.Active(ctx)
 	if err != nil {
 		return err
