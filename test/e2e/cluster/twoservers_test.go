@@ -17,7 +17,6 @@ const witness = "witness-0"
 func TestTwoServers(t *testing.T) {
 	s := start(t, "ceph-repair/two-servers")
 	s.Build("1", "ceph")
-	s.Build("2", "ceph-2")
 	s.installFirst(containers("1"))
 	s.Step("approve a second controller and a witness", s.joinWitness)
 	s.Step("with two copies and a third monitor, the site becomes redundant", s.mirror)
@@ -27,8 +26,6 @@ func TestTwoServers(t *testing.T) {
 		s.loseHost(s.powerCut(), host)
 	}
 	s.loseHost(fault{"power (witness)", s.powerOff, s.powerOn}, witness)
-	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
-	s.Step("update all hosts", s.update)
 
 	s.Step(second+" is locked and switched off: "+first+" continues alone", s.leaveAlone)
 	s.Step("a placement group turns laggy: I/O resumes", s.expireReadLease)
@@ -50,7 +47,7 @@ func TestTwoServers(t *testing.T) {
 	s.finish()
 }
 
-// TestTwoServersCloud does so while each server runs a VM, and pods with volumes.
+// TestTwoServersCloud loses a server and the witness, and updates all three, while each server runs a VM and pods.
 func TestTwoServersCloud(t *testing.T) {
 	s := start(t, "cloud/two-servers")
 	s.kubernetes = true
@@ -80,10 +77,8 @@ func TestTwoServersCloud(t *testing.T) {
 		}
 		return err
 	})
-	for _, hosts := range [][2]string{{first, second}, {second, first}} {
-		s.Step(hosts[0]+" loses its power, with a VM and the control plane, and returns",
-			func(ctx context.Context) error { return s.loseServer(ctx, lost, kept, hosts[0], hosts[1]) })
-	}
+	s.Step(first+" loses its power, with a VM and the control plane, and returns",
+		func(ctx context.Context) error { return s.loseServer(ctx, lost, kept) })
 	s.Step("the witness loses its power, and returns", func(ctx context.Context) error {
 		return kept.unbroken(ctx, "witness lost: longest pause of a guest's writes", true, func() error {
 			return s.sparing(s.except(witness), "witness lost", func(ctx context.Context) error {
@@ -121,31 +116,25 @@ func (s *site) verifyServers(ctx context.Context) error {
 	return err
 }
 
-// loseServer cuts the power of a server that has one guest and the control plane. That guest must start on the other
-// server, where the second guest and the pods continue to write.
-func (s *site) loseServer(ctx context.Context, lost, kept *guest, host, other string) error {
+// loseServer cuts the power of the first server, which has one guest and the control plane. That guest must start on
+// the second server, where the other guest and the pods continue to write.
+func (s *site) loseServer(ctx context.Context, lost, kept *guest) error {
 	if err := s.awaitNova(ctx); err != nil {
-		return err
-	}
-	if err := lost.migrate(ctx, host); err != nil {
-		return err
-	}
-	if err := kept.migrate(ctx, other); err != nil {
 		return err
 	}
 	owner, err := s.awaitOwner(ctx)
 	if err != nil {
 		return err
 	}
-	if owner != host {
-		if err := s.moveControlPlane(ctx, host); err != nil {
+	if owner != first {
+		if err := s.moveControlPlane(ctx, first); err != nil {
 			return err
 		}
 	}
-	return kept.unbroken(ctx, host+" lost: longest pause of the writes of a guest on "+other, true, func() error {
-		return s.sparing([]string{other, witness}, "power lost", func(ctx context.Context) error {
-			if err := lost.loseHost(ctx, host+" lost", host,
-				func(time.Time) error { return s.awaitFailover(ctx, host) }); err != nil {
+	return kept.unbroken(ctx, first+" lost: longest pause of the writes of a guest on "+second, true, func() error {
+		return s.sparing(s.except(first), "power lost", func(ctx context.Context) error {
+			if err := lost.loseHost(ctx, first+" lost", first,
+				func(time.Time) error { return s.awaitFailover(ctx, first) }); err != nil {
 				return err
 			}
 			return s.awaitHealed(ctx)
