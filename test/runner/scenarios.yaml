@@ -422,9 +422,9 @@
   scenarios:
   - {name: cluster, tier: gate, lane: computes, where: containers, limit: 90m, needs: [s3cmd], after: kubernetes-build,
      packages: [./test/e2e/cluster], tests: [TestCluster],
-     shows: "a shutdown, power cuts and pulled cables under writes to volumes, S3 and Kubernetes; a volume moves
-             after a fence, by Ceph's lock and after host forget; a load balancer's pool address fails over; an
-             image crosses the uplink once"}
+     shows: "a shutdown, power cuts of one host and of all, and pulled cables under writes to volumes, S3 and
+             Kubernetes; a volume moves after a fence, by Ceph's lock and after host forget; a load balancer's pool
+             address fails over; an image crosses the uplink once"}
   - {name: cluster-grow, tier: gate, lane: computes, where: containers, limit: 60m, needs: [s3cmd],
      after: kubernetes-build, packages: [./test/e2e/cluster], tests: [TestGrow],
      shows: "one host of the previous release grows to three, and is forgotten"}

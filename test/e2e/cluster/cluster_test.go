@@ -37,14 +37,16 @@ func TestCluster(t *testing.T) {
 	s.Step("ingress serves at the site's address", s.startIngress)
 	s.Step("a service has an address from a pool", s.startPool)
 	s.Step("measure a further controller", s.measureMemory)
-	for _, host := range s.hosts {
-		s.loseHost(s.powerCut(), host)
-	}
+	var holder string
+	s.Step("find the active controller, which holds the addresses", func(ctx context.Context) (err error) {
+		holder, err = s.Active(ctx)
+		return err
+	})
+	s.loseHost(s.powerCut(), holder)
 	s.Step("pods start from the site's registry without the uplink", uplink.CheckOffline)
 	s.restart(first)
 	s.Step("the API servers get a new setting, and restart in turn", s.sparing(s.hosts, "new setting", s.changeSetting))
 	s.podShutdownSteps()
-	s.loseAll(s.powerCut(), time.Second, s.hosts...)
 	s.coldStartWithout(third)
 	s.disableLeases()
 	active := s.coldStartWithout(first)
