@@ -529,7 +529,7 @@
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;
                an update fails no request, and a VM keeps its TCP stream"}
-    - {name: secrets, needs: *browser, after: kubernetes-build,
+    - {name: secrets, lane: computes, needs: *browser, after: kubernetes-build,
        tests: [TestCloudSecrets],
        shows: "a controller and a worker rotate the secrets of all components while pods write and a VM migrates;
                each old credential is refused; Chromium starts a live migration"}
@@ -637,14 +637,14 @@
     - {name: package, tier: qualify, group: packaging, limit: 60m,
        packages: [./test/bare], tests: [TestFirstHour],
        shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
-    - {name: vm, tier: gate, limit: 40m, needs: [openssh-client],
+    - {name: vm, tier: gate, lane: computes, limit: 40m, needs: [openssh-client],
        packages: [./test/e2e/cluster], tests: [TestQuickStartVM],
        shows: "the quick start's VM, typed as the page shows it: a host with Ceph, and Debian with SSH on the LAN"}
     - {name: media, tier: gate, lane: waits, where: containers, limit: 30m,
        packages: [./test/e2e/boot], tests: [TestInstallContainers],
        shows: "containers are installed from a site's medium and from the published image; the wrong site, address,
                fingerprint and code are refused"}
-    - {name: first-site, tier: gate, limit: 60m, needs: [openssh-client],
+    - {name: first-site, tier: gate, lane: computes, limit: 60m, needs: [openssh-client],
        packages: [./test/e2e/allinone], tests: [TestFirstSite],
        shows: "the page of the first site, typed in a container lab: build, stick, a Debian VM, its backup to S3, a
                restored copy that boots with its data, and the checklist"}
