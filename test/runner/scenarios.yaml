@@ -161,7 +161,7 @@
     - {name: defaults, tier: gate, lane: computes, where: containers, limit: 90m, after: kubernetes-build,
        packages: [./test/e2e/openstack], tests: [TestOldDefaults],
        shows: "a site of 0.3 with a pod, a VM and ingresses is updated through 0.4, migrates its defaults, ends with a
-               firewall, and rolls back to 0.4"}
+               firewall, and rolls back to 0.4, which keeps newer objects"}
     - {name: bond, tier: gate, where: VM, limit: 75m, programs: [openvswitch],
        packages: [./test/e2e/site], tests: [TestOldBond],
        shows: "a VM of 0.3 cannot skip 0.4; its bond stays the same through the migration and a rollback"}
@@ -480,7 +480,7 @@
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
-             a VM on the host's LAN; site verify; an ingress beside Horizon; power cut, update, rollback"}
+             a VM on the host's LAN; site verify; an ingress beside Horizon; a power cut"}
 
 - feature: The cloud on its own kernel
   scenarios:

@@ -10,11 +10,10 @@ import (
 )
 
 // TestAllInOne brings all components up in one container: pods with claims, and a virtual machine with a volume, which
-// QEMU reads from Ceph itself. They come back after a power cut, an update and a rollback.
+// QEMU reads from Ceph itself. They come back after a power cut.
 func TestAllInOne(t *testing.T) {
 	s := start(t, "all-in-one")
 	s.Build("1", "all-in-one")
-	s.Build("2", "all-in-one-2")
 	const size = 10 << 30 // sparse
 	s.MakeSingle(lab.Spec{Disks: []int64{size, size, size}, ExtraNICs: 1},
 		s.CephFlags("--personality", "all-in-one", "--kubernetes", "--openstack")...)
@@ -31,12 +30,6 @@ func TestAllInOne(t *testing.T) {
 	s.Step("the virtual machine has not waited for OpenStack", s.checkEarlyStart)
 	s.Step("the volumes are intact, and can be cloned", s.checkVolumes)
 	s.Step("deleted images and volumes are gone from Ceph", deleteStorage)
-	s.Step("all components come back on release 2", s.UpdateComponents(allComponents()...))
-	s.Step("pods and the virtual machine run again", s.useAll(3))
-	s.Step("release 2 creates a network and a secret", s.createOnSecond)
-	s.Step("all components come back on release 1", s.RollBackComponents(allComponents()...))
-	s.Step("pods and the virtual machine run again", s.useAll(4))
-	s.Step("OpenStack, Kubernetes and Ceph kept their data", s.checkCreated)
 }
 
 func allComponents() []string { return append(cloudComponents(), "ceph", "kubernetes") }
@@ -67,49 +60,26 @@ func (s *site) restartAll(ctx context.Context) error {
 		return err
 	}
 	s.Figure("power on to all components ready again", e2e.Since(start))
-	return s.useAll(2)(ctx)
+	return s.useAll(ctx)
 }
 
-// useAll returns the step that checks claims, pods and the virtual machine, whose volume must have counted n boots.
-func (s *site) useAll(n int) func(context.Context) error {
-	return func(ctx context.Context) error {
-		if err := s.forgetCloud(); err != nil {
-			return err
-		}
-		out, err := s.Kubectl(ctx, "", "get", "pvc", "-o", "jsonpath={.items[*].status.phase}")
-		if err == nil && out != "Bound Bound" {
-			err = fmt.Errorf("claims are %q", out)
-		}
-		if err != nil {
-			return err
-		}
-		if err := s.CheckWorkload(ctx); err != nil {
-			return err
-		}
-		if err := s.reachGuest("stored", n)(ctx); err != nil {
-			return err
-		}
-		return s.reachOutside("stored", n)(ctx)
+// useAll checks claims, pods and the virtual machine, whose volume must have counted two boots.
+func (s *site) useAll(ctx context.Context) error {
+	if err := s.forgetCloud(); err != nil {
+		return err
 	}
-}
-
-// createOnSecond creates an object in Kubernetes and in OpenStack while release 2 runs.
-func (s *site) createOnSecond(ctx context.Context) error {
-	_, err := s.Kubectl(ctx, "", "create", "secret", "generic", "of-release-2")
+	out, err := s.Kubectl(ctx, "", "get", "pvc", "-o", "jsonpath={.items[*].status.phase}")
 	if err != nil {
 		return err
 	}
-	return s.openstack(ctx, nil, "network", "create", "of-release-2")
-}
-
-// checkCreated checks that the rollback has kept those objects, because no schema has changed.
-func (s *site) checkCreated(ctx context.Context) error {
-	_, err := s.Kubectl(ctx, "", "get", "secret", "of-release-2")
-	if err != nil {
+	if out != "Bound Bound" {
+		return fmt.Errorf("claims are %q", out)
+	}
+	if err := s.CheckWorkload(ctx); err != nil {
 		return err
 	}
-	if err := s.openstack(ctx, nil, "network", "show", "of-release-2"); err != nil {
+	if err := s.reachGuest("stored", 2)(ctx); err != nil {
 		return err
 	}
-	return s.CheckCeph(ctx)
+	return s.reachOutside("stored", 2)(ctx)
 }

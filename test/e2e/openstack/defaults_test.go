@@ -53,6 +53,7 @@ func TestOldDefaults(t *testing.T) {
 	s.Step("the site has the new defaults, and the old ones as settings", s.awaitMigration)
 	s.Step("the virtual machine has not restarted since the boot", s.checkStarts(3))
 	s.Step("nor has any pod", s.checkPodsUndisturbed)
+	s.Step("create a network and a secret", s.createObjects)
 	s.Step("the removal of the operator ends the shared key", s.endSharedKey)
 	s.Step("no alarm of the old defaults remains", s.awaitRetiredAlarms)
 	s.Step("roll back to 0.4", func(ctx context.Context) error {
@@ -66,6 +67,7 @@ func TestOldDefaults(t *testing.T) {
 		s.Step("the firewall still enforces", s.AwaitFirewall(spec.FirewallEnforce))
 		s.Step("the ingress is still refused", s.checkGuarded(http.StatusServiceUnavailable))
 		s.Step("the pod and the virtual machine run", s.checkStarts(4))
+		s.Step("the network and the secret remain", s.checkObjects)
 	})
 }
 
@@ -90,6 +92,22 @@ func (s *site) checkStarts(n int) func(context.Context) error {
 		}
 		return s.reachGuest("stored", n)(ctx)
 	}
+}
+
+// createObjects creates an object in Kubernetes and in OpenStack.
+func (s *site) createObjects(ctx context.Context) error {
+	if _, err := s.Kubectl(ctx, "", "create", "secret", "generic", "after-update"); err != nil {
+		return err
+	}
+	return s.openstack(ctx, nil, "network", "create", "after-update")
+}
+
+// checkObjects checks that the rollback has kept those objects, because no schema has changed.
+func (s *site) checkObjects(ctx context.Context) error {
+	if _, err := s.Kubectl(ctx, "", "get", "secret", "after-update"); err != nil {
+		return err
+	}
+	return s.openstack(ctx, nil, "network", "show", "after-update")
 }
 
 // checkPodsUndisturbed checks that no pod was replaced, and no container has ended, since the end of the update.
