@@ -165,9 +165,6 @@
     - {name: bond, tier: gate, where: VM, limit: 75m, programs: [openvswitch],
        packages: [./test/e2e/site], tests: [TestOldBond],
        shows: "a VM of 0.3 cannot skip 0.4; its bond stays the same through the migration and a rollback"}
-    - {name: cluster, where: containers, limit: 60m, needs: [s3cmd], after: kubernetes-build,
-       packages: [./test/e2e/cluster], tests: [TestUpdate],
-       shows: "a rolling update of Kubernetes and Ceph on three hosts fails no request, and loses no write"}
 
 - feature: Kernels and platforms
   scenarios:
@@ -267,9 +264,10 @@
     - {name: ceph, limit: 30m, needs: [s3cmd],
        packages: [./test/e2e/cluster], tests: [TestMoveAlone],
        shows: "the only monitor of Ceph moves to another subnet"}
-    - {name: cluster, limit: 60m, needs: [s3cmd], after: kubernetes-build,
+    - {name: cluster, limit: 90m, needs: [s3cmd], after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestMove],
-       shows: "Kubernetes and Ceph on three hosts move to other subnets while clients write"}
+       shows: "Kubernetes and Ceph on three hosts are updated without a failed request, and move to other subnets,
+               while clients write"}
   - {name: two-networks, tier: gate, lane: waits, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestTwoNetworks],
      shows: "NICs and a switch of one network fail: no host goes offline or is fenced; under seeded faults of

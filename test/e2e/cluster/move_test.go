@@ -14,7 +14,8 @@ import (
 	"roost/test/e2e"
 )
 
-// TestMove moves Kubernetes and Ceph on three hosts to two other subnets while clients write.
+// TestMove updates Kubernetes and Ceph on three hosts, and moves them to two other subnets, while clients write. The
+// site has no OpenStack, whose migrations would give pods more time to move during the update.
 func TestMove(t *testing.T) {
 	s := start(t, "addresses/cluster")
 	subnet := e2e.Subnet
@@ -23,11 +24,14 @@ func TestMove(t *testing.T) {
 	storage := subnet(79, spec.RoleStorage)
 	s.kubernetes = true
 	s.Build("1", "kubernetes-ceph")
+	s.Build("2", "kubernetes-ceph-2")
 	s.installFirst(containers("1"))
 	s.Step("the site adopts its subnet", s.ApplySubnets("", staging))
 	s.growToThree()
 	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
 	s.Step("pods write to volumes, and call a service", s.startPods)
+	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
+	s.Step("update all hosts: no request to the service fails", s.update)
 
 	began := time.Now()
 	s.Step("the hosts get two more subnets",

@@ -4,24 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"testing"
 	"time"
 )
 
-// TestUpdate updates three hosts without OpenStack, whose migrations would give pods more time to move.
-func TestUpdate(t *testing.T) {
-	s := start(t, "upgrade/cluster")
-	s.kubernetes = true
-	s.Build("1", "kubernetes-ceph")
-	s.Build("2", "kubernetes-ceph-2")
-	s.installThree(containers("1"))
-	s.Step("clients write to RBD, CephFS, S3 and the Kubernetes API", s.startClients)
-	s.Step("pods write to volumes, and call a service", s.startPods)
-	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
-	s.Step("update all hosts: no request to the service fails", s.update)
-	s.finish()
-}
-
+// update installs release 2 on all hosts. With Kubernetes, no request to the service may fail.
 func (s *site) update(ctx context.Context) error {
 	start := time.Now()
 	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--parallelism", "3", "--wait"); err != nil {
