@@ -493,17 +493,13 @@
     parts:
     - {name: install, after: kubernetes-build, tests: [TestOwnKernel/install],
        shows: "one host with all components is installed with Secure Boot; no unit hits its memory limit or sandbox"}
-    - {name: workloads, continues: true, tests: [TestOwnKernel/workloads],
-       shows: "pods with krbd and CephFS volumes that grow, on an encrypted OSD; a KVM guest on the kernel's datapath"}
     - {name: update, continues: true, tests: [TestOwnKernel/update],
-       shows: "pods and the guest return with their data after an update to another kernel"}
-    - {name: rollback, continues: true, tests: [TestOwnKernel/rollback],
-       shows: "a rollback keeps unsynced writes, and restores declared state"}
-    - {name: power-cut, continues: true, tests: [TestOwnKernel/power-cut],
-       shows: "pods and the guest return with their data after a power cut"}
+       shows: "pods with krbd and CephFS volumes that grow, on an encrypted OSD; a KVM guest on the kernel's datapath;
+               they return with their data after an update to another kernel"}
     - {name: shutdown, continues: true, tests: [TestOwnKernel/shutdown],
-       shows: "site verify; the power button keeps unsynced writes to krbd; two encrypted OSDs are unlocked in the next
-               boot; no unit has hit its memory limit or sandbox in any boot"}
+       shows: "a rollback keeps unsynced writes, and restores declared state; pods and the guest return with their data
+               after a power cut; site verify; the power button keeps unsynced writes to krbd; two encrypted OSDs are
+               unlocked in the next boot; no unit has hit its memory limit or sandbox in any boot"}
   - {name: hypervisor, tier: qualify, group: own-kernel, where: VM, limit: 90m,
      packages: [./test/e2e/cluster], tests: [TestHypervisor],
      shows: "a hypervisor on its own kernel runs a Debian guest: KVM, vhost-net, Geneve, an encrypted OSD, a volume, a

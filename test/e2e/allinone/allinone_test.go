@@ -40,12 +40,17 @@ func machine(t *testing.T) e2e.Machine {
 // TestOwnKernel runs the code paths that containers replace: Secure Boot, dm-crypt, krbd, the kernel's CephFS client
 // and Open vSwitch datapath, KVM, and memory limits.
 func TestOwnKernel(t *testing.T) {
-	part := func(name string, run func(site)) e2e.Part {
-		return e2e.Part{Name: name, Run: func(s *e2e.Site) { run(site{s}) }}
+	part := func(name string, stages ...func(site)) e2e.Part {
+		return e2e.Part{Name: name, Run: func(s *e2e.Site) {
+			for _, run := range stages {
+				run(site{s})
+			}
+		}}
 	}
 	e2e.RunParts(t, "all-in-one-vm", machine(t), func(s *e2e.Site) { s.Build("1", "all-in-one-root") },
-		part("install", site.install), part("workloads", site.startWorkloads), part("update", site.update),
-		part("rollback", site.rollBack), part("power-cut", site.cutPower), part("shutdown", site.shutDown))
+		part("install", site.install),
+		part("update", site.startWorkloads, site.update),
+		part("shutdown", site.rollBack, site.cutPower, site.shutDown))
 }
 
 // checkLimits searches the journal of all boots. Only the first and the last part call it, because a failure in
