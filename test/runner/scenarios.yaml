@@ -152,9 +152,6 @@
   - name: upgrade
     tier: soak
     parts:
-    - {name: edge, where: VM, limit: 75m,
-       packages: [./test/e2e/site], tests: [TestUpgrade],
-       shows: "a VM of the previous release is updated, and gets two more controllers"}
     - {name: kubernetes, where: containers, limit: 60m, after: kubernetes-build,
        packages: [./test/e2e/kubernetes], tests: [TestUpgrade],
        shows: "a cluster of the previous release is updated, and gets two more controllers"}

@@ -6,31 +6,9 @@ import (
 	"testing"
 
 	"roost/appliance/api"
-	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
 )
-
-// TestUpgrade installs a virtual machine with the previous release of Roost, updates it to these sources, and adds
-// two more controllers, which are containers.
-func TestUpgrade(t *testing.T) {
-	s := start(t, "upgrade/edge")
-	s.Virtual = true
-	s.WithReleased(e2e.PreviousRelease, func() { s.BuildEdge() })
-	s.Build("2", "edge-2")
-	s.Build("next", "edge-next")
-	machines := e2e.Containers("2")
-	machines[0] = e2e.VM(lab.Spec{Name: "m1"})
-	s.WithReleased(e2e.PreviousRelease, func() {
-		s.MakeSite(machines)
-		s.Step("install the first controller with the previous release", s.InstallController)
-	})
-	s.Step("update to release 2, of these sources", s.UpdateAll("2", "controller-0"))
-	s.Step("approve two more controllers", s.GrowToThree)
-	s.Step("the active controller loses its power: another takes over", s.FailOver)
-	s.Step("update one controller at a time", s.UpdateAll("next", "controller-0", "controller-1", "controller-2"))
-	s.Step("all three are voters again", func(ctx context.Context) error { return s.AwaitVoters(ctx, 3) })
-}
 
 // TestMixedReleases takes a site of the previous release of Roost to these sources and back, one host at a time. With
 // any mix of the two, a controller of either can be the active one.
