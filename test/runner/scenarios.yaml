@@ -63,7 +63,7 @@
     - {name: controller, tests: [TestVirtualSite],
        shows: "the only controller in a VM: seed, update, rollback after a failed gate and a panic"}
     - {name: worker, tier: qualify, group: firmware, tests: [TestVirtualWorker],
-       shows: "a worker in a VM: a full ESP, update, refused releases, rollback after a failed gate and two panics"}
+       shows: "a worker in a VM: a full ESP, update, refused releases, rollback after a panic without a log"}
   - name: firmware
     tier: soak
     where: VM

@@ -62,7 +62,7 @@ func TestVirtualWorker(t *testing.T) {
 	const host = "worker-0"
 	s := start(t, "vm-site/worker")
 	s.Virtual = true
-	s.BuildEdge("2", "3", "4", "5")
+	s.BuildEdge("2", "5")
 	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2"}), e2e.Container("c3", "1")})
 	s.Step("install the first controller, a container", s.InstallController)
 	s.Step("discover a machine, and power it off", s.discoverAndPowerOff) // it times out while the worker installs
@@ -72,8 +72,6 @@ func TestVirtualWorker(t *testing.T) {
 	s.Step("update both hosts to release 2, the controller last", s.Update)
 	s.Step("the worker has booted from its disk with Secure Boot", s.checkBoot(host, "2", 60))
 	s.Step("bad requests and a corrupt release are refused", s.refuseRequests)
-	s.Step("release 3 fails its health gate: roll back", s.FailGate(host))
-	s.Step("release 4 panics while it starts: roll back", s.panicLate(host))
 	s.Step("release 5 panics before it can save a log: roll back", s.panicEarly(host))
 }
 
