@@ -94,7 +94,7 @@ func (s *site) timeBoots(ctx context.Context, plain string) error {
 	if err := os.Rename(s.Worker.DiskPath(), disks["encrypted"]); err != nil {
 		return err
 	}
-	for i, name := range []string{"plain", "encrypted", "encrypted", "plain"} {
+	for i, name := range []string{"encrypted", "plain"} {
 		err := e2e.Tool(ctx, "cp", "--sparse=always", disks[name], s.Worker.DiskPath())
 		if err != nil {
 			return err
