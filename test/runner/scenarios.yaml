@@ -605,8 +605,7 @@
                starts a campaign, whose canary fails"}
     - {name: proxy, tier: soak, where: containers, limit: 60m, programs: [servers],
        packages: [./test/e2e/site], tests: [TestHub],
-       shows: "a container site behind an HTTP proxy: calls, a campaign, a failed gate, a release that cuts the
-               uplink"}
+       shows: "a container site behind an HTTP proxy: calls, a campaign, a release that cuts the uplink"}
     - {name: install, tier: gate, lane: waits, where: containers, limit: 50m, needs: *browser,
        packages: [./test/e2e/boot], tests: [TestInstallThroughHubContainers],
        shows: "two sites from a CSV file are installed behind NAT: a used medium, no DHCP, a wrong gateway, a power

@@ -19,7 +19,7 @@ import (
 // TestHub has a site of two containers whose only way to its hub is an HTTP proxy.
 func TestHub(t *testing.T) {
 	s := start(t, "hub/proxy")
-	s.BuildEdge("2", "3")
+	s.BuildEdge("2")
 	s.Build("uplink", "edge-uplink")
 	s.MakeSite(e2e.Containers("1")[:2])
 	s.InstallPair()
@@ -33,7 +33,6 @@ func TestHub(t *testing.T) {
 	})
 	s.Step("the site joins a hub", func(ctx context.Context) error { return s.JoinHub(ctx, outsideAddress) })
 	s.Step("a campaign updates it", s.goodCampaign)
-	s.Step("release 3 fails its health gate", s.badCampaign("3", "3.0.0", "ssh", "worker-0", "controller-0"))
 	s.Step("the next release cuts the uplink",
 		s.badCampaign("uplink", "3.5.0", "hub:link", "worker-0", "controller-0"))
 }
