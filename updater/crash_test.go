@@ -88,12 +88,12 @@ func cut(err error) bool {
 }
 
 // TestPowerCutAnywhere cuts the power at every durable operation of every scenario, and once more at every operation of
-// the recovery (every 53rd pair; all in the scenario updater-crashes), with what survives picked at worst.
+// the recovery (every 53rd pair; all in the scenario power-cut-model), with what survives picked at worst.
 // The machine must always come up, end on the right version with the right memory, and then take another update.
 func TestPowerCutAnywhere(t *testing.T) {
 	stride := 53
 	seeds := uint64(3)
-	if scenario.Is("power-cut-model/updater") {
+	if scenario.Is("power-cut-model") {
 		stride = 1
 		seeds = 12
 	}

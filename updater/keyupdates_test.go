@@ -115,7 +115,7 @@ func TestRotationResumes(t *testing.T) {
 	stride := 11
 	seeds := uint64(1)
 	runs := 0
-	if scenario.Is("power-cut-model/keys") {
+	if scenario.Is("power-cut-model") {
 		stride = 1
 		seeds = 6
 	}

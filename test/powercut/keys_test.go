@@ -126,7 +126,7 @@ func (h keyHost) verifiedBoot(d io.ReaderAt, options, keys nvram) error {
 
 // TestRotationPowerCut requires each torn state of a rotation of db to boot, also without boot options.
 func TestRotationPowerCut(t *testing.T) {
-	scenario.Require(t, "power-cut-model/keys")
+	scenario.Require(t, "power-cut-model")
 	states := 0
 	first := rotation()["10"]
 	for name, steps := range map[string]string{

@@ -82,7 +82,7 @@ func TestLoaderPowerCut(t *testing.T) {
 	seeds := 1
 	sample := 150
 	least := 1000
-	if scenario.Is("power-cut-model/loader") {
+	if scenario.Is("power-cut-model") {
 		seeds = 12
 		sample = 29
 		least = 10_000

@@ -177,7 +177,7 @@ func readPretended(content []byte) (sortKey, version string, ok bool) {
 // straddle sectors in different ways.
 func TestUpdatePowerCut(t *testing.T) {
 	seeds := 16
-	if scenario.Is("power-cut-model/disk") {
+	if scenario.Is("power-cut-model") {
 		seeds = 200
 	}
 	for _, padding := range []int{0, 9, 10, 11, 12, 13} {

@@ -128,21 +128,11 @@
        shows: "the disk writes of a VM are recorded during an update, a rollback and another update"}
     - {name: boot, limit: 90m, continues: true, tests: [TestPowerCuts],
        shows: "power cuts during the recorded update; 40 of the disks are booted"}
-  - name: power-cut-model
-    tier: soak
-    where: process
-    parts:
-    - {name: disk, limit: 45m,
-       packages: [./test/powercut], tests: [TestUpdatePowerCut],
-       shows: "200 torn states of the disk for each flush of an update"}
-    - {name: loader, limit: 15m, packages: [./test/powercut], tests: [TestLoaderPowerCut],
-       shows: "over 10,000 torn states of both EFI system partitions and NVRAM during loader updates and a repair"}
-    - {name: updater, limit: 60m,
-       packages: [./updater], tests: [TestPowerCutAnywhere],
-       shows: "a power cut at every pair of durable operations of the updater"}
-    - {name: keys, limit: 15m,
-       packages: [./updater, ./test/powercut], tests: [TestRotationResumes, TestRotationPowerCut],
-       shows: "over 10,000 torn states of rotations of db with rollbacks boot; a rotation resumes after any cut"}
+  - {name: power-cut-model, tier: soak, where: process, limit: 75m, packages: [./updater, ./test/powercut],
+     tests: [TestUpdatePowerCut, TestLoaderPowerCut, TestPowerCutAnywhere, TestRotationResumes, TestRotationPowerCut],
+     shows: "200 torn states of the disk for each flush of an update; over 10,000 each of loader updates with a repair,
+             and of rotations of db with rollbacks; a power cut at every pair of durable operations of the updater; a
+             rotation resumes after any cut"}
   - {name: delta, tier: gate, lane: waits, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestDelta],
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}
