@@ -164,7 +164,7 @@ func (c cut) resume(t *testing.T, old, next []byte) {
 // TestLoaderUpdateOnFirmware boots OVMF and systemd-boot on a torn state of each kind, and on trials of faulty loaders.
 // The firmware must reach the kernel through the file that the model names.
 func TestLoaderUpdateOnFirmware(t *testing.T) {
-	scenario.Require(t, "firmware/loader-update")
+	scenario.Require(t, "firmware/loaders")
 	real := must(os.ReadFile(loaderPath()))
 	h := recordLoaderUpdate(t, signed(real, 1), signed(real, 2))
 	seen := map[string]bool{}

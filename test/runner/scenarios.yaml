@@ -68,13 +68,12 @@
     tier: soak
     where: VM
     parts:
-    - {name: loaders, limit: 30m,
+    - {name: loaders, limit: 45m,
        packages: [./pxe, ./appliance/lab, ./test/powercut],
        tests: [TestFirmware, TestIPXE, TestUNDI, TestIPXEOnUEFI, TestFirmwareBoots, TestModelIsTheLoader,
-               TestCutLoader, TestFirmwareIPv6],
-       shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader"}
-    - {name: loader-update, limit: 15m, packages: [./test/powercut], tests: [TestLoaderUpdateOnFirmware],
-       shows: "OVMF and systemd-boot boot torn states of a loader update, and survive an empty and a crashing loader"}
+               TestCutLoader, TestLoaderUpdateOnFirmware, TestFirmwareIPv6],
+       shows: "real firmware, iPXE and systemd-boot against the boot server and the model of the loader; they boot torn
+               states of a loader update, and survive an empty and a crashing loader"}
     - {name: rescue, limit: 60m, packages: [./test/e2e/boot], tests: [TestBootLoader],
        shows: "a VM gets a new boot loader during its update, then boots its rescue partition and repairs the other"}
     - {name: shim, limit: 30m, packages: [./test/e2e/boot], tests: [TestShim],
