@@ -33,7 +33,7 @@ var largeWrites = flag.Int("writes", 5000, "number of writes of 1 MB in TestLarg
 // Kubernetes does, and then kills all controllers. No write is refused for space, and the site returns. No process
 // uses more than half of its unit's memory limit, although its mapped database counts here.
 func TestLargeWrites(t *testing.T) {
-	scenario.Require(t, "nemesis/large-writes")
+	scenario.Require(t, "nemesis")
 	s := newSite(t.Context(), t, false, func(h *host) {
 		// etcd's client expects the name of the socket in the certificate.
 		h.Gateway = filepath.Join(h.disk, store.PeerName)

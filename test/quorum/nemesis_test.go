@@ -27,7 +27,7 @@ import (
 // The seed repeats the faults of a run, though not their exact moments.
 func TestNemesis(t *testing.T) {
 	length := 30 * time.Second
-	if scenario.Is("nemesis/controllers") {
+	if scenario.Is("nemesis") {
 		length = longRun
 	}
 	injectFaults(t, false, length)
@@ -35,7 +35,7 @@ func TestNemesis(t *testing.T) {
 
 // TestNemesisWithWitness is the same for a site of two controllers and a witness.
 func TestNemesisWithWitness(t *testing.T) {
-	scenario.Require(t, "nemesis/witness", "race")
+	scenario.Require(t, "nemesis", "race")
 	length := longRun
 	if scenario.Is("race") {
 		length = 30 * time.Second
@@ -60,7 +60,7 @@ func injectFaults(t *testing.T, witness bool, length time.Duration) {
 	n.run(rand.New(rand.NewPCG(seed, clients)), length)
 	began := time.Now()
 	eventually(t, s.healthy)
-	scenario.Figure(t, "healthy after the last fault", time.Since(began).Round(time.Millisecond).String())
+	scenario.Figure(t, t.Name()+": healthy after the last fault", time.Since(began).Round(time.Millisecond).String())
 	stop()
 	working.Wait()
 
@@ -87,7 +87,8 @@ func (c *crowd) judge(t *testing.T) {
 		notes = append(notes, notesIn(t, h.Notes)...)
 	}
 	answered, unknown := c.count()
-	scenario.Figure(t, "requests", fmt.Sprintf("answered %v, without an answer %d, refused %d; %d elements, %d effects",
+	scenario.Figure(t, t.Name()+": requests", fmt.Sprintf(
+		"answered %v, without an answer %d, refused %d; %d elements, %d effects",
 		answered, unknown, c.refused, len(all.List), len(all.Effects)))
 	for _, do := range []string{"read", "swap", "append", "length"} {
 		if answered[do] < 10 {

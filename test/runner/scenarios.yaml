@@ -216,19 +216,10 @@
        packages: [./test/e2e/kubernetes], tests: [TestYears],
        shows: "a host with pods and a volume takes 12 updates; its certificates expire while it runs, and while it is
                off; disk use, store, memory and open files level off"}
-  - name: nemesis
-    tier: soak
-    where: process
-    parts:
-    - {name: controllers, limit: 40m,
-       packages: [./test/quorum], tests: [TestNemesis],
-       shows: "three controllers under 25 minutes of faults lose no acknowledged write"}
-    - {name: witness, limit: 40m,
-       packages: [./test/quorum], tests: [TestNemesisWithWitness],
-       shows: "the same for two controllers and a witness"}
-    - {name: large-writes, limit: 30m,
-       packages: [./test/quorum], tests: [TestLargeWrites],
-       shows: "after 5,000 writes of 1 MB by Kubernetes, three killed controllers return within their memory limits"}
+  - {name: nemesis, tier: soak, where: process, limit: 90m,
+     packages: [./test/quorum], tests: [TestLargeWrites, TestNemesis, TestNemesisWithWitness],
+     shows: "after 5,000 writes of 1 MB by Kubernetes, three killed controllers return within their memory limits;
+             three controllers, and two with a witness, each lose no acknowledged write under 25 minutes of faults"}
 
 - feature: Networks
   scenarios:
