@@ -109,12 +109,12 @@ func addresses() map[string]string {
 
 // TestPages looks at every page of every site, at the width of a small phone and of a desk, light and dark: what
 // reads pages aloud must understand them, nothing sticks out, no script complains, and nobody else is asked.
-// Outside the scenario pages/console it inspects only the broken site, which has every page, and the idle
+// Outside the scenario pages it inspects only the broken site, which has every page, and the idle
 // Updates page.
 func TestPages(t *testing.T) {
 	parent := browser(t)
 	for condition, make := range sites() {
-		all := condition == "broken" || *shots != "" || scenario.Is("pages/console")
+		all := condition == "broken" || *shots != "" || scenario.Is("pages")
 		h := make()
 		h.role = "admin"
 		h.joinFleet(condition == "broken")
@@ -151,7 +151,7 @@ func TestPages(t *testing.T) {
 			})
 		}
 	}
-	if *shots != "" || scenario.Is("pages/console") {
+	if *shots != "" || scenario.Is("pages") {
 		inspectRarePages(t, parent)
 	}
 }

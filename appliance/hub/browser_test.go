@@ -58,11 +58,11 @@ func inspect(b *consoletest.Tab, paths map[string]string) {
 }
 
 // TestBrowser inspects the pages in Chromium, and takes the picture of a running campaign. Outside the scenario
-// pages/hub, it inspects only the main pages of a small fleet.
+// pages, it inspects only the main pages of a small fleet.
 func TestBrowser(t *testing.T) {
 	t.Parallel()
 	n := 12
-	all := scenario.Is("pages/hub") || *shots != ""
+	all := scenario.Is("pages") || *shots != ""
 	if all || *pictures != "" {
 		n = 300
 	}

@@ -268,19 +268,10 @@
   - {name: console, tier: soak, where: containers, limit: 40m, needs: *browser,
      packages: [./test/e2e/site], tests: [TestConsole],
      shows: "a site is run from a browser, by keys alone"}
-  - name: pages
-    tier: soak
-    where: process
-    limit: 20m
-    needs: *browser
-    parts:
-    - {name: console,
-       packages: [./appliance/console], tests: [TestPages],
-       shows: "accessibility and layout of every page of the console, for five sites"}
-    - {name: hub,
-       packages: [./appliance/hub], tests: [TestBrowser],
-       shows: "accessibility and layout of every page of the hub, with 300 simulated sites in a campaign, and
-               with none"}
+  - {name: pages, tier: soak, where: process, limit: 40m, needs: *browser,
+     packages: [./appliance/console, ./appliance/hub], tests: [TestPages, TestBrowser],
+     shows: "accessibility and layout of every page of the console, for five sites; and of the hub, with 300 simulated
+             sites in a campaign, and with none"}
 
 - feature: Service groups and fencing
   scenarios:
