@@ -37,11 +37,12 @@ slot: {root: 4GiB, verity: 64MiB, state: 1GiB}
 // often, and prints the table of those that fail. A line of that file that goes on with a reason names one that cannot
 // be built.
 func TestPopularPackages(t *testing.T) {
+	scenario.Require(t, "popular")
 	list, err := os.ReadFile(filepath.Join("testdata", "popular.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := shard(t, "popular", 8, slices.Collect(strings.Lines(string(list))))
+	lines := slices.Collect(strings.Lines(string(list)))
 	source, err := filepath.Abs("..")
 	if err != nil {
 		t.Fatal(err)
@@ -53,9 +54,6 @@ func TestPopularPackages(t *testing.T) {
 	if err := keys.Init(set, "Test"); err != nil {
 		t.Fatal(err)
 	}
-	cache := t.TempDir() // the trees take gigabytes, and nothing uses them again
-	shareCache(t, cache, archive.SectionBlobs, program.Section)
-	t.Setenv("ROOST_CACHE", cache)
 	var mu sync.Mutex // guards table
 	var table []string
 	t.Cleanup(func() {
@@ -63,27 +61,40 @@ func TestPopularPackages(t *testing.T) {
 		slices.Sort(table)
 		t.Logf("not built:\n%s", strings.Join(table, "\n"))
 	})
-	for _, line := range lines {
-		name, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			place := t.TempDir()
-			file := filepath.Join(place, "popular.yaml")
-			depot := filepath.Join(place, "depot")
-			if err := os.WriteFile(file, fmt.Appendf(nil, small, name), 0o644); err != nil {
-				t.Fatal(err)
-			}
-			err := popular(t, roost, "lock", file)
-			if err == nil {
-				err = popular(t, roost, "build", file, "--source", source, "--keys", set, "--depot", depot)
-			}
-			if err != nil {
-				mu.Lock()
-				table = append(table, fmt.Sprintf("%s: %v", name, err))
-				mu.Unlock()
-			}
-			if (err != nil) != (reason != "") {
-				t.Errorf("%s is listed with the reason %q, and building it ended with: %v", name, reason, err)
+	build := func(t *testing.T, name, reason string) {
+		place := t.TempDir()
+		file := filepath.Join(place, "popular.yaml")
+		depot := filepath.Join(place, "depot")
+		if err := os.WriteFile(file, fmt.Appendf(nil, small, name), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		err := popular(t, roost, "lock", file)
+		if err == nil {
+			err = popular(t, roost, "build", file, "--source", source, "--keys", set, "--depot", depot)
+		}
+		if err != nil {
+			mu.Lock()
+			table = append(table, fmt.Sprintf("%s: %v", name, err))
+			mu.Unlock()
+		}
+		if (err != nil) != (reason != "") {
+			t.Errorf("%s is listed with the reason %q, and building it ended with: %v", name, reason, err)
+		}
+	}
+	inBatches(t, lines, build)
+}
+
+// inBatches calls build in a parallel subtest for each line of the list. Each batch has a cache of its own, because
+// the trees take gigabytes, and nothing uses them again.
+func inBatches(t *testing.T, lines []string, build func(t *testing.T, name, reason string)) {
+	for batch := range slices.Chunk(lines, 30) {
+		t.Run("batch", func(t *testing.T) {
+			cache := t.TempDir()
+			shareCache(t, cache, archive.SectionBlobs, program.Section)
+			t.Setenv("ROOST_CACHE", cache)
+			for _, line := range batch {
+				name, reason, _ := strings.Cut(strings.TrimSpace(line), " ")
+				t.Run(name, func(t *testing.T) { t.Parallel(); build(t, name, reason) })
 			}
 		})
 	}

@@ -661,5 +661,4 @@
        shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
   - {name: popular, tier: soak, where: process, limit: 90m,
      packages: [./builder], tests: [TestPopularPackages],
-     shows: "an image builds with each package in an eighth of the popular ones",
-     parts: [{name: 1}, {name: 2}, {name: 3}, {name: 4}, {name: 5}, {name: 6}, {name: 7}, {name: 8}]}
+     shows: "an image builds with each of the popular packages"}
