@@ -199,7 +199,7 @@ func TestRecipesReproducible(t *testing.T) {
 		t.Fatalf("found recipes %v, %v", locks, err)
 	}
 	locks = slices.DeleteFunc(locks, func(lock string) bool { return filepath.Base(lock) == "edge.lock" })
-	for _, lock := range shard(t, "reproducible", 5, locks) {
+	for _, lock := range shard(t, "reproducible", 2, locks) {
 		name := strings.TrimSuffix(filepath.Base(lock), ".lock")
 		t.Run(name, func(t *testing.T) { buildTwice(t, name, archive.SectionBlobs, program.Section) })
 	}

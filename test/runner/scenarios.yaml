@@ -650,15 +650,9 @@
     - {name: programs, after: kubernetes-build, tests: [TestProgramsReproducible],
        shows: "the same for the other programs of the recipes"}
     - {name: 1, after: kubernetes-build, tests: [TestRecipesReproducible],
-       shows: "the other recipes are built twice to the same bytes, part 1 of 5"}
+       shows: "the other recipes are built twice to the same bytes, part 1 of 2"}
     - {name: 2, after: kubernetes-build, tests: [TestRecipesReproducible],
-       shows: "the other recipes are built twice to the same bytes, part 2 of 5"}
-    - {name: 3, after: kubernetes-build, tests: [TestRecipesReproducible],
-       shows: "the other recipes are built twice to the same bytes, part 3 of 5"}
-    - {name: 4, after: kubernetes-build, tests: [TestRecipesReproducible],
-       shows: "the other recipes are built twice to the same bytes, part 4 of 5"}
-    - {name: 5, after: kubernetes-build, tests: [TestRecipesReproducible],
-       shows: "the other recipes are built twice to the same bytes, part 5 of 5"}
+       shows: "the other recipes are built twice to the same bytes, part 2 of 2"}
   - {name: popular, tier: soak, where: process, limit: 90m,
      packages: [./builder], tests: [TestPopularPackages],
      shows: "an image builds with each of the popular packages"}
