@@ -143,6 +143,8 @@ type HubRelease struct {
 	Size     int64     `json:"size"`     // download size in bytes
 	Created  time.Time `json:"created"`  // build time
 	Packages int       `json:"packages"` // number of packages and Go modules in its SBOM; 0 if it has none
+	// Level of the release of Roost that has built it, such as 4 for 0.4. A hub of release 0.4 omits it.
+	Level images.Level `json:"level,omitempty"`
 }
 
 // LabelChange is a change of a site's labels.

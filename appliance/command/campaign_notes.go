@@ -6,10 +6,8 @@ import (
 	"slices"
 
 	"roost/appliance/api"
-	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
 	"roost/images"
-	"roost/images/depot"
 )
 
 const migrationNote = "a site that runs Roost 0.4 may change its defaults with this update: it gets a firewall, " +
@@ -22,52 +20,26 @@ func campaignNote(ctx context.Context, hub *hubclient.Client, request api.Campai
 	if err != nil {
 		return migrationNote
 	}
-	sites, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", url.Values{"select": {request.Select}})
+	selected, err := hubclient.Get[api.FleetStatus](ctx, hub, "/v1/status?select="+url.QueryEscape(request.Select))
 	if err != nil {
 		return "" // the campaign is refused too
 	}
-	registry, err := depot.Open(ctx, "docker://"+link.Host, depot.Options{Transport: hub.Transport()})
-	if err != nil {
-		return migrationNote
-	}
-	defer registry.Close()
-	if !mayMigrate(request.Version, releases, sites, func(r api.ReleaseRef) (images.Level, bool) {
-		release, err := registry.Get(ctx, r.Name+":"+string(r.Version))
-		if err != nil || release.Manifest.Digest != r.Digest {
-			return 0, false
-		}
-		return release.Document.Declaration.BuiltBy(), true
-	}) {
+	if !mayMigrate(request.Version, releases, selected.Releases) {
 		return ""
 	}
 	return migrationNote
 }
 
-// mayMigrate reports whether an update to a version may take one of the sites to this release of Roost.
-func mayMigrate(
-	to images.Version, releases []api.HubRelease, sites []api.FleetSite,
-	levelOf func(api.ReleaseRef) (level images.Level, known bool),
-) bool {
-	running := map[api.ReleaseRef]bool{}
-	for _, s := range sites {
-		for _, r := range s.Releases {
-			running[r] = true
-		}
+// mayMigrate reports whether an update from the running releases to a version may take a site to this release of
+// Roost. A level is unknown if the depot does not have the release, or the hub runs release 0.4.
+func mayMigrate(to images.Version, releases []api.HubRelease, running []api.ReleaseCount) bool {
+	levels := map[api.ReleaseRef]images.Level{}
+	for _, r := range releases {
+		levels[r.ReleaseRef] = r.Level
 	}
 	mayBeCurrent := func(r api.HubRelease) bool {
-		if r.Version != to {
-			return false
-		}
-		level, known := levelOf(r.ReleaseRef)
-		return !known || level >= images.CurrentLevel
+		return r.Version == to && (r.Level == 0 || r.Level >= images.CurrentLevel)
 	}
-	if !slices.ContainsFunc(releases, mayBeCurrent) {
-		return false
-	}
-	for r := range running {
-		if level, known := levelOf(r); !known || level < images.CurrentLevel {
-			return true
-		}
-	}
-	return false
+	mayBeEarlier := func(r api.ReleaseCount) bool { return levels[r.ReleaseRef] < images.CurrentLevel }
+	return slices.ContainsFunc(releases, mayBeCurrent) && slices.ContainsFunc(running, mayBeEarlier)
 }

@@ -365,20 +365,20 @@ func TestIngressesThroughHub(t *testing.T) {
 
 func TestCampaignMayMigrate(t *testing.T) {
 	levels := map[images.Version]images.Level{
-		"4": images.PreviousLevel, "5": images.CurrentLevel, "6": images.CurrentLevel,
+		"4": images.PreviousLevel, "5": images.CurrentLevel, "6": images.CurrentLevel, "at an old hub": 0,
 	}
-	levelOf := func(r api.ReleaseRef) (images.Level, bool) { return levels[r.Version], levels[r.Version] != 0 }
 	var releases []api.HubRelease
-	for version := range levels {
-		var r api.HubRelease
+	for version, level := range levels {
+		r := api.HubRelease{Level: level}
 		r.Version = version
 		releases = append(releases, r)
 	}
 	for update, want := range map[[2]images.Version]bool{
 		{"4", "5"}: true, {"unknown", "5"}: true, {"5", "6"}: false, {"unknown", "4"}: false, {"4", "missing"}: false,
+		{"4", "at an old hub"}: true, {"at an old hub", "6"}: true,
 	} {
-		sites := []api.FleetSite{{Releases: []api.ReleaseRef{{Version: update[0]}}}}
-		if got := mayMigrate(update[1], releases, sites, levelOf); got != want {
+		running := []api.ReleaseCount{{ReleaseRef: api.ReleaseRef{Version: update[0]}}}
+		if got := mayMigrate(update[1], releases, running); got != want {
 			t.Errorf("from %s to %s: %t", update[0], update[1], got)
 		}
 	}

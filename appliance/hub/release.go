@@ -182,9 +182,10 @@ func (h *Hub) stocked() (out []*release) {
 func (h *Hub) listReleases(c *call, _ *nothing) (*api.HubPage[api.HubRelease], error) {
 	counts := countReleases(h.matching(c.person, nil))
 	return page(c, h.stocked(), func(r *release) api.HubRelease {
+		level, _ := h.levelOf(&r.ReleaseRef)
 		return api.HubRelease{
 			ReleaseCount: api.ReleaseCount{ReleaseRef: r.ReleaseRef, Sites: counts[r.ReleaseRef]},
-			Size:         r.Size, Created: r.Created, Packages: len(r.Packages),
+			Size:         r.Size, Created: r.Created, Packages: len(r.Packages), Level: level,
 		}
 	})
 }
