@@ -83,7 +83,7 @@ func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
 		} else if answer.conn == nil {
 			return api.Conflict.Errorf("cannot call site %s: %s", name, answer.refusal)
 		}
-		link.Serve(w, c.request, answer.conn)
+		link.Serve(w, c.request, answer.conn, link.PersonFrames)
 		return nil
 	case <-timeout.C:
 		return api.Busy.Errorf("cannot call site %s: it does not respond", name)
@@ -181,7 +181,7 @@ func (h *Hub) answerCall(c *call, w http.ResponseWriter) error {
 		return api.NotFound.Errorf("cannot answer call: the site has no such call")
 	}
 	if answer.conn != nil {
-		link.Serve(w, c.request, near)
+		link.Serve(w, c.request, near, link.SiteFrames)
 	}
 	return nil
 }

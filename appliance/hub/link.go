@@ -167,7 +167,7 @@ func (h *Hub) writeDesired(c *call, w http.ResponseWriter, desired *api.Desired,
 	control := http.NewResponseController(w)
 	control.SetWriteDeadline(time.Now().Add(4 * link.Timeout))
 	defer control.SetWriteDeadline(time.Time{})
-	return json.NewEncoder(link.Writer(w)).Encode(desired)
+	return json.NewEncoder(link.Writer(w, link.SiteFrames)).Encode(desired)
 }
 
 func (h *Hub) versions(s *site) api.DocumentVersions {

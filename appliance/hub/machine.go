@@ -150,7 +150,7 @@ func (h *Hub) awaitCall(c *call, w http.ResponseWriter) error {
 	if m == nil {
 		return api.NotFound.Errorf("cannot accept call: the machine has not announced itself")
 	}
-	link.Serve(w, c.request, near)
+	link.Serve(w, c.request, near, link.SiteFrames)
 	return nil
 }
 
@@ -165,7 +165,7 @@ func (h *Hub) callMachine(c *call, w http.ResponseWriter) error {
 	defer cancel()
 	select {
 	case conn := <-idle:
-		link.Serve(w, c.request, conn)
+		link.Serve(w, c.request, conn, link.PersonFrames)
 		return nil
 	case <-ctx.Done():
 		return api.Busy.Errorf("cannot call the machine: it does not respond")

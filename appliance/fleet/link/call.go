@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net"
@@ -9,9 +10,15 @@ import (
 	"sync"
 )
 
-// frameSize limits each write to a link, in bytes. The buffers of HTTP/2 and of both TLS layers grow to the largest
-// frame and never shrink, which at a hub costs memory for each of thousands of links.
-const frameSize = 2 << 10
+// FrameSize limits each write to a link, in bytes. The buffers of HTTP/2 and of both TLS layers grow to the largest
+// frame and never shrink, but each frame costs CPU time.
+type FrameSize int
+
+// Sizes of frames.
+const (
+	SiteFrames   FrameSize = 2 << 10  // a hub has thousands of these links
+	PersonFrames FrameSize = 16 << 10 // these links are few, and one may carry the calls to all sites
+)
 
 // Call sends a full-duplex request and returns it as a connection. ctx limits only the setup.
 func (c *Client) Call(ctx context.Context, path string) (net.Conn, error) {
@@ -25,10 +32,11 @@ func (c *Client) Call(ctx context.Context, path string) (net.Conn, error) {
 		return nil, err
 	}
 	near, far := net.Pipe() // it has deadlines, which TLS needs
+	frames := frameWriter{up, cmp.Or(c.config.Frames, SiteFrames), func() error { return nil }}
 	go func() {
-		io.Copy(frameWriter{up, func() error { return nil }}, far) // ends when either side closes
-		up.Close()                                                 // the hub then ends its response
-		io.Copy(io.Discard, far)                                   // see Serve
+		io.Copy(frames, far)     // ends when either side closes
+		up.Close()               // the hub then ends its response
+		io.Copy(io.Discard, far) // see Serve
 	}()
 	go func() {
 		io.Copy(far, down)
@@ -41,7 +49,7 @@ func (c *Client) Call(ctx context.Context, path string) (net.Conn, error) {
 }
 
 // Serve is the hub's side of a call. It connects the request to peer until either ends, and closes peer.
-func Serve(w http.ResponseWriter, r *http.Request, peer net.Conn) {
+func Serve(w http.ResponseWriter, r *http.Request, peer net.Conn, size FrameSize) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.WriteHeader(http.StatusOK)
 	http.NewResponseController(w).Flush() // a failure ends the copies
@@ -52,25 +60,26 @@ func Serve(w http.ResponseWriter, r *http.Request, peer net.Conn) {
 		peer.Close()
 		io.Copy(io.Discard, r.Body) // a sender that is blocked may never read the rest of the response
 	})
-	io.Copy(Writer(w), peer)
+	io.Copy(Writer(w, size), peer)
 	peer.Close()
 	r.Body.Close()
 	up.Wait()
 }
 
 // Writer returns a writer for the body of a long response on a link. It sends each write at once.
-func Writer(w http.ResponseWriter) io.Writer {
-	return frameWriter{w, http.NewResponseController(w).Flush}
+func Writer(w http.ResponseWriter, size FrameSize) io.Writer {
+	return frameWriter{w, size, http.NewResponseController(w).Flush}
 }
 
-// frameWriter writes and flushes at most [frameSize] bytes at a time.
+// frameWriter writes and flushes one frame at a time.
 type frameWriter struct {
 	to    io.Writer
+	size  FrameSize
 	flush func() error
 }
 
 func (f frameWriter) Write(p []byte) (written int, err error) {
-	for frame := range slices.Chunk(p, frameSize) {
+	for frame := range slices.Chunk(p, int(f.size)) {
 		n, err := f.to.Write(frame)
 		written += n
 		if err == nil {

@@ -87,6 +87,7 @@ type Config struct {
 	URLs        []string         // base URLs of the hub, tried in order
 	Key         *ecdsa.PublicKey // the hub's key
 	Certificate *tls.Certificate // nil: anonymous
+	Frames      FrameSize        // for the data of calls; [SiteFrames] if zero
 }
 
 // Client sends requests to a hub. It connects on demand, and is safe for concurrent use.

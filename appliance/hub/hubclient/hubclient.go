@@ -179,7 +179,9 @@ func connect(
 }
 
 func (c *Client) refresh(ctx context.Context, route link.Route, unlisted bool) error {
-	c.Client = link.NewClient(c.Fleet.Link(route, c.own))
+	config := c.Fleet.Link(route, c.own)
+	config.Frames = link.PersonFrames
+	c.Client = link.NewClient(config)
 	var offered api.FleetDocuments
 	err := c.Do(ctx, http.MethodGet, "/v1/documents", nil, &offered)
 	if unlisted && api.Denied.In(err) {
