@@ -184,13 +184,14 @@ func (m *Manager) follow(ctx context.Context, s *session, instance string, diale
 	defer cancel()
 	first := time.AfterFunc(link.Timeout, cancel)
 	defer first.Stop()
-	stream, err := s.Stream(ctx, http.MethodGet, "/v1/link/desired?instance="+instance, nil)
+	stream, err := s.Stream(ctx, http.MethodGet, "/v1/link/desired?keepsOrder=true&instance="+instance, nil)
 	if err != nil {
 		return err
 	}
 	defer stream.Close()
 	lines := bufio.NewScanner(stream)
 	lines.Buffer(nil, maxDesired)
+	var last *api.Task // the task with an order in the last state; may be nil
 	for lines.Scan() {
 		first.Stop()
 		var d api.Desired
@@ -200,6 +201,10 @@ func (m *Manager) follow(ctx context.Context, s *session, instance string, diale
 		if isOversized(d.Update) || isOversized(d.Configure) {
 			return fmt.Errorf("cannot read the hub's desired state: a task is larger than %d bytes", maxTask)
 		}
+		if task := d.Configure; task != nil && task.Order == nil && last != nil && task.ID == last.ID {
+			task.Order = last.Order
+		}
+		last = d.Configure
 		if err := m.reconcile(ctx, s, &d, dialed); endsSession(err) {
 			return err
 		}

@@ -30,7 +30,7 @@ func (h *Hub) linkRoutes() []*route {
 		on(http.MethodPost, "/v1/link/heartbeat", member, "sendHeartbeat", h.heartbeat),
 		on(http.MethodGet, "/v1/link/state", member, "showLinkState", h.linkState),
 		stream(http.MethodGet, "/v1/link/desired", member, "followDesiredState", rest.JSONLines, h.sendDesired).
-			reads("instance").returns(reflect.TypeFor[api.Desired]()),
+			reads("instance", "keepsOrder").returns(reflect.TypeFor[api.Desired]()),
 		on(http.MethodPost, "/v1/sites/{site}/report", operator, "importReport", h.importReport).
 			audited("import report").withKey().maxBody(documentsLimit),
 	}
@@ -111,7 +111,8 @@ func (h *Hub) connect(c *call) (*connection, error) {
 	return s.link, nil
 }
 
-// sendDesired writes the site's desired state, and again whenever it changes.
+// sendDesired writes the site's desired state, and again whenever it changes, as it does twice for each call. Only a
+// site of release 0.4 needs its order again each time.
 func (h *Hub) sendDesired(c *call, w http.ResponseWriter) error {
 	own, err := h.connect(c)
 	if err != nil {
@@ -126,6 +127,8 @@ func (h *Hub) sendDesired(c *call, w http.ResponseWriter) error {
 		}
 	}()
 	w.Header().Set("Content-Type", rest.JSONLines)
+	keepsOrder := c.query("keepsOrder") == "true"
+	delivered := "" // ID of the task whose order the site has kept
 	for sent := []byte(nil); ; {
 		select {
 		case <-own.changed:
@@ -140,6 +143,13 @@ func (h *Hub) sendDesired(c *call, w http.ResponseWriter) error {
 			continue
 		}
 		sent = text
+		if o == nil {
+			delivered = ""
+		} else if desired.Configure.ID == delivered {
+			o = nil
+		} else if keepsOrder {
+			delivered = desired.Configure.ID
+		}
 		if h.writeDesired(c, w, desired, o) != nil {
 			return nil // the site is gone, or connects again
 		}

@@ -45,6 +45,7 @@ parameters:
   refused: {description: Why the site does not accept the call.}
   code: {description: "The code of that refusal: too-many-calls if the site can take the call later."}
   instance: {description: Random ID that a controller keeps while it is active.}
+  keepsOrder: {type: boolean, description: A state omits the order if the one before it has the same task.}
   size: {type: integer, description: Size of the backup in bytes.}
   offset: {type: integer, description: Position of the request body in the backup.}
 

@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"encoding/json"
 	"net/http"
 	"strings"
 	"testing"
@@ -71,6 +72,31 @@ func TestOrderOfSilentSite(t *testing.T) {
 	f.post("/v1/campaigns/latest/abort", nil)
 	if planned() != nil {
 		t.Error("the order of an aborted campaign counts as delivered")
+	}
+}
+
+// TestOrderIsSentOnce: a call changes the desired state, and only a site of release 0.4 gets its order again.
+func TestOrderIsSentOnce(t *testing.T) {
+	t.Parallel()
+	for query, repeated := range map[string]bool{"": true, "?keepsOrder=true": false} {
+		f := startHub(t, "")
+		site := f.site("shop", "shops")
+		own := f.asSite(site)
+		report := api.FleetReport{Allow: api.HubPermissions()}
+		check(t, own.Do(t.Context(), http.MethodPut, "/v1/link/report", report, nil))
+		states := json.NewDecoder(must(own.Stream(t.Context(), http.MethodGet, "/v1/link/desired"+query, nil)))
+		f.post("/v1/campaigns", api.CampaignRequest{Orders: []api.SignedDocument{f.order(f.Admin, site, 1, `{}`)}})
+		var first, next api.Desired
+		for first.Configure == nil {
+			check(t, states.Decode(&first))
+		}
+		go f.admin.Call(t.Context(), "/v1/sites/shop/calls?target=api") // it fails when the test ends
+		for len(next.Calls) == 0 {
+			check(t, states.Decode(&next))
+		}
+		if first.Configure.Order == nil || (next.Configure.Order != nil) != repeated {
+			t.Errorf("with %q: got the tasks %+v and %+v", query, first.Configure, next.Configure)
+		}
 	}
 }
 
