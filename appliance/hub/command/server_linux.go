@@ -112,6 +112,11 @@ func serve(ctx context.Context, config hub.Config, address string, standby bool)
 		return err
 	}
 	config.Log.Info("the hub is serving", "address", listener.Addr())
+	ctx, cancel := context.WithCancel(ctx)
+	var tuning sync.WaitGroup
+	defer tuning.Wait()
+	defer cancel()
+	tuning.Go(func() { limitGarbage(ctx) })
 	return h.Run(ctx, listener)
 }
 
