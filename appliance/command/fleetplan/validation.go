@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/tree"
 	"roost/appliance/hub/hubclient"
+	"roost/appliance/spec"
 	"roost/appliance/spec/patch"
 )
 
@@ -31,6 +33,12 @@ type siteRefusal struct{ error }
 // askSites adds the sites' own plans of their orders. The hub has neither their configurations nor their hosts'
 // addresses. A site that cannot be asked does not keep the others from their orders.
 func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
+	if p.SkipChecks {
+		for _, o := range p.Orders {
+			p.warnUnasked(o.Name, "was not asked")
+		}
+		return
+	}
 	lines := make([][]line, len(p.Orders))
 	errs := make([]error, len(p.Orders))
 	var group errgroup.Group
@@ -48,32 +56,34 @@ func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
 	var first error
 	for i, o := range p.Orders {
 		name := o.Name
-		if _, refuses := errs[i].(siteRefusal); refuses {
+		_, refuses := errs[i].(siteRefusal)
+		if refuses {
 			refused = append(refused, name)
 			if first == nil {
 				first = errs[i]
 			}
 			lines[i] = append(lines[i], linesOf("refused: "+errs[i].Error())...)
-		} else if errs[i] != nil {
-			lines[i] = append(lines[i], linesOf(unaskedWarnings(p.changes[name])...)...)
 		}
 		p.changes[name] = slices.Concat(p.changes[name], lines[i])
+		if errs[i] != nil && !refuses {
+			p.warnUnasked(name, "cannot be asked")
+		}
 	}
-	if first != nil && !p.SkipChecks && p.Deferred == nil {
+	if first != nil && p.Deferred == nil {
 		p.Deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
 			"sites out with --select", display.SomeNames(refused), refused[0], cli.Printable(first.Error()))
 	}
 }
 
-// unaskedWarnings returns what a plan with these changes cannot show without the site.
-func unaskedWarnings(changes []line) []string {
-	lines := []string{display.Warning("The site cannot be asked for its plan. It validates the order when that arrives.")}
-	if slices.ContainsFunc(changes, func(l line) bool {
+// warnUnasked adds what the plan cannot show without a site.
+func (p *Plan) warnUnasked(name, why string) {
+	lines := []string{display.Warning("The site " + why + " for its plan. It validates the order when that arrives.")}
+	if slices.ContainsFunc(p.changes[name], func(l line) bool {
 		return strings.HasPrefix(l.Value(), "updates: null") || strings.HasPrefix(l.Value(), "updates.window")
 	}) {
 		lines = append(lines, display.Warning("An update that waits for the site's window may start at once."))
 	}
-	return lines
+	p.changes[name] = slices.Concat(p.changes[name], linesOf(lines...))
 }
 
 // ask returns the values that the site would lose, and its restarts and warnings.
@@ -92,8 +102,7 @@ func (s *site) ask(ctx context.Context, hub *hubclient.Client, files patch.Objec
 	if err != nil {
 		return nil, err
 	}
-	changes, _ := json.Marshal(files) // it was decoded from JSON
-	want, err := fleet.Patched(have, changes)
+	want, err := patched(have, files)
 	if err != nil {
 		return nil, err
 	}
@@ -109,4 +118,24 @@ func (s *site) ask(ctx context.Context, hub *hubclient.Client, files patch.Objec
 		return append(restarts, display.Lines(h.Warnings, display.Warning)...)
 	})
 	return slices.Concat(lines, ofHosts, display.Lines(plan.Warnings, display.Warning)), nil
+}
+
+// patched is [fleet.Patched]. The CAs are by far the largest setting, so they bypass its conversions to and from JSON.
+func patched(have *spec.SiteConfig, files patch.Object) (*spec.SiteConfig, error) {
+	const field = "certificateAuthorities"
+	authorities := have.CertificateAuthorities
+	if value, named := files[field]; named {
+		authorities, _ = value.(string)
+	}
+	rest := *have
+	rest.CertificateAuthorities = ""
+	files = maps.Clone(files)
+	delete(files, field)
+	changes, _ := json.Marshal(files) // it was decoded from JSON
+	want, err := fleet.Patched(&rest, changes)
+	if err != nil {
+		return nil, err
+	}
+	want.CertificateAuthorities = authorities
+	return want, nil
 }

@@ -72,8 +72,12 @@ func removedSection(flat patch.Object, field string) string {
 // Removals describes the values that a patch removes from a site's configuration, with one line for each.
 func Removals(have *spec.SiteConfig, changes patch.Object) (lines []string) {
 	flat := patch.Flatten(changes)
+	maps.DeleteFunc(flat, func(_ string, value any) bool { return value != nil })
+	if len(flat) == 0 { // a large configuration is expensive to convert
+		return nil
+	}
 	for field, value := range patch.Flatten(objectOf(have.Public())) {
-		if next, named := flat[field]; value != nil && (named && next == nil || removedSection(flat, field) != "") {
+		if _, named := flat[field]; value != nil && (named || removedSection(flat, field) != "") {
 			lines = append(lines, "removes the site's "+field+": "+show(value))
 		}
 	}
