@@ -143,6 +143,21 @@ func queryConcurrently[T any](
 	return results
 }
 
+// eachConcurrently calls f for a few sites at a time, and returns the errors at the positions of the sites.
+func eachConcurrently[Site any](sites []Site, f func(Site) error) []error {
+	errs := make([]error, len(sites))
+	var group errgroup.Group
+	group.SetLimit(maxConcurrentSites)
+	for i, s := range sites {
+		group.Go(func() error {
+			errs[i] = f(s)
+			return nil
+		})
+	}
+	_ = group.Wait() // the errors are in errs
+	return errs
+}
+
 // print writes one table or one list of records, with the site in each row or record. It returns a [cli.PartialError]
 // if a site failed.
 func (s siteResults[T]) print(c *cobra.Command, format string, table func([]T) cli.Table) error {

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -76,6 +77,9 @@ func storeRootKey(c *cobra.Command, hub *hubclient.Client, args []string) error 
 	if err := sealRootKey(c, s, args[1], ""); err != nil {
 		return err
 	}
+	if err := s.Save(c.Context()); err != nil {
+		return err
+	}
 	_, err = fmt.Fprintf(c.OutOrStdout(), "The fleet keeps the root key of site %s.\n", s.Name)
 	return err
 }
@@ -86,10 +90,7 @@ func sealRootKey(c *cobra.Command, s *ledger.Site, rootKey, recoveryKey string) 
 		return err
 	}
 	s.Escrow.RootKey, err = s.Hub.Fleet.SealRootKey(key)
-	if err != nil {
-		return err
-	}
-	return s.Save(c.Context())
+	return err
 }
 
 func exportRootKey(c *cobra.Command, hub *hubclient.Client, name, dir, recoveryKey string) error {
@@ -140,20 +141,28 @@ func resealRootKeys(c *cobra.Command, hub *hubclient.Client, recoveryKey string)
 		return err
 	}
 	var errs []error
-	count := 0
+	var resealed []*ledger.Site
 	want := slices.Sorted(slices.Values(hub.Fleet.Charter.RecoveryKeys))
 	for _, listed := range sites {
 		s, err := ledger.Open(hub, listed, listed.Name)
 		if err == nil && s.Escrow != nil && (s.Entry.Admission != listed.Documents.Admission ||
 			!slices.Equal(slices.Sorted(maps.Keys(s.Escrow.RootKey)), want)) {
 			if err = sealRootKey(c, s, "", recoveryKey); err == nil {
-				count++
+				resealed = append(resealed, s)
 			}
 		}
 		errs = append(errs, err)
 	}
-	fmt.Fprintf(c.OutOrStdout(), "Root keys encrypted again: %d.\n", count)
-	return errors.Join(errs...)
+	writer := ledger.NewWriter()
+	failures := eachConcurrently(resealed, func(s *ledger.Site) error {
+		if c.Context().Err() != nil {
+			return c.Context().Err()
+		}
+		return writer.Save(c.Context(), s)
+	})
+	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
+	fmt.Fprintf(c.OutOrStdout(), "Root keys encrypted again: %d.\n", len(resealed)-len(failures))
+	return cmp.Or(c.Context().Err(), errors.Join(append(errs, failures...)...))
 }
 
 // warnOfEscrow warns before a site and its fleet part, if the fleet may have the only copy of the site's root key.

@@ -1,8 +1,10 @@
 package command
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 
@@ -21,6 +23,7 @@ import (
 type signedByAdmins struct {
 	people     []api.Person
 	admissions []api.Admission
+	sites      []api.FleetSite // all sites, as the hub lists them
 	// void names the documents whose signer is no admin, by the signer's key. Anyone may have made them, including the
 	// hub, so only the user can decide to adopt them.
 	void map[string][]string
@@ -29,27 +32,28 @@ type signedByAdmins struct {
 // findSigned returns the people, and the admissions whose signer is not an admin of the next charter. It takes only
 // what the admins of either charter have signed, or the keys in adopt.
 func findSigned(c *cobra.Command, hub *hubclient.Client, next api.Charter, adopt []string) (*signedByAdmins, error) {
-	offered, err := hubclient.Get[api.FleetDocuments](c.Context(), hub, "/v1/documents")
-	if err != nil {
-		return nil, err
-	}
+	var offered api.FleetDocuments
+	var reading errgroup.Group
+	reading.Go(func() error { return hub.Do(c.Context(), http.MethodGet, "/v1/documents", nil, &offered) })
 	sites, err := hubclient.ListAdmitted(c.Context(), hub, "")
-	if err != nil {
+	if err := cmp.Or(reading.Wait(), err); err != nil {
 		return nil, err
 	}
 	adopt = slices.Clone(adopt)
 	for _, admin := range next.Admins {
 		adopt = append(adopt, admin.Key)
 	}
-	out := &signedByAdmins{void: map[string][]string{}}
+	out := &signedByAdmins{sites: sites, void: map[string][]string{}}
 	f := hub.Fleet.Trusting(adopt, offered.People)
 	if list := offered.People; f.People.Fleet == "" && len(charter.Content[api.People](list).People) > 0 {
 		out.void[list.Key] = []string{"the list of people (lost with the next one)"}
 	}
 	for _, site := range sites {
 		signed := site.Documents.Admission
+		if signed == nil || charter.IsAdmin(next, signed.Key) {
+			continue
+		}
 		switch a, err := f.Admission(signed, api.DocumentVersion{}); {
-		case signed == nil || charter.IsAdmin(next, signed.Key):
 		case err != nil:
 			out.void[signed.Key] = append(out.void[signed.Key], "site "+site.Name)
 		case a.Name == site.Name:

@@ -227,16 +227,12 @@ func showCharter(c *cobra.Command, hub *hubclient.Client, format string) error {
 	if format != "table" || !charter.IsAdmin(shown, trust.ShowKey(&hub.Key.PublicKey)) {
 		return t.Print(c.OutOrStdout(), format)
 	}
-	behind, err := sitesBehind(c, hub)
-	if err != nil {
-		return err
-	}
-	if len(behind) > 0 {
-		t.Rows = append(t.Rows, []string{"not yet at", display.SomeNames(behind)})
-	}
 	signed, err := findSigned(c, hub, shown, nil)
 	if err != nil {
 		return err
+	}
+	if behind := sitesBehind(hub, signed.sites); len(behind) > 0 {
+		t.Rows = append(t.Rows, []string{"not yet at", display.SomeNames(behind)})
 	}
 	signed.warnOfVoid(c)
 	warnOfSingleKeys(c, hub.Fleet)

@@ -46,22 +46,19 @@ func removesURL(present, next api.Charter) bool {
 }
 
 // sitesBehind returns the sites that have not reported the present charter, except those without a link.
-func sitesBehind(c *cobra.Command, hub *hubclient.Client) (names []string, err error) {
-	sites, err := hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil)
-	if err != nil {
-		return nil, err
-	}
+func sitesBehind(hub *hubclient.Client, sites []api.FleetSite) (names []string) {
 	for _, s := range sites {
 		if s.State != api.SiteOffline && s.Charter < hub.Fleet.Charter.Version.Serial {
 			names = append(names, cli.Printable(s.Name))
 		}
 	}
-	return names, nil
+	return names
 }
 
 // checkSitesFollow returns an error if a site may have only URLs that are about to be removed.
 func checkSitesFollow(c *cobra.Command, hub *hubclient.Client) error {
-	behind, err := sitesBehind(c, hub)
+	sites, err := hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil)
+	behind := sitesBehind(hub, sites)
 	if err != nil || len(behind) == 0 {
 		return err
 	}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -130,28 +132,24 @@ func (a *addition) read(c *cobra.Command, args []string) (rows []sitelist.Site, 
 }
 
 func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.Site, format string) error {
-	listed, err := hubclient.ListAdmitted(c.Context(), hub, "")
+	listed, err := hubclient.List[api.FleetSite](c.Context(), hub, "/v1/sites", nil)
 	if err = cmp.Or(ledger.CheckCharterAdmin(hub), err); err != nil {
 		return err
 	}
-	known := map[string]api.FleetSite{}
-	for _, s := range listed {
-		known[s.Name] = s
+	known, err := readAdmitted(c.Context(), hub, listed, rows)
+	if err != nil {
+		return err
 	}
 	var sites []*addedSite
-	var errs []error
 	for _, row := range rows {
 		added, err := openOrCreate(hub, row, known)
 		if err != nil {
 			return err
 		}
-		if err := cmp.Or(a.checkRemoved(c, added), a.plan(added, row)); err != nil && len(errs) < 20 {
-			errs = append(errs, fmt.Errorf("cannot add site %s: %w", row.Name, err))
-		}
 		sites = append(sites, added)
 	}
-	if len(errs) > 0 {
-		return errors.Join(errs...)
+	if err := a.planAll(c.Context(), sites, rows); err != nil {
+		return err
 	}
 	a.warnOfGroups(c, listed, rows)
 	t := cli.Table{Head: []string{"NAME", "GROUP", "ADDRESS", "RESULT"}, Value: sites}
@@ -160,15 +158,10 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 		if s.warning != "" {
 			fmt.Fprintln(c.ErrOrStderr(), "Warning:", s.warning)
 		}
-		if a.dryRun || s.site.Plan == nil {
-			continue
-		}
-		if err = s.site.Save(c.Context()); err == nil && len(s.labels) > 0 {
-			path := hubclient.SitePath(s.Name) + "/labels"
-			err = hub.Do(c.Context(), http.MethodPost, path, api.LabelChange{Set: s.labels}, nil)
-		}
-		if err != nil {
-			return fmt.Errorf("cannot add site %s: %w; repeat the command for it and the remaining sites", s.Name, err)
+	}
+	if !a.dryRun {
+		if err := saveAdded(c.Context(), sites); err != nil {
+			return err
 		}
 	}
 	err = t.Print(c.OutOrStdout(), format)
@@ -185,12 +178,65 @@ func (a *addition) run(c *cobra.Command, hub *hubclient.Client, rows []sitelist.
 	return err
 }
 
+// readAdmitted returns the listed sites that rows name, with their admissions. Those of an entire fleet are large.
+func readAdmitted(
+	ctx context.Context, hub *hubclient.Client, listed []api.FleetSite, rows []sitelist.Site,
+) (map[string]*api.FleetSite, error) {
+	named := map[string]bool{}
+	for _, row := range rows {
+		named[row.Name] = true
+	}
+	known := map[string]*api.FleetSite{}
+	for _, s := range listed {
+		if named[s.Name] {
+			known[s.Name] = &api.FleetSite{}
+		}
+	}
+	errs := eachConcurrently(slices.Collect(maps.Keys(known)), func(name string) error {
+		return hub.Do(ctx, http.MethodGet, hubclient.SitePath(name)+"?orders=false", nil, known[name])
+	})
+	return known, cmp.Or(errs...)
+}
+
+// planAll plans the site of each row, and returns the first reasons why some cannot be added.
+func (a *addition) planAll(ctx context.Context, sites []*addedSite, rows []sitelist.Site) error {
+	removed := eachConcurrently(sites, func(s *addedSite) error { return a.checkRemoved(ctx, s) })
+	var errs []error
+	for i, row := range rows {
+		if err := cmp.Or(removed[i], a.plan(sites[i], row)); err != nil && len(errs) < 20 {
+			errs = append(errs, fmt.Errorf("cannot add site %s: %w", row.Name, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// saveAdded sends the sites that are not installed to the hub. It begins no further one after a failure.
+func saveAdded(ctx context.Context, sites []*addedSite) error {
+	writer := ledger.NewWriter()
+	var failed atomic.Bool
+	return cmp.Or(eachConcurrently(sites, func(s *addedSite) error {
+		if s.site.Plan == nil || failed.Load() {
+			return nil
+		}
+		err := writer.Save(ctx, s.site)
+		if err == nil && len(s.labels) > 0 {
+			path := hubclient.SitePath(s.Name) + "/labels"
+			err = s.site.Hub.Do(ctx, http.MethodPost, path, api.LabelChange{Set: s.labels}, nil)
+		}
+		if err != nil {
+			failed.Store(true)
+			return fmt.Errorf("cannot add site %s: %w; repeat the command to add the remaining sites", s.Name, err)
+		}
+		return nil
+	})...)
+}
+
 // checkRemoved refuses a new site that would hide the root key and the backups of a removed one.
-func (a *addition) checkRemoved(c *cobra.Command, s *addedSite) error {
+func (a *addition) checkRemoved(ctx context.Context, s *addedSite) error {
 	if s.Result != "added" || a.again {
 		return nil
 	}
-	former, err := hubclient.Get[api.FleetSite](c.Context(), s.site.Hub, hubclient.SitePath(s.Name)+removedQuery)
+	former, err := hubclient.Get[api.FleetSite](ctx, s.site.Hub, hubclient.SitePath(s.Name)+removedQuery)
 	if err != nil || charter.Content[api.Admission](former.Documents.Admission).Plan != nil {
 		return nil
 	}
@@ -213,10 +259,10 @@ func (a *addition) warnOfGroups(c *cobra.Command, listed []api.FleetSite, rows [
 }
 
 // openOrCreate returns the site of a row. A new one gets a root key.
-func openOrCreate(hub *hubclient.Client, row sitelist.Site, known map[string]api.FleetSite) (*addedSite, error) {
+func openOrCreate(hub *hubclient.Client, row sitelist.Site, known map[string]*api.FleetSite) (*addedSite, error) {
 	out := &addedSite{Name: row.Name, Group: row.Group, Result: "added", labels: row.Labels}
 	if listed, exists := known[row.Name]; exists {
-		s, err := ledger.Open(hub, listed, row.Name)
+		s, err := ledger.Open(hub, *listed, row.Name)
 		out.site = s
 		out.Result = "updated"
 		if err == nil && s.Plan == nil {

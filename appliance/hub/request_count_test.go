@@ -19,12 +19,45 @@ import (
 	"roost/appliance/fleet/link"
 	"roost/appliance/rest"
 	"roost/appliance/spec"
+	"roost/appliance/trust"
 )
 
 // relay forwards the requests of the commands to the hub, as those of its admin, and counts them.
 type relay struct {
-	mu       sync.Mutex     // guards requests
+	mu       sync.Mutex     // guards the fields below
 	requests map[string]int // number of requests by the last element of their path
+	gates    []*gate
+}
+
+// gate holds back the requests with a method and a prefix of their path, until a number of them are in flight.
+type gate struct {
+	request string
+	missing int
+	opened  chan struct{}
+}
+
+// gather adds a gate. A command that sends these requests one after the other fails with a timeout.
+func (r *relay) gather(request string, n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.gates = append(r.gates, &gate{request: request, missing: n, opened: make(chan struct{})})
+}
+
+// arrive counts a request, and returns the channel of the gate that it must wait for, or nil.
+func (r *relay) arrive(request *http.Request) <-chan struct{} {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.requests[path.Base(request.URL.Path)]++
+	for _, g := range r.gates {
+		if g.missing > 0 && strings.HasPrefix(request.Method+" "+request.URL.Path, g.request) {
+			g.missing--
+			if g.missing == 0 {
+				close(g.opened)
+			}
+			return g.opened
+		}
+	}
+	return nil
 }
 
 // relay makes the commands use a relay. It responds to the paths with one of the prefixes as to unknown ones.
@@ -44,9 +77,13 @@ func (f *fixture) relay(missing ...string) *relay {
 		},
 	}
 	inner := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		out.mu.Lock()
-		out.requests[path.Base(r.URL.Path)]++
-		out.mu.Unlock()
+		if opened := out.arrive(r); opened != nil {
+			select {
+			case <-opened:
+			case <-r.Context().Done():
+				return
+			}
+		}
 		for _, prefix := range missing {
 			if strings.HasPrefix(r.URL.Path, prefix) {
 				rest.Fail(w, api.NotFound.Errorf("cannot %s %s: no such route", r.Method, r.URL.Path))
@@ -91,6 +128,8 @@ func TestRequestsOfApply(t *testing.T) {
 		t.Error("a site has not validated its order")
 	}
 	relay.check(t, map[string]int{"documents": 1, "orders": 1, "calls": sites})
+	f.roost("fleet apply . --dry-run --skip-validation", "was not asked")
+	relay.check(t, map[string]int{"documents": 1, "orders": 1})
 	f.roost("fleet apply . --yes")
 	relay.check(t, map[string]int{"documents": 1, "orders": 2, "calls": sites, "start": 1})
 	f.roost("! site check --fleet")
@@ -104,6 +143,43 @@ func TestRequestsOfApply(t *testing.T) {
 	if calls != 3*sites {
 		t.Errorf("%d calls are audited", calls)
 	}
+}
+
+// TestRequestsOfReads: the note on new defaults needs no list of sites, and the charter only one.
+func TestRequestsOfReads(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	f.sites("shops", 2)
+	f.push("2.0")
+	relay := f.relay()
+	if shown := f.roost("campaign start 2.0 --dry-run"); strings.Contains(shown, "may change its defaults") {
+		t.Error("the sites already run this release of Roost")
+	}
+	relay.check(t, map[string]int{"documents": 1, "releases": 1, "status": 1, "campaigns": 1})
+	f.roost("hub charter")
+	relay.check(t, map[string]int{"documents": 2, "sites": 1})
+}
+
+// TestConcurrentAdmissions: no request for a site waits for those of another.
+func TestConcurrentAdmissions(t *testing.T) {
+	f := startHub(t, "")
+	f.logIn()
+	write(t, "fleet.key", string(must(trust.EncodeKey(f.Key))))
+	f.roost("hub charter --fleet-key fleet.key --add-recovery-key first.key --yes")
+	write(t, "sites.csv", "name,label.region\na,north\nb,north\nc,north\n")
+	relay := f.relay()
+	relay.gather("GET /v1/sites/", 3)
+	relay.gather("PUT /v1/documents", 3)
+	relay.gather("POST /v1/sites/", 3)
+	f.roost("site add --csv sites.csv --group shops")
+	f.awaitSites("region=north", 3)
+	relay.gather("GET /v1/sites/", 3)
+	f.roost("site add --csv sites.csv --group shops --dry-run", "updated")
+	f.roost("hub charter --fleet-key fleet.key --add-recovery-key second.key --yes")
+	relay.gather("PUT /v1/documents", 3)
+	f.roost("fleet root-key reseal --recovery-key first.key", "again: 3.")
+	f.roost("fleet root-key reseal --recovery-key second.key", "again: 0.")
+	f.roost("fleet root-key export c exported --recovery-key second.key")
 }
 
 // TestApplyAtRelease04 uses only the routes of a hub of that release, and refuses too many orders before the abort.

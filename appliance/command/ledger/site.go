@@ -128,26 +128,8 @@ func (s *Site) Reload(ctx context.Context) (changed bool, err error) {
 	return changed, nil
 }
 
-// Save signs the changed admission, records it, and then sends it to the hub.
-func (s *Site) Save(ctx context.Context) (err error) {
-	s.Entry.Admission, err = s.Hub.SignAdmission(*s.Admission, s.Version)
-	if err != nil {
-		return err
-	}
-	*s.Admission = charter.Content[api.Admission](s.Entry.Admission)
-	if s.Plan == nil {
-		s.Entry.RootKey = ""
-	}
-	dir, err := Dir()
-	if err == nil {
-		err = errors.Join(jsonfile.Write(dir, s.Site+".json", s.Entry),
-			jsonfile.Write(dir, "name-"+s.Name+".json", Entry{Admission: s.Entry.Admission}))
-	}
-	if err != nil {
-		return fmt.Errorf("cannot record site %s: %w", s.Name, err)
-	}
-	return s.Hub.SendAdmission(ctx, s.Entry.Admission)
-}
+// Save is [Writer.Save] for a single site.
+func (s *Site) Save(ctx context.Context) error { return NewWriter().Save(ctx, s) }
 
 // Documents returns the fleet's documents with the site's admission.
 func (s *Site) Documents() api.FleetDocuments {
