@@ -82,6 +82,8 @@ func (f *fleetBench) run(ctx context.Context, steps ...func(context.Context) err
 	if err != nil {
 		return err
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // releases what the steps have tied to it
 	defer func() {
 		var stopping sync.WaitGroup
 		for _, s := range f.sites {
@@ -152,6 +154,8 @@ func (f *fleetBench) grow(ctx context.Context, n int) error {
 			return countedConn{conn, &f.traffic}, err
 		}
 		s.Start()
+		// An interrupt ends the hub. Thousands of sites that dial it again would starve the step that has to return.
+		context.AfterFunc(ctx, s.Stop)
 		f.sites = append(f.sites, s)
 	}
 	return f.await(ctx, "/v1/sites?select=state%3Dconnected", n)

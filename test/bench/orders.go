@@ -36,8 +36,6 @@ func (b *bench) orders(ctx context.Context) ([]Row, error) {
 	if _, err := output(ctx, "go", "build", "-o", o.program, "."); err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // closes the servers of the sites
 	err := o.run(ctx, o.start, o.connect, o.settle, o.startFirst, o.apply, o.deliver)
 	return o.rows, err
 }
@@ -79,6 +77,9 @@ func (o *ordersBench) startFirst(ctx context.Context) error {
 	}
 	upload := o.admin.NewUpload()
 	for _, s := range o.sites {
+		if ctx.Err() != nil { // only every 500th order sends a request
+			return ctx.Err()
+		}
 		a := charter.Content[api.Admission](s.Admission)
 		signed, err := charter.Sign(&api.SiteOrder{
 			DocumentHeader: o.Charter.Header(api.DocumentVersion{}, time.Now()), Site: a.Site, Name: a.Name,
