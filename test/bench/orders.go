@@ -164,7 +164,10 @@ func (o *ordersBench) roost(ctx context.Context, arguments ...string) (peak floa
 
 // deliver waits until each site has received and verified its order.
 func (o *ordersBench) deliver(ctx context.Context) error {
-	o.bench.say("the sites stage their orders; the hub is %.0f MB above idle", memoryOf(o.hub, "VmHWM")-o.idleMemory)
+	for _, row := range o.rows { // this step is long, and an interrupt discards the table
+		o.bench.say("%s: %.1f", row.What, row.Results[0].Value)
+	}
+	o.bench.say("the sites stage their orders")
 	err := o.hub.await(ctx, time.Hour, func() bool {
 		c, err := hubclient.Get[api.Campaign](ctx, o.admin, "/v1/campaigns/latest")
 		staged := c.Count(api.TaskStaged, api.TaskUpdating, api.TaskSoaking, api.TaskDone)

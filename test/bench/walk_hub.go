@@ -75,6 +75,7 @@ func (f *fleetBench) fill(ctx context.Context, sites int) (string, error) {
 		return "", err
 	}
 	f.release = api.ReleaseRef{Digest: releases[0], Name: "edge", Version: "1.0"}
+	f.Timing.Poll = time.Hour // the sites do not change, and their observations would compete with what is measured
 	if err := f.grow(ctx, sites); err != nil {
 		return "", err
 	}
