@@ -119,7 +119,7 @@ func (r *run) aptInstall(ctx context.Context, args ...string) error {
 	}
 	// An interrupted dpkg would leave this computer's packages half configured.
 	return quietly(context.WithoutCancel(ctx), "apt-get",
-		append([]string{"install", "-qy", "--no-install-recommends"}, args...)...)
+		append([]string{"install", "-qy", "--no-install-recommends", "-oDPkg::Lock::Timeout=600"}, args...)...)
 }
 
 // quietly runs a program without questions, and shows its output only in an error.
