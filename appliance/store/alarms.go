@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 
 	"roost/appliance/api"
@@ -21,9 +22,11 @@ func Alarms() Table[api.Alarm] {
 // them.
 func alarmID(c api.Condition) string { return c.AlarmID() }
 
+const rangeLength = 4 // characters of that prefix
+
 func alarmRange(root string) string {
 	sum := sha256.Sum256([]byte(root))
-	return hex.EncodeToString(sum[:2])
+	return hex.EncodeToString(sum[:rangeLength/2])
 }
 
 // AlarmsOn returns the alarms of a root entity, such as host/ID, and of the entities below it, ordered by ID. They are
@@ -44,16 +47,18 @@ func AlarmsOn(tx *Tx, root string) []*api.Alarm {
 //
 // Changes that do not fit into one transaction are left for the next call.
 func (tx *Tx) Reconcile(source, root string, conditions []api.Condition) (changed bool) {
-	known := map[string]*api.Alarm{} // all alarms on root, from any source
-	for _, a := range AlarmsOn(tx, root) {
-		known[a.ID] = a
-	}
 	reported := make(map[string]api.Condition, len(conditions))
 	for _, c := range conditions {
 		c = sanitize(c, root)
 		id := alarmID(c)
 		if have, duplicate := reported[id]; !duplicate || c.Severity.Rank() > have.Severity.Rank() {
 			reported[id] = c
+		}
+	}
+	known := make(map[string]*api.Alarm, len(reported)) // alarms that source reports, or has reported
+	for _, a := range AlarmsOn(tx, root) {
+		if _, present := reported[a.ID]; present || a.Kind == mergedKind || reportedBy(a, source) {
+			known[a.ID] = a
 		}
 	}
 	reported = merge(reported, known, root, len(Alarms().committed(tx)))
@@ -140,11 +145,14 @@ func (t Table[T]) startingWith(tx *Tx, start string) (items []*T) {
 	first, _ := slices.BinarySearchFunc(all, start, func(item *T, id string) int {
 		return strings.Compare(t.identify(item), id)
 	})
-	for _, item := range all[first:] {
+	all = all[first:]
+	all = all[:sort.Search(len(all), func(i int) bool { return !strings.HasPrefix(t.identify(all[i]), start) })]
+	if !tx.hasWritten(t.kind) {
+		return slices.Clone(all)
+	}
+	items = make([]*T, 0, len(all))
+	for _, item := range all {
 		id := t.identify(item)
-		if !strings.HasPrefix(id, start) {
-			break
-		}
 		if _, written := tx.writes[table+id]; !written {
 			items = append(items, item)
 		}

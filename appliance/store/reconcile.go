@@ -202,6 +202,9 @@ func sanitize(c api.Condition, root string) api.Condition {
 	return c
 }
 
+// mergedKind is the kind of the alarm that counts those above a limit.
+const mergedKind = "alarms-merged"
+
 // merge enforces the alarm limits. It keeps the most severe conditions, preferring existing alarms, and adds one
 // condition that counts the rest. Critical conditions are all kept, as far as they fit into one transaction. site is
 // the current number of alarms on the site.
@@ -238,7 +241,7 @@ func merge(
 	}
 	if len(merged) > 0 {
 		rest := api.Condition{
-			Kind: "alarms-merged", Entity: root, Severity: reported[merged[0]].Severity,
+			Kind: mergedKind, Entity: root, Severity: reported[merged[0]].Severity,
 			Text: fmt.Sprintf("there are %d more alarms than can be shown", len(merged)),
 		}
 		kept[alarmID(rest)] = rest

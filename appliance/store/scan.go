@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -12,6 +13,9 @@ import (
 
 // cache holds decoded objects and entire tables for [Table.Scan].
 type cache struct {
+	digests sync.Map                      // results of [DigestAlarms], by the type of the digest
+	running atomic.Pointer[runningCommit] // latest commit; nil before the first
+
 	mu     sync.Mutex // guards the fields below
 	kinds  map[string]map[string]decoded
 	last   map[string]string       // greatest ID seen, by kind

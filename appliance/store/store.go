@@ -400,6 +400,7 @@ func (s *Store) commit(
 	if s.host != "" {
 		unchanged = append(unchanged, clientv3.Compare(clientv3.ModRevision(activeKey), "=", held.revision))
 	}
+	defer s.cache.announce(tx)()
 	response, err := s.client.Txn(ctx).
 		If(unchanged...).
 		Then(append(s.vault.encrypt(tx.operations()), clientv3.OpPut(guard, strconv.FormatInt(tx.timestamp, 10)))...).
@@ -470,6 +471,7 @@ func (s *Store) read(ctx context.Context, opts ...clientv3.OpOption) (tx *Tx, er
 		at.guard = response.Kvs[0].ModRevision
 		at.before, _ = strconv.ParseInt(string(response.Kvs[0].Value), 10, 64) // empty if an earlier release wrote it
 	}
+	s.cache.await(ctx, at.guard)
 	return s.open(ctx, at), nil
 }
 

@@ -2,24 +2,49 @@ package store
 
 import (
 	"bytes"
+	"cmp"
+	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// maxPending bounds the writes that a cached table collects beyond its own size while no transaction reads it.
-const maxPending = 1024
+const (
+	// maxPending bounds the writes that a cached table collects beyond its own size while no transaction reads it.
+	maxPending = 1024
+	// maxPendingParts is that bound for a table with parts, whose changed objects are read from etcd one by one.
+	maxPendingParts = 32
+	// keptVersions is the number of replaced contents that a table keeps for transactions that are still running.
+	keptVersions = 4
+	// commitWait limits the wait for a commit of this process that etcd has already applied.
+	commitWait = 250 * time.Millisecond
+)
 
 // cachedTable is the content of a table in memory.
 //
-// It is valid for a transaction that reads the same guard revision. Every transaction rewrites the guard, so a commit
-// by another process invalidates it. A commit by this process advances it: see [cache.advance].
+// It follows an unbroken series of commits by this process, up to the guard revision guard: see [cache.advance]. Every
+// transaction rewrites the guard, so a commit by another process ends the series. A transaction that reads a revision
+// within the series can use the table, even if others have committed since it began.
 type cachedTable struct {
-	tableContent
+	tableVersion
+	earlier []tableVersion // oldest first
 	guard   int64
 	parts   []string                // kinds of the table's parts
 	pending map[string]pendingWrite // writes by ID; committed, but not yet applied to ids and items
+	changed int64                   // revision of the last write
+}
+
+// tableVersion is a content with the guard revisions at which it is valid.
+type tableVersion struct {
+	tableContent
+	since int64
+	until int64 // revision of the next write; 0: there is none yet
+}
+
+func (v *tableVersion) isValidAt(guard int64) bool {
+	return v.since <= guard && (v.until == 0 || guard < v.until)
 }
 
 // tableContent is the committed objects of a table at one revision. It is never modified, because readers share it.
@@ -43,8 +68,17 @@ func (t Table[T]) Prime(tx *Tx, id string, object *T) {
 	tx.primed[t.key(id)] = pendingWrite{value: tx.writes[t.key(id)], object: object}
 }
 
-// decodePending returns the object of a committed write, or nil if the transaction fails.
+// decodePending returns the object of a committed write. It returns nil if that is deleted, or if tx fails.
 func (t Table[T]) decodePending(tx *Tx, id string, write pendingWrite) *T {
+	if t.parts != nil { // it cannot be rebuilt from one record
+		committed := &Tx{ctx: tx.ctx, client: tx.client, cache: tx.cache, head: tx.head}
+		object := t.Get(committed, id)
+		tx.fail(committed.err)
+		return object
+	}
+	if write.value == nil {
+		return nil
+	}
 	primed, ok := write.object.(*T)
 	if !ok {
 		return t.decode(tx, id, write.value, write.revision)
@@ -62,61 +96,75 @@ func (t Table[T]) hasWrittenParts(tx *Tx) bool {
 	return t.parts != nil && slices.ContainsFunc(t.parts.kinds, tx.hasWritten)
 }
 
-// cachedTable returns the table at the revision that tx reads, or nil if it is not cached. The caller holds the
-// cache's mutex.
-func (t Table[T]) cachedTable(tx *Tx) *cachedTable {
-	c := tx.cache
-	table := c.tables[t.kind]
-	if table == nil || table.guard != tx.guard {
-		return nil
+// cachedContent returns the table at the revision that tx reads, if it is cached. The caller holds the cache's mutex.
+func (t Table[T]) cachedContent(tx *Tx) (content tableContent, ok bool) {
+	table := tx.cache.tables[t.kind]
+	if table == nil || table.guard < tx.guard {
+		return tableContent{}, false
 	}
-	if len(table.pending) == 0 {
-		return table
+	if len(table.pending) > 0 && table.changed <= tx.guard {
+		t.applyPending(tx, table)
 	}
+	if table.isValidAt(tx.guard) {
+		return table.tableContent, true
+	}
+	for _, version := range table.earlier {
+		if version.isValidAt(tx.guard) {
+			return version.tableContent, true
+		}
+	}
+	return tableContent{}, false
+}
+
+// applyPending makes a new version of a table from its pending writes, all of which tx sees. It leaves the table as it
+// is if tx fails.
+func (t Table[T]) applyPending(tx *Tx, table *cachedTable) {
+	known := tx.cache.kinds[t.kind]
 	ids := slices.Clone(table.ids)
 	items := slices.Clone(table.items.([]*T))
 	for id, write := range table.pending {
-		i, exists := slices.BinarySearch(ids, id)
-		if write.value == nil {
-			if exists {
-				ids = slices.Delete(ids, i, i+1)
-				items = slices.Delete(items, i, i+1)
-			}
-			delete(c.kinds[t.kind], id)
-			continue
-		}
 		object := t.decodePending(tx, id, write)
-		if object == nil { // the transaction has failed
-			delete(c.tables, t.kind)
-			return nil
+		if tx.err != nil {
+			return
 		}
-		if exists {
+		i, exists := slices.BinarySearch(ids, id)
+		switch {
+		case object == nil && exists:
+			ids = slices.Delete(ids, i, i+1)
+			items = slices.Delete(items, i, i+1)
+		case exists:
 			items[i] = object
-		} else {
+		case object != nil:
 			ids = slices.Insert(ids, i, id)
 			items = slices.Insert(items, i, object)
 		}
-		c.kinds[t.kind][id] = decoded{write.revision, object}
+		if object == nil {
+			delete(known, id)
+		} else if t.parts == nil {
+			known[id] = decoded{write.revision, object}
+		}
 	}
-	table.tableContent = tableContent{ids, items}
+	if len(table.earlier) == keptVersions {
+		table.earlier = slices.Delete(table.earlier, 0, 1)
+	}
+	table.earlier = append(table.earlier, table.tableVersion)
+	table.tableVersion = tableVersion{tableContent: tableContent{ids, items}, since: table.changed}
 	table.pending = map[string]pendingWrite{}
-	return table
 }
 
-// content returns the committed objects of a table, if they are in memory. The transaction keeps them, because the next
-// commit moves the cache to a revision that it cannot use.
+// content returns the committed objects of a table, if they are in memory. The transaction keeps them, because later
+// commits may move the cache to a revision that it cannot use.
 func (t Table[T]) content(tx *Tx) (content tableContent, ok bool) {
 	tx.cache.mu.Lock()
 	defer tx.cache.mu.Unlock()
 	if kept, ok := tx.tables[t.kind]; ok {
 		return kept, true
 	}
-	table := t.cachedTable(tx)
-	if table == nil {
-		return tableContent{}, false
+	content, ok = t.cachedContent(tx)
+	if ok {
+		tx.keep(t.kind, content)
 	}
-	tx.keep(t.kind, table.tableContent)
-	return table.tableContent, true
+	return content, ok
 }
 
 // keep stores a table for the rest of the transaction. The caller holds the cache's mutex.
@@ -133,7 +181,10 @@ func (t Table[T]) fillCache(tx *Tx, records []*mvccpb.KeyValue, items []*T) {
 	if t.hasWrittenParts(tx) || tx.err != nil || len(items) != len(records) {
 		return
 	}
-	table := &cachedTable{tableContent: tableContent{items: items}, guard: tx.guard, pending: map[string]pendingWrite{}}
+	table := &cachedTable{
+		tableVersion: tableVersion{tableContent: tableContent{items: items}, since: tx.guard},
+		guard:        tx.guard, pending: map[string]pendingWrite{},
+	}
 	if t.parts != nil {
 		table.parts = t.parts.kinds
 	}
@@ -152,8 +203,7 @@ func (t Table[T]) fillCache(tx *Tx, records []*mvccpb.KeyValue, items []*T) {
 	}
 }
 
-// advance moves the tables that were valid for tx to the revision at which it committed. A table with parts is evicted
-// if tx wrote to it, because its objects cannot be rebuilt from one record.
+// advance moves the tables that were current for tx to the revision at which it committed.
 func (c *cache) advance(tx *Tx, revision int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -162,21 +212,49 @@ func (c *cache) advance(tx *Tx, revision int64) {
 			continue
 		}
 		table.guard = revision
-		evict := false
 		for key, value := range tx.writes {
 			written, id, _ := strings.Cut(strings.TrimPrefix(key, prefix), "/")
-			if written == kind {
-				write := pendingWrite{value: value, revision: revision}
-				if primed := tx.primed[key]; bytes.Equal(primed.value, value) { // a later write may have replaced it
-					write.object = primed.object
-				}
-				table.pending[id] = write
+			if written != kind && !slices.Contains(table.parts, written) {
+				continue
 			}
-			evict = evict || slices.Contains(table.parts, written)
+			write := pendingWrite{value: value, revision: revision}
+			if primed := tx.primed[key]; bytes.Equal(primed.value, value) { // a later write may have replaced it
+				write.object = primed.object
+			}
+			table.pending[id] = write
+			table.until = cmp.Or(table.until, revision)
+			table.changed = revision
 		}
-		if evict || table.parts != nil && len(table.pending) > 0 || len(table.pending) > len(table.ids)+maxPending {
+		if n := len(table.pending); n > len(table.ids)+maxPending || table.parts != nil && n > maxPendingParts {
 			delete(c.tables, kind)
 		}
+	}
+}
+
+// runningCommit is a commit of this process that the cache does not have yet.
+type runningCommit struct {
+	guard int64 // guard revision that its transaction has read
+	done  chan struct{}
+}
+
+// announce notes that tx is about to commit. The caller calls done after [cache.advance], or after a failure.
+func (c *cache) announce(tx *Tx) (done func()) {
+	commit := &runningCommit{guard: tx.guard, done: make(chan struct{})}
+	c.running.Store(commit)
+	return func() { close(commit.done) }
+}
+
+// await waits until the cache has the commit that a new transaction reads. etcd shows a commit to readers before it
+// responds to the writer, and they would otherwise load every table again.
+func (c *cache) await(ctx context.Context, guard int64) {
+	commit := c.running.Load()
+	if commit == nil || commit.guard >= guard {
+		return
+	}
+	select {
+	case <-commit.done:
+	case <-ctx.Done():
+	case <-time.After(commitWait): // another process has committed, and ours is stuck
 	}
 }
 

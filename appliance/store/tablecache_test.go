@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -190,7 +191,7 @@ func (kv *countingKV) Get(ctx context.Context, key string, opts ...clientv3.OpOp
 	return kv.KV.Get(ctx, key, opts...)
 }
 
-// TestTransactionKeepsTables commits during a read transaction. The transaction must read each table at most once,
+// TestTransactionKeepsTables commits during a read transaction. The transaction must use the cache all the same,
 // and must not see the commit.
 func TestTransactionKeepsTables(t *testing.T) {
 	s := led(t, t.TempDir())
@@ -233,14 +234,124 @@ func TestTransactionKeepsTables(t *testing.T) {
 		if n := len(Alarms().Scan(tx)); n != 2*hosts {
 			t.Errorf("Scan returned %d alarms, want the stored and the written ones", n)
 		}
-		if n := counter.reads.Load(); n != 3 {
-			t.Errorf("%d reads, want one each for the hosts, their last-seen times and the alarms", n)
+		if n := counter.reads.Load(); n != 0 {
+			t.Errorf("%d reads, although the cache has the earlier version of each table", n)
 		}
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+}
+
+// TestOvertakenTransactionsAreExact begins transactions at many revisions, and uses them later in any order.
+func TestOvertakenTransactionsAreExact(t *testing.T) {
+	s := led(t, t.TempDir())
+	defer s.Close()
+	random := rand.New(rand.NewPCG(5, 6))
+	var begun []*Tx
+	for step := range 400 {
+		id := fmt.Sprint(random.IntN(8))
+		text := fmt.Sprint(step)
+		changes := []func(tx *Tx){
+			func(tx *Tx) { Hosts().Put(tx, &api.Host{ID: id, Name: text}) },
+			func(tx *Tx) { Hosts().Delete(tx, id) },
+			func(tx *Tx) { SetLastSeen(tx, id, time.Unix(int64(step), 0).UTC(), nil) },
+			func(tx *Tx) { Configs().PutAs(tx, id, &spec.Config{Hostname: text}) },
+			func(tx *Tx) { Configs().Delete(tx, id) },
+		}
+		_, err := s.Update(t.Context(), func(tx *Tx) error {
+			changes[random.IntN(len(changes))](tx)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		tx, err := s.begin(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		begun = append(begun, tx)
+		if random.IntN(2) == 0 {
+			old := s.open(t.Context(), begun[max(0, len(begun)-1-random.IntN(3)*random.IntN(8))].head)
+			peekAll(t, old)
+			scanAll(t, old)
+			if old.err != nil || t.Failed() {
+				t.Fatalf("step %d: %v", step, old.err)
+			}
+		}
+	}
+}
+
+// TestReaderAwaitsCommit begins a transaction after etcd has applied a commit, but before the cache has it.
+func TestReaderAwaitsCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &cache{}
+		done := c.announce(&Tx{head: head{guard: 7}})
+		var readers atomic.Int32
+		for _, guard := range []int64{7, 8} {
+			go func() {
+				c.await(t.Context(), guard)
+				readers.Add(1)
+			}()
+		}
+		synctest.Wait()
+		if n := readers.Load(); n != 1 {
+			t.Errorf("%d readers have begun, want the one that does not see the commit", n)
+		}
+		done()
+		synctest.Wait()
+		if n := readers.Load(); n != 2 {
+			t.Errorf("%d readers have begun after the commit", n)
+		}
+	})
+}
+
+// TestDigestsFollowTheChange counts the alarms that are digested again after one has changed.
+func TestDigestsFollowTheChange(t *testing.T) {
+	s := led(t, t.TempDir())
+	defer s.Close()
+	report := func(host, disks int) {
+		t.Helper()
+		root := fmt.Sprint("host/", host)
+		var conditions []api.Condition
+		for i := range disks {
+			conditions = append(conditions, api.Condition{Kind: "custom", Entity: fmt.Sprint(root, "/disk/", i)})
+		}
+		_, err := s.Update(t.Context(), func(tx *Tx) error {
+			tx.Reconcile("test", root, conditions)
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	check := func(wantTotal, wantDigested int) {
+		t.Helper()
+		var total, digested int
+		count := func(_ string, alarms []*api.Alarm) *int {
+			digested += len(alarms)
+			return new(len(alarms))
+		}
+		err := s.View(t.Context(), func(tx *Tx) error {
+			for _, n := range DigestAlarms(tx, count) {
+				total += *n
+			}
+			return nil
+		})
+		if err != nil || total != wantTotal || digested != wantDigested {
+			t.Errorf("digested %d of %d alarms, want %d of %d: %v", digested, total, wantDigested, wantTotal, err)
+		}
+	}
+	for host := range 10 {
+		report(host, 5)
+	}
+	check(50, 50)
+	check(50, 0)
+	report(3, 6)
+	check(51, 6)
+	report(4, 0)
+	check(46, 0)
 }
 
 // TestPrime checks that the cache takes a primed object, unless the transaction has replaced its record.
