@@ -3,7 +3,6 @@ package api
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"slices"
 	"strings"
 	"time"
 )
@@ -20,7 +19,19 @@ const (
 )
 
 // Rank orders severities from 1 (warning) to 4 (critical). It returns 0 for an unknown one.
-func (s Severity) Rank() int { return slices.Index([]Severity{Warning, Minor, Major, Critical}, s) + 1 }
+func (s Severity) Rank() int {
+	switch s { // several times as fast as a search, and lists of alarms are sorted by it
+	case Warning:
+		return 1
+	case Minor:
+		return 2
+	case Major:
+		return 3
+	case Critical:
+		return 4
+	}
+	return 0
+}
 
 // Condition is a current fault as reported by its source. Kind and entity together identify it.
 type Condition struct {

@@ -73,7 +73,7 @@ func TestOversee(t *testing.T) {
 	alarms[1].Cause = "a200"
 	alarms[3].Shelved = &Annotation{Until: now.Add(time.Hour)}
 	alarms[5].State = Cleared
-	all := Summarize(alarms, ShowActive, Filter{}, 0, 100, now)
+	all := Summarize(alarms, ShowActive, Filter{}.MatchesAlarm, 0, 100, now)
 	if all.Active[Minor] != 246 || all.Urgent != 1 || all.Shelved != 1 || all.Cleared != 1 || all.Worst.ID != "a200" ||
 		all.Hosts["1"] != 124 || all.Found != 247 || len(all.Items) != 100 || all.Items[0].ID != "a200" ||
 		all.Follow["a200"] != 1 {
@@ -83,7 +83,7 @@ func TestOversee(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	last := Summarize(alarms, ShowActive, odd, 900, 100, now)
+	last := Summarize(alarms, ShowActive, odd.MatchesAlarm, 900, 100, now)
 	ids := []string{last.Items[0].ID, last.Items[len(last.Items)-1].ID}
 	if last.From != 100 || last.Found != 122 || last.Active[Minor] != 246 ||
 		!slices.Equal(ids, []string{"a207", "a249"}) {

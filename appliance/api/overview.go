@@ -39,16 +39,20 @@ const (
 	ShowAll     = "all" // all active alarms
 )
 
-// Summarize returns the overview of all alarms of a site. Its page has at most limit alarms of the group show that
-// match the filter, starting at index from.
-func Summarize(alarms []*Alarm, show string, filter Filter, from, limit int, now time.Time) *Overview {
+// Summarize returns the overview of all alarms of a site. Its page has at most limit alarms of the group show for
+// which matches is true, starting at index from.
+func Summarize(alarms []*Alarm, show string, matches func(*Alarm) bool, from, limit int, now time.Time) *Overview {
 	out := &Overview{Schema: 1, Active: map[Severity]int{}, Hosts: map[string]int{}, Items: []*Alarm{},
 		Follow: map[string]int{}}
 	tally := &AlarmTally{Active: out.Active}
-	var found []*Alarm
+	found := make([]*Alarm, 0, len(alarms))
+	consequences := map[string]int{}
 	for _, a := range alarms {
+		if a.Cause != "" {
+			consequences[a.Cause]++
+		}
 		if group := out.count(a, tally, now); group == show || show == ShowAll && a.State == Active {
-			if filter.MatchesAlarm(a) {
+			if matches(a) {
 				found = append(found, a)
 			}
 		}
@@ -56,19 +60,33 @@ func Summarize(alarms []*Alarm, show string, filter Filter, from, limit int, now
 	out.Shelved = tally.Shelved
 	out.Urgent = tally.Urgent
 	out.AcknowledgedCritical = tally.AcknowledgedCritical
-	slices.SortFunc(found, compareUrgency)
 	out.Found = len(found)
 	out.From, out.Items = Paginate(found, from, limit)
-	shown := map[string]bool{}
+	out.Items = append(out.Items[:0], mostUrgent(found, out.From+len(out.Items))[out.From:]...)
 	for _, a := range out.Items {
-		shown[a.ID] = true
-	}
-	for _, a := range alarms {
-		if shown[a.Cause] {
-			out.Follow[a.Cause]++
+		if n := consequences[a.ID]; n > 0 {
+			out.Follow[a.ID] = n
 		}
 	}
 	return out
+}
+
+// mostUrgent returns the first n alarms in the order of urgency, without sorting the others.
+func mostUrgent(alarms []*Alarm, n int) (best []*Alarm) {
+	var bound *Alarm // at least n alarms precede it
+	for _, a := range alarms {
+		if bound != nil && compareUrgency(a, bound) > 0 {
+			continue
+		}
+		best = append(best, a)
+		if len(best) > 2*n {
+			slices.SortFunc(best, compareUrgency)
+			bound = best[n]
+			best = best[:n]
+		}
+	}
+	slices.SortFunc(best, compareUrgency)
+	return best[:n]
 }
 
 // Paginate returns the page of a list that starts at index from, or the last page if the list has become shorter.

@@ -29,6 +29,14 @@ func (c *Client) AlarmsOn(ctx context.Context, entity string, all bool) ([]api.A
 	return listPages[api.Alarm](ctx, c, listing{path: "/v1/alarms", query: query})
 }
 
+// AlarmsHoldingAll returns the alarms in any state whose kind keeps hosts from being shut down. Release 0.4 returns the
+// others too.
+func (c *Client) AlarmsHoldingAll(ctx context.Context) ([]api.Alarm, error) {
+	query := url.Values{"all": {"true"}, "holds": {"all"}}
+	alarms, _, err := listPages[api.Alarm](ctx, c, listing{path: "/v1/alarms", query: query})
+	return alarms, err
+}
+
 // AlarmsWithPrefix returns the first alarms in any state whose IDs begin with prefix, at most lines of them.
 func (c *Client) AlarmsWithPrefix(ctx context.Context, prefix string, lines int) ([]api.Alarm, error) {
 	query := url.Values{"all": {"true"}}

@@ -101,7 +101,7 @@ func dataRisk(ctx context.Context, site *client.Client, h *api.Host) string {
 	var hosts []api.Host
 	var reads errgroup.Group
 	reads.Go(func() (err error) {
-		alarms, _, err = site.Alarms(ctx, true)
+		alarms, err = site.AlarmsHoldingAll(ctx)
 		return err
 	})
 	reads.Go(func() (err error) {

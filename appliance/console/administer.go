@@ -61,7 +61,7 @@ func (e *effect) addBlockers(p *page, request string, blockers []api.Blocker, fo
 // checkRisk adds the reasons that the site needs a host now, as roost host restart does: its quorum, which only a
 // forced request may break, or an alarm. Lock and shutdown use [effect.precheck] instead.
 func (e *effect) checkRisk(p *page, h hostView, request string, force bool) error {
-	alarms, err := list[*api.Alarm](p, "/v1/alarms?all=true")
+	alarms, err := list[*api.Alarm](p, "/v1/alarms?all=true&holds=all")
 	if err != nil {
 		return err
 	}

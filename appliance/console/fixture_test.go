@@ -90,7 +90,7 @@ func (h *harbour) overview(query string, out *api.Overview) error {
 	filter, err := api.ParseFilter(asked.Get("match"), today, api.AlarmKeys)
 	from, _ := strconv.Atoi(asked.Get("from")) // none: the first
 	limit, _ := strconv.Atoi(asked.Get("limit"))
-	*out = *api.Summarize(alarms.Items, asked.Get("show"), filter, from, limit, today)
+	*out = *api.Summarize(alarms.Items, asked.Get("show"), filter.MatchesAlarm, from, limit, today)
 	return err
 }
 

@@ -21,7 +21,7 @@ func (s *Server) alarmRoutes() []route {
 	faults := s.config.Faults
 	return []route{
 		on(get, "/v1/alarms", reader, "listAlarms", s.alarms).
-			reads("all", "severity", "entity", "state", "prefix", "after", "limit", "max").watched("alarm"),
+			reads("all", "severity", "entity", "state", "prefix", "holds", "after", "limit", "max").watched("alarm"),
 		on(get, "/v1/alarm-overview", reader, "sumUpAlarmsAndListTheMostSevereFirst", s.alarmOverview).
 			reads("match", "show", "from", "limit").watched("alarm"),
 		on(post, "/v1/alarms", operator, "raiseAlarm", submit(faults.Raise)).
@@ -61,6 +61,7 @@ func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 	list := fault.List{
 		Entity: query.Get("entity"), State: api.State(query.Get("state")),
 		Severity: api.Severity(query.Get("severity")), Prefix: query.Get("prefix"),
+		Holds: catalogue.Hold(query.Get("holds")),
 	}
 	switch all := query.Get("all"); all {
 	case "", "false":
@@ -76,6 +77,9 @@ func (s *Server) alarms(c *call, in *nothing) (*api.List[*api.Alarm], error) {
 	if !slices.Contains([]api.State{"", api.Pending, api.Active, api.Cleared}, list.State) {
 		const states = "pending, standing or ended" // frozen: JSON values
 		return nil, api.Invalid.Errorf("cannot list: state %q is not %s", list.State, states)
+	}
+	if list.Holds.Rank() < 0 {
+		return nil, api.Invalid.Errorf("cannot list: holds is %q, not last, host, updates or all", list.Holds)
 	}
 	out, err := page[api.Alarm](s, list)(c, in)
 	if err != nil {
@@ -130,28 +134,15 @@ func (s *Server) alarmOverview(c *call, _ *nothing) (*api.Overview, error) {
 			}
 		}
 	}
-	all := &api.List[*api.Alarm]{}
-	everything := fault.List{All: true}
-	complete := func(*api.Overview) {}
+	var out *api.Overview
 	err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		if filter.Empty() {
-			all.Items, complete = fault.Outline(tx)
-		} else { // the filter needs names and texts
-			all.Items, _ = everything.Page(tx, "", 0)
-		}
-		all.Revision = tx.Revision()
+		outline := fault.ReadOutline(tx)
+		outline.Alarms = s.withUnstored(tx, fault.List{All: true}, outline.Alarms)
+		out = outline.Summarize(show, filter, from, limit, s.config.Now())
+		out.Revision = tx.Revision()
 		return nil
 	})
-	if err == nil {
-		err = s.appendUnstored(c, everything, all)
-	}
-	if err != nil {
-		return nil, err
-	}
-	out := api.Summarize(all.Items, show, filter, from, limit, s.config.Now())
-	complete(out)
-	out.Revision = all.Revision
-	return out, nil
+	return out, err
 }
 
 // alarmKinds lists the catalog with the site's overrides applied.

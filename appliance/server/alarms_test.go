@@ -185,7 +185,7 @@ func TestAlarmFilters(t *testing.T) {
 		"": 3, "all=true": 4, "severity=major": 2, "severity=critical": 1, "state=pending": 1, "state=ended": 0,
 		"entity=ceph":          1,
 		"entity=host/worker-0": 2, "entity=host/a/disk": 1, "entity=host/worker": 0,
-		"entity=host/a&severity=major&all=true": 2,
+		"entity=host/a&severity=major&all=true": 2, "all=true&holds=all": 1,
 	} {
 		var list api.List[api.Alarm]
 		w := o.call("reader", http.MethodGet, "/v1/alarms?"+query, "")

@@ -135,8 +135,7 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 
 // collectRecords adds the metrics of alarms, hosts and updates.
 func (s *Server) collectRecords(g gauges, tx *store.Tx) {
-	alarms, _ := fault.List{}.Page(tx, "", 0)
-	for _, a := range s.withUnstored(tx, fault.List{}, alarms) {
+	for _, a := range s.withUnstored(tx, fault.List{}, fault.List{}.Stored(tx)) {
 		g.add("roost_alarms", 1, a.Kind, string(a.Severity))
 	}
 	for _, h := range store.Hosts().Scan(tx) {

@@ -732,6 +732,9 @@ operations:
         description: "List only pending, active (`standing`) or cleared (`ended`) alarms." # frozen: JSON values
       entity: {description: "List only alarms on this entity or its parts, such as `host/worker-0` or `ceph`."}
       prefix: {description: List only alarms whose ID begins with this text.}
+      holds:
+        enum: [last, host, updates, all]
+        description: List only alarms whose field `holds` has this value.
   sumUpAlarmsAndListTheMostSevereFirst:
     tag: Alarms
     summary: Summarize alarms

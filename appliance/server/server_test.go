@@ -270,6 +270,7 @@ func TestProblems(t *testing.T) {
 		{"GET", "/v1/watch?after=x", "", 400, api.Invalid},
 		{"GET", "/v1/updates/latest", "", 404, api.NotFound},
 		{"GET", "/v1/alarms?all=maybe", "", 400, api.Invalid},
+		{"GET", "/v1/alarms?holds=most", "", 400, api.Invalid},
 		{"GET", "/v1/alarms/disk-failing", "", 404, api.NotFound},
 		{"POST", "/v1/alarms/disk-failing/acknowledge", `{"note":""}`, 404, api.NotFound},
 		{"POST", "/v1/updates", `{"release":{"version":"9"}}`, 404, api.NotFound},

@@ -13,8 +13,8 @@ import (
 // causes finds the root cause of an alarm, so that a powered-off host appears as one alarm and not as one for each of
 // its disks and services. The result depends on all alarms, so it is computed on read.
 type causes struct {
-	alarms map[causeKey][]*api.Alarm
-	hosts  map[string]*api.Host // hosts by ID
+	alarms map[causeKey][][]*api.Alarm // possible causes, in one list for each range
+	hosts  map[string]*api.Host        // hosts by ID
 
 	placement *api.Placement
 }
@@ -37,14 +37,14 @@ func Explain(alarms []*api.Alarm, placement *api.Placement, hosts ...*api.Host) 
 }
 
 func causesAmong(alarms []*api.Alarm, placement *api.Placement, hosts []*api.Host) causes {
-	found := causes{map[causeKey][]*api.Alarm{}, map[string]*api.Host{}, cmp.Or(placement, &api.Placement{})}
-	for _, a := range alarms {
-		if a.State != api.Active || len(kindOf(a.Kind).Consequences) == 0 {
-			continue
-		}
-		for _, host := range []string{anyHost, hostOf(a.Entity)} {
-			key := causeKey{a.Kind, host}
-			found.alarms[key] = append(found.alarms[key], a)
+	return causesIn([]*digest{digestOf("", alarms)}, placement, hosts)
+}
+
+func causesIn(ranges []*digest, placement *api.Placement, hosts []*api.Host) causes {
+	found := causes{map[causeKey][][]*api.Alarm{}, map[string]*api.Host{}, cmp.Or(placement, &api.Placement{})}
+	for _, d := range ranges {
+		for key, alarms := range d.causes {
+			found.alarms[key] = append(found.alarms[key], alarms)
 		}
 	}
 	for _, h := range hosts {
@@ -55,25 +55,55 @@ func causesAmong(alarms []*api.Alarm, placement *api.Placement, hosts []*api.Hos
 	return found
 }
 
+// mayExplain reports whether any alarm of a range can have a cause.
+func (c causes) mayExplain(d *digest) bool {
+	for effect := range d.effects {
+		for _, kind := range kindOf(effect.kind).Causes {
+			if len(c.alarms[causeKey{kind, effect.host}]) > 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// with yields the possible causes that have a kind and a host, ordered by ID.
+func (c causes) with(kind, host string) iter.Seq[*api.Alarm] {
+	return func(yield func(*api.Alarm) bool) {
+		for _, list := range c.alarms[causeKey{kind, host}] {
+			for _, a := range list {
+				if !yield(a) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// hostsOfCauses returns the hosts on which the cause of an alarm can be, apart from a peer.
+func hostsOfCauses(a *api.Alarm) []string {
+	if host := hostOf(a.Entity); host != noHost {
+		return []string{host, noHost}
+	}
+	return []string{anyHost}
+}
+
 // of returns the ID of the alarm that causes an active alarm, or "" if there is none.
 func (c causes) of(a *api.Alarm) string {
 	if a.State != api.Active || len(c.alarms) == 0 {
 		return ""
 	}
-	hosts := []string{hostOf(a.Entity), noHost}
-	if hosts[0] == noHost {
-		hosts = []string{anyHost}
-	}
+	hosts := hostsOfCauses(a)
 	for _, kind := range kindOf(a.Kind).Causes {
 		for _, host := range hosts {
-			for _, cause := range c.alarms[causeKey{kind, host}] {
+			for cause := range c.with(kind, host) {
 				if maySuppress(cause, a) && compatible(a.Entity, cause.Entity) &&
 					(host != anyHost || c.dependsOn(a, cause)) {
 					return cause.ID
 				}
 			}
 		}
-		for _, cause := range c.alarms[causeKey{kind, peerOf(a.Entity)}] {
+		for cause := range c.with(kind, peerOf(a.Entity)) {
 			if maySuppress(cause, a) {
 				return cause.ID
 			}

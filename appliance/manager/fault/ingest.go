@@ -52,14 +52,13 @@ func (m *Manager) Ingest(ctx context.Context, host string, report *api.HostAlarm
 		}
 		conditions = m.permitted(h, report, clockOffset(report.Now, tx.Now()))
 		own := sourceOn(host, "")
-		isOwn := func(source string) bool { return strings.HasPrefix(source, own) }
-		for _, a := range store.Alarms().Scan(tx) {
-			if !isOwn(a.Source) && !slices.ContainsFunc(a.OtherSources, isOwn) {
-				continue
-			}
-			for _, source := range a.Sources() { // sources that report nothing now, or are gone
-				at := Scope{source, a.Root()}
-				if _, covered := conditions[at]; !covered && coversSource(report, host, source) {
+		for _, d := range digests(tx) {
+			for _, at := range d.scopes {
+				if !strings.HasPrefix(at.Source, own) {
+					continue
+				}
+				// The source reports nothing now, or is gone.
+				if _, covered := conditions[at]; !covered && coversSource(report, host, at.Source) {
 					conditions[at] = nil
 				}
 			}

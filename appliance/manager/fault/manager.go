@@ -44,13 +44,9 @@ type Manager struct {
 	sequencers sequencers
 	buffer     buffer
 
-	mu            sync.Mutex // guards the fields below
-	ages          ages
-	alarms        []*api.Alarm // alarms as of the last review
-	reviewedKinds *Kinds       // used in the last review
-	due           time.Time    // next time-based transition, on the monotonic clock
-	dueWall       time.Time    // the same moment on the wall clock
-	trimmed       time.Time    // time when old events were last dropped
+	mu      sync.Mutex         // guards the fields below
+	reviews map[string]*review // last review of each range of alarms, by its prefix
+	trimmed time.Time          // time when old events were last dropped
 
 	untrimmed atomic.Int64          // events logged since trimmed
 	kinds     atomic.Pointer[Kinds] // latest overrides
@@ -64,16 +60,14 @@ func New(config Config) *Manager {
 	if config.Log == nil {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
-	return &Manager{config: config, ages: ages{}}
+	return &Manager{config: config}
 }
 
 // TakeOver resets the delay timers to the stored times. It is called when this controller becomes active.
 func (m *Manager) TakeOver() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	clear(m.ages)
-	m.alarms = nil
-	m.due = time.Time{}
+	m.reviews = nil
 }
 
 // Ensure reconciles the stored alarms with the conditions that follow from the site's records.
@@ -82,8 +76,8 @@ func (m *Manager) Ensure(ctx context.Context) error {
 	var byScope map[Scope][]api.Condition
 	var orphans []string
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
-		alarms := store.Alarms().Scan(tx)
-		facts.read(tx, alarms)
+		ranges := digests(tx)
+		facts.read(tx, ranges)
 		if m.config.Operations != nil {
 			facts.Operations = m.config.Operations(tx)
 			facts.Departures = store.Placement(tx).Departures
@@ -94,9 +88,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		if m.config.BMC != nil {
 			facts.BMC = func(host string) *api.BMC { return m.config.BMC(tx, host) }
 		}
-		orphans = orphansAmong(alarms, facts.Hosts)
+		orphans = orphansAmong(ranges, facts.Hosts)
 		byScope = facts.Conditions()
-		known := addStaleScopes(byScope, alarms, facts)
+		known := addStaleScopes(byScope, ranges, facts)
 		maps.DeleteFunc(byScope, func(at Scope, conditions []api.Condition) bool {
 			return !known[at] && len(conditions) == 0
 		})
@@ -120,14 +114,19 @@ func (m *Manager) Ensure(ctx context.Context) error {
 
 // orphansAmong returns the IDs of the active alarms of removed hosts. They clear without delay, because the fault
 // cannot recur and another host may reuse the name.
-func orphansAmong(alarms []*api.Alarm, hosts []*api.Host) (ids []string) {
+func orphansAmong(ranges []*digest, hosts []*api.Host) (ids []string) {
 	known := map[string]bool{noHost: true}
 	for _, h := range hosts {
 		known[h.ID] = true
 	}
-	for _, a := range alarms {
-		if a.State == api.Active && !known[hostOf(a.Entity)] {
-			ids = append(ids, a.ID)
+	for _, d := range ranges {
+		if !slices.ContainsFunc(d.hosts, func(id string) bool { return !known[id] }) {
+			continue
+		}
+		for _, a := range d.alarms {
+			if a.State == api.Active && !known[hostOf(a.Entity)] {
+				ids = append(ids, a.ID)
+			}
 		}
 	}
 	return ids
@@ -197,7 +196,7 @@ func (m *Manager) gatherFacts(ctx context.Context) *Facts {
 }
 
 // read adds the facts from the store.
-func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
+func (f *Facts) read(tx *store.Tx, ranges []*digest) {
 	f.Time = tx.Now()
 	f.Site = store.Sites().Get(tx, "site")
 	f.kinds = ReadKinds(tx)
@@ -213,10 +212,8 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 	f.site = store.Topology(tx)
 	f.model = nil
 	f.Current = map[string]api.Severity{}
-	for _, a := range alarms {
-		// hosts apply thresholds to their own alarms
-		own := len(a.OtherSources) > 0 || !strings.HasPrefix(a.Source, "host/")
-		if own && a.State != api.Cleared && a.QuietSince.IsZero() {
+	for _, d := range ranges {
+		for _, a := range d.measured {
 			f.Current[a.Kind+" "+a.Entity] = a.Severity
 		}
 	}
@@ -224,7 +221,7 @@ func (f *Facts) read(tx *store.Tx, alarms []*api.Alarm) {
 
 // addStaleScopes adds empty scopes for alarms whose entity no longer exists (a removed host, or an earlier
 // update), and for the cluster-wide alarms of a lost coordinator. It returns the scopes that have alarms.
-func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, facts *Facts) map[Scope]bool {
+func addStaleScopes(byScope map[Scope][]api.Condition, ranges []*digest, facts *Facts) map[Scope]bool {
 	hosts := map[string]bool{}
 	known := map[Scope]bool{}
 	byID := map[string]*api.Host{}
@@ -232,23 +229,12 @@ func addStaleScopes(byScope map[Scope][]api.Condition, alarms []*api.Alarm, fact
 		hosts["host/"+h.ID] = true
 		byID[h.ID] = h
 	}
-	var last Scope
-	for _, a := range alarms {
-		root := a.Root()
-		// alarms with the same root are adjacent
-		if last.Source == a.Source && last.Root == root && len(a.OtherSources) == 0 {
-			continue
-		}
-		last = Scope{a.Source, root}
-		for _, source := range a.Sources() {
-			at := Scope{source, root}
-			if known[at] {
-				continue
-			}
+	for _, d := range ranges {
+		for _, at := range d.scopes {
 			known[at] = true
-			stale := isForgotten(root, hosts) || isForgotten(source, hosts) ||
-				facts.succeeded(byID[hostOf(source)], root)
-			if _, covered := byScope[at]; !covered && (source == fromRecords || stale) {
+			stale := isForgotten(at.Root, hosts) || isForgotten(at.Source, hosts) ||
+				facts.succeeded(byID[hostOf(at.Source)], at.Root)
+			if _, covered := byScope[at]; !covered && (at.Source == fromRecords || stale) {
 				byScope[at] = nil
 			}
 		}
@@ -269,7 +255,7 @@ func (m *Manager) Advance(ctx context.Context) error {
 			kinds = ReadKinds(tx)
 			m.SetKinds(kinds)
 		}
-		due = m.review(store.Alarms().Scan(tx), kinds, monotonic, tx.Now())
+		due = m.review(digests(tx), kinds, monotonic, tx.Now())
 		return nil
 	})
 	if err != nil {
@@ -317,19 +303,44 @@ type aged struct {
 	age      time.Duration
 }
 
-// review returns the alarms that have a transition due, by ID. It skips the scan if the alarms are unchanged, nothing
+// review is the result of checking a range of alarms for time-based transitions.
+type review struct {
+	digest  *digest
+	kinds   *Kinds
+	ages    ages
+	due     time.Time // next transition, on the monotonic clock
+	dueWall time.Time // the same moment on the wall clock
+}
+
+// review returns the alarms that have a transition due, by ID. It skips a range if its alarms are unchanged, nothing
 // is due, and the wall clock has not been set.
-func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, monotonic, now time.Time) map[string]aged {
-	idle := monotonic.Before(m.due) && (m.due.Sub(monotonic)-m.dueWall.Sub(now)).Abs() < skew
-	if len(alarms) == 0 && len(m.ages) == 0 || same(alarms, m.alarms) && kinds == m.reviewedKinds && idle {
-		return nil
-	}
-	m.ages.prune(alarms)
+func (m *Manager) review(ranges []*digest, kinds *Kinds, monotonic, now time.Time) map[string]aged {
 	due := map[string]aged{}
+	reviews := make(map[string]*review, len(ranges))
+	for _, d := range ranges {
+		r := m.reviews[d.prefix]
+		if r == nil {
+			r = &review{ages: ages{}}
+		}
+		reviews[d.prefix] = r
+		idle := monotonic.Before(r.due) && (r.due.Sub(monotonic)-r.dueWall.Sub(now)).Abs() < skew
+		if r.digest != d || r.kinds != kinds || !idle {
+			r.digest = d
+			r.kinds = kinds
+			r.collect(due, monotonic, now)
+		}
+	}
+	m.reviews = reviews
+	return due
+}
+
+// collect adds the alarms that have a transition due, and notes the time of the next one.
+func (r *review) collect(due map[string]aged, monotonic, now time.Time) {
+	r.ages.prune(r.digest.alarms)
 	wait := time.Hour
-	for _, a := range alarms {
-		age := m.ages.of(a, monotonic, now)
-		left := min(transitionAge(a, kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
+	for _, a := range r.digest.alarms {
+		age := r.ages.of(a, monotonic, now)
+		left := min(transitionAge(a, r.kinds.Of(a.Kind, a.Entity))-age, shelvedFor(a, now))
 		if isFuture(a, now) {
 			left = 0
 		}
@@ -338,12 +349,6 @@ func (m *Manager) review(alarms []*api.Alarm, kinds *Kinds, monotonic, now time.
 		}
 		wait = min(wait, left)
 	}
-	m.alarms = alarms
-	m.reviewedKinds = kinds
-	m.due = monotonic.Add(wait)
-	m.dueWall = now.Add(wait)
-	return due
+	r.due = monotonic.Add(wait)
+	r.dueWall = now.Add(wait)
 }
-
-// same reports whether two results of [store.Table.Scan] are the same cached slice, and so unchanged.
-func same(a, b []*api.Alarm) bool { return len(a) == len(b) && len(a) > 0 && &a[0] == &b[0] }

@@ -2,52 +2,71 @@ package fault
 
 import (
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
 )
 
-// Outline returns all alarms with the fields needed to count and sort them, and a function that fills in the names and
-// texts of the few that an overview shows. The alarms are shared and must not be modified: copying them all would take
-// longer than rendering the page.
-func Outline(tx *store.Tx) (alarms []*api.Alarm, complete func(*api.Overview)) {
+// Outline is a site's alarms in the form from which an overview is made. They have only the fields needed to count and
+// sort them, because copying them all would take longer than rendering the page.
+type Outline struct {
+	Alarms []*api.Alarm // shared; they must not be modified
+	all    *snapshot
+}
+
+// ReadOutline returns the outline of all stored alarms.
+func ReadOutline(tx *store.Tx) *Outline {
 	all := read(tx)
-	alarms = make([]*api.Alarm, len(all.alarms))
-	for i, a := range all.alarms {
-		alarms[i] = a
-		if a.Cause != all.causes.of(a) || a.Service != affectsService(a, kindOf(a.Kind)) {
-			alarms[i] = all.show(a)
+	alarms := make([]*api.Alarm, 0, len(all.alarms))
+	for _, d := range all.ranges {
+		if !d.outdated && !all.causes.mayExplain(d) {
+			alarms = append(alarms, d.alarms...)
+			continue
+		}
+		for _, a := range d.alarms {
+			if isOutdated(a) || all.causeOf(a) != "" {
+				a = all.show(a)
+			}
+			alarms = append(alarms, a)
 		}
 	}
-	return alarms, func(o *api.Overview) {
-		for i, a := range o.Items {
-			o.Items[i] = all.show(a)
+	return &Outline{alarms, all}
+}
+
+// Summarize is [api.Summarize] with the names and texts of the alarms that the overview shows.
+func (o *Outline) Summarize(show string, filter api.Filter, from, limit int, now time.Time) *api.Overview {
+	var shown api.Alarm // one copy serves all
+	matches := func(a *api.Alarm) bool {
+		if filter.Empty() {
+			return true
 		}
-		if o.Worst != nil {
-			o.Worst = all.show(o.Worst)
-		}
-		if o.Last != nil {
-			o.Last = all.show(o.Last)
-		}
+		shown = *a
+		o.all.complete(&shown)
+		return filter.MatchesAlarm(&shown)
 	}
+	out := api.Summarize(o.Alarms, show, matches, from, limit, now)
+	for i, a := range out.Items {
+		out.Items[i] = o.all.show(a)
+	}
+	if out.Worst != nil {
+		out.Worst = o.all.show(out.Worst)
+	}
+	if out.Last != nil {
+		out.Last = o.all.show(out.Last)
+	}
+	return out
 }
 
 // Reasons returns, by host ID, the text of each host's most severe alarm, if it is major or critical. It ignores
 // alarms that are shelved or whose condition is gone.
 func Reasons(tx *store.Tx) map[string]string {
-	worst := map[string]*api.Alarm{}
-	for _, a := range store.Alarms().Scan(tx) {
-		id := hostOf(a.Entity)
-		counts := a.State == api.Active && a.QuietSince.IsZero() && a.Shelved == nil && id != noHost
-		if rank := a.Severity.Rank(); counts && rank >= api.Major.Rank() &&
-			(worst[id] == nil || rank > worst[id].Severity.Rank()) {
-			worst[id] = a
-		}
-	}
 	reasons := map[string]string{}
-	for id, a := range worst {
-		if h := store.Hosts().Peek(tx, id); h != nil {
-			reasons[id] = a.Label() + ": " + strings.TrimPrefix(a.Text, h.Name+": ")
+	for _, d := range digests(tx) {
+		for id, a := range d.reasons {
+			if h := store.Hosts().Peek(tx, id); h != nil {
+				reasons[id] = a.Label() + ": " + strings.TrimPrefix(a.Text, h.Name+": ")
+			}
 		}
 	}
 	return reasons

@@ -2,12 +2,14 @@ package fault
 
 import (
 	"context"
+	"iter"
 	"slices"
 	"sort"
 	"strings"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/catalogue"
 	"roost/appliance/store"
 )
 
@@ -15,28 +17,45 @@ import (
 // neither suppressed nor shelved. All adds those, pending alarms, and alarms that cleared within the last day.
 type List struct {
 	All      bool
-	State    api.State    // only alarms in this state; if empty, see All
-	Severity api.Severity // minimum severity
-	Entity   string       // only alarms on or below this entity, such as host/worker-0 or ceph
-	Prefix   string       // only alarms whose ID begins with it
+	State    api.State      // only alarms in this state; if empty, see All
+	Severity api.Severity   // minimum severity
+	Entity   string         // only alarms on or below this entity, such as host/worker-0 or ceph
+	Prefix   string         // only alarms whose ID begins with it
+	Holds    catalogue.Hold // only alarms that block exactly this scope
 }
 
 // Page returns up to limit alarms (0 means no limit) with IDs above after, and the ID to continue from if there are
 // more.
 func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, next string) {
 	all := read(tx)
-	l.Entity = all.names.path(l.Entity)
-	first := sort.Search(len(all.alarms), func(i int) bool { return all.alarms[i].ID > after })
-	for _, a := range all.alarms[first:] {
-		if !l.matches(a, all, tx.Now()) {
-			continue
-		}
+	for a := range l.among(tx, all, after) {
 		if limit > 0 && len(items) == limit {
 			return items, items[limit-1].ID
 		}
 		items = append(items, all.show(a))
 	}
 	return items, ""
+}
+
+// Stored returns all selected alarms as they are stored, which is much cheaper than [List.Page]. They are shared and
+// must not be modified.
+func (l List) Stored(tx *store.Tx) []*api.Alarm { return slices.Collect(l.among(tx, read(tx), "")) }
+
+// among yields the selected alarms with IDs above after.
+func (l List) among(tx *store.Tx, all *snapshot, after string) iter.Seq[*api.Alarm] {
+	l.Entity = all.names.path(l.Entity)
+	alarms := all.alarms
+	if strings.Contains(l.Entity, "/") { // it has a single root
+		alarms = store.AlarmsOn(tx, (&api.Condition{Entity: l.Entity}).Root())
+	}
+	first := sort.Search(len(alarms), func(i int) bool { return alarms[i].ID > after })
+	return func(yield func(*api.Alarm) bool) {
+		for _, a := range alarms[first:] {
+			if l.matches(a, all, tx.Now()) && !yield(a) {
+				return
+			}
+		}
+	}
 }
 
 func (l List) matches(a *api.Alarm, all *snapshot, now time.Time) bool {
@@ -47,60 +66,16 @@ func (l List) matches(a *api.Alarm, all *snapshot, now time.Time) bool {
 		return false
 	case l.Entity != "" && !isWithin(a.Entity, l.Entity):
 		return false
+	case l.Holds != "" && kindOf(a.Kind).HoldsAt(catalogue.Severity(a.Severity)) != l.Holds:
+		return false
 	}
-	return l.All || !a.Shelved.Hides(now) && all.causes.of(a) == ""
+	return l.All || !a.Shelved.Hides(now) && all.causeOf(a) == ""
 }
 
 // isWithin reports whether path equals other or is below it.
 func isWithin(path, other string) bool {
 	rest, begins := strings.CutPrefix(path, other)
 	return begins && (rest == "" || rest[0] == '/')
-}
-
-// snapshot is the data needed to display alarms.
-type snapshot struct {
-	alarms []*api.Alarm // sorted by ID; shared with the store's cache
-	names  rootNames
-	causes causes
-	hidden map[string][]string // kinds that each alarm suppresses, by alarm ID; computed lazily
-}
-
-func read(tx *store.Tx) *snapshot {
-	alarms := store.Alarms().Scan(tx)
-	causes := causesAmong(alarms, store.Placement(tx), store.Hosts().Scan(tx))
-	return &snapshot{alarms: alarms, names: namesOf(tx), causes: causes}
-}
-
-// show returns a copy of an alarm with its display fields set.
-func (r *snapshot) show(a *api.Alarm) *api.Alarm {
-	out := *a
-	describe(&out, kindOf(a.Kind))
-	out.Name = r.names.of(a.Entity)
-	out.Cause = r.causes.of(a)
-	if a.State == api.Active && len(kindOf(a.Kind).Consequences) > 0 {
-		out.Consequences = r.consequences(a.ID)
-	}
-	return &out
-}
-
-// consequences returns the sorted kinds of the alarms that an alarm causes, directly or indirectly.
-func (r *snapshot) consequences(id string) []string {
-	if r.hidden != nil {
-		return r.hidden[id]
-	}
-	r.hidden = map[string][]string{}
-	causeOf := map[string]string{}
-	for _, a := range r.alarms {
-		causeOf[a.ID] = r.causes.of(a)
-	}
-	for _, a := range r.alarms {
-		for cause := causeOf[a.ID]; cause != ""; cause = causeOf[cause] { // the catalogue has no cycles
-			if at, listed := slices.BinarySearch(r.hidden[cause], a.Kind); !listed {
-				r.hidden[cause] = slices.Insert(r.hidden[cause], at, a.Kind)
-			}
-		}
-	}
-	return r.hidden[id]
 }
 
 // Find returns the alarm that ref identifies: an ID, a unique ID prefix, or the kind or custom name of a single active
