@@ -10,7 +10,9 @@ import (
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/notify"
 	"roost/appliance/manager/host/bmc"
+	"roost/appliance/store"
 	"roost/images/durable"
+	"roost/images/sleep"
 )
 
 func (c *core) faultConfig() fault.Config {
@@ -35,7 +37,7 @@ func (c *Control) faultModule() module {
 	m := module{run: c.messages.Run}
 	m.loops = []loop{
 		{
-			name: "alarms", reconcile: c.faults.Ensure,
+			name: "alarms", reconcile: c.reconcileAlarms,
 			watches: []string{"host", "site", "update", "operator", "config", "service"},
 			pause:   50 * time.Millisecond, every: 10 * time.Second,
 		},
@@ -48,6 +50,24 @@ func (c *Control) faultModule() module {
 		m.localLoops = []loop{c.watchQuorum(false)}
 	}
 	return m
+}
+
+// alarmPausePerHost lengthens the pause between two rounds over all hosts. A large site would otherwise run a round for
+// each host that confirms a change.
+const alarmPausePerHost = 2 * time.Millisecond
+
+// reconcileAlarms reconciles the alarms with the records, and then pauses in proportion to the size of the site.
+func (c *Control) reconcileAlarms(ctx context.Context) error {
+	if err := c.faults.Ensure(ctx); err != nil {
+		return err
+	}
+	hosts := 0
+	err := c.store.LeaseView(ctx, func(tx *store.Tx) error {
+		hosts = len(store.Hosts().IDs(tx))
+		return nil
+	})
+	sleep.For(ctx, time.Duration(hosts)*alarmPausePerHost)
+	return err
 }
 
 // watchQuorum returns the loop that notifies receivers while this controller has no quorum. starting means that it has

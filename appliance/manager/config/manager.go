@@ -266,10 +266,11 @@ func initialSite(now, initial *spec.Config, controller string) *spec.SiteConfig 
 	return out
 }
 
-// Components returns the configuration for the site's components: the controller's, including its overrides.
+// Components returns the configuration for the site's components: the controller's, including its overrides. It is
+// shared, and must not be modified.
 func (m *Manager) Components(tx *store.Tx) *spec.Config {
 	if m.config.Host != "" {
-		if have := store.Configs().Get(tx, m.config.Host); have != nil {
+		if have := store.Configs().Peek(tx, m.config.Host); have != nil {
 			return have
 		}
 	}

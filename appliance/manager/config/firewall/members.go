@@ -52,6 +52,7 @@ func MembersOf(tx *store.Tx) Members {
 
 // MembersWith is [MembersOf] for a site configuration, and for the changed configurations of some hosts, by host ID.
 func MembersWith(tx *store.Tx, site *spec.SiteConfig, changed map[string]*spec.Config) (m Members) {
+	store.Inventories().Scan(tx) // fills the cache
 	var hosts, nat, voters []string
 	for _, h := range store.Hosts().Scan(tx) {
 		if h.Phase == api.Discovered {

@@ -30,7 +30,9 @@ func (m *Manager) Ensure(ctx context.Context) error {
 		}
 		raised := map[string]bool{}
 		for _, a := range store.Alarms().Scan(tx) {
-			raised[a.Entity] = true
+			if a.Entity == a.Root() { // not on a part of a host
+				raised[a.Entity] = true
+			}
 		}
 		for _, h := range store.Hosts().Scan(tx) {
 			list := conditions(h, store.Configs().Peek(tx, h.ID), sealed[h.ID])
