@@ -3,6 +3,7 @@ package support
 import (
 	"encoding/json"
 	"regexp"
+	"slices"
 	"strings"
 
 	"roost/appliance/spec"
@@ -19,6 +20,16 @@ func Scrub(text string) string {
 
 const secretNames = `passw(?:or)?d|passphrase|secret|token|credentials?|authorization|cookie|` +
 	`(?:private|access|api|encryption|session)[-_ ]?key`
+
+// mayNameSecret reports whether a text has a word that each match of secretNames or schemes contains. It is much
+// faster than those expressions.
+func mayNameSecret(text string) bool {
+	folded := strings.ToLower(strings.ToUpper(text)) // covers all case folding of ASCII letters
+	return slices.ContainsFunc([]string{
+		"passw", "passphrase", "secret", "token", "credential", "authorization", "cookie", "key",
+		"bearer", "basic", "negotiate",
+	}, func(word string) bool { return strings.Contains(folded, word) })
+}
 
 var (
 	privateKeys = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`)
@@ -37,8 +48,13 @@ var (
 // scrubNamed redacts secrets that are recognizable by their name or format.
 func scrubNamed(text string) string {
 	text = privateKeys.ReplaceAllString(text, redacted)
-	text = userInfo.ReplaceAllString(text, "${1}"+redacted+"@") // also in a malformed URL
-	text = urls.ReplaceAllStringFunc(text, spec.RedactURL)
+	if strings.Contains(text, "://") {
+		text = userInfo.ReplaceAllString(text, "${1}"+redacted+"@") // also in a malformed URL
+		text = urls.ReplaceAllStringFunc(text, spec.RedactURL)
+	}
+	if !mayNameSecret(text) {
+		return text
+	}
 	text = schemes.ReplaceAllString(text, "$1 "+redacted)
 	text = options.ReplaceAllString(text, "${1}"+redacted)
 	return named.ReplaceAllString(text, "${1}"+redacted)
@@ -87,7 +103,7 @@ func scrubValue(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name, field := range v {
-			if secretField.MatchString(name) && field != nil && field != "" {
+			if mayNameSecret(name) && secretField.MatchString(name) && field != nil && field != "" {
 				v[name] = redacted
 				continue
 			}

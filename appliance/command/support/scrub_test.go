@@ -1,6 +1,7 @@
 package support
 
 import (
+	"regexp/syntax"
 	"strings"
 	"testing"
 
@@ -51,6 +52,46 @@ func TestScrub(t *testing.T) {
 	} {
 		if got := Scrub(line); got != line {
 			t.Errorf("%q became %q", line, got)
+		}
+	}
+}
+
+// examples returns a text for each path through an expression.
+func examples(e *syntax.Regexp) (texts []string) {
+	switch e.Op {
+	case syntax.OpLiteral:
+		return []string{string(e.Rune)}
+	case syntax.OpCharClass:
+		return []string{string(e.Rune[0])}
+	case syntax.OpQuest:
+		return append(examples(e.Sub[0]), "")
+	case syntax.OpAlternate, syntax.OpCapture, syntax.OpPlus:
+		for _, sub := range e.Sub {
+			texts = append(texts, examples(sub)...)
+		}
+		return texts
+	}
+	texts = []string{""}
+	for _, sub := range e.Sub {
+		var longer []string
+		for _, start := range texts {
+			for _, end := range examples(sub) {
+				longer = append(longer, start+end)
+			}
+		}
+		texts = longer
+	}
+	return texts
+}
+
+func TestShortcutMissesNoName(t *testing.T) {
+	e, err := syntax.Parse(secretNames+"|"+schemes.String(), syntax.Perl)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, text := range append(examples(e), "PASSWORD", "\u017fecret", "to\u212aen") {
+		if !mayNameSecret(text) {
+			t.Errorf("a secret after %q is not redacted", text)
 		}
 	}
 }

@@ -14,7 +14,9 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"roost/appliance/api"
@@ -23,7 +25,8 @@ import (
 
 const (
 	requestTimeout = 20 * time.Second // timeout for one request
-	journalTimeout = time.Minute      // timeout for one journal
+	journalTimeout = time.Minute      // timeout for the next line of a journal
+	parallelHosts  = 8                // a site allows 64 readers of journals
 	maxLines       = 5000             // per host and priority
 	maxEvents      = 5000
 	day            = 24 * time.Hour
@@ -31,9 +34,8 @@ const (
 
 // Collector writes support bundles. Site and Now are required.
 type Collector struct {
-	Site     *client.Client
-	Now      func() time.Time
-	Progress func(string) // callback, if set, with the name of each item before it is fetched
+	Site *client.Client
+	Now  func() time.Time
 }
 
 // Write writes a bundle as a gzip-compressed tar file. It returns the items that could not be fetched, which are not
@@ -106,87 +108,38 @@ func (a *archive) site(ctx context.Context) {
 		hosts, _, err = c.Site.Hosts(ctx)
 		return hosts, err
 	})
-	for _, h := range hosts {
-		a.host(ctx, &h)
-	}
+	a.addHosts(ctx, hosts, (*part).records)
+	a.addHosts(ctx, hosts, (*part).journals) // separately, so that they cannot delay the records on a slow link
 }
 
-func (a *archive) host(ctx context.Context, h *api.Host) {
-	dir := "hosts/" + h.Name + "/"
-	a.json(ctx, dir+"inventory.json", func(ctx context.Context) (any, error) { return a.Site.Inventory(ctx, h.ID) })
-	a.json(ctx, dir+"config.json", func(ctx context.Context) (any, error) { return a.Site.Config(ctx, h.ID) })
-	a.bmc(ctx, h, dir)
-	if h.Phase != api.InService {
-		return
-	}
-	if h.Availability == api.Offline {
-		a.addMissing(dir+"journal", fmt.Errorf("the host is offline: %s", h.Reason))
-		return
-	}
-	for _, priority := range []string{"err", "warning", "info"} { // each priority includes the more severe ones
-		if !a.journal(ctx, h, dir+"journal-"+priority+".txt", priority) {
-			return
+// addHosts adds the parts that collect fills, one for each host. It asks several hosts at a time.
+func (a *archive) addHosts(ctx context.Context, hosts []api.Host, collect func(*part, context.Context, *api.Host)) {
+	for group := range slices.Chunk(hosts, parallelHosts) {
+		parts := make([]*part, len(group))
+		var collecting sync.WaitGroup
+		for i := range group {
+			parts[i] = &part{Collector: a.Collector}
+			collecting.Go(func() { collect(parts[i], ctx, &group[i]) })
+		}
+		collecting.Wait()
+		for _, p := range parts {
+			a.add(p)
 		}
 	}
 }
 
-// bmc adds the BMC and the sensors of a host that has them.
-func (a *archive) bmc(ctx context.Context, h *api.Host, dir string) {
-	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	if b, err := a.Site.BMC(limited, h.ID); err == nil {
-		a.json(ctx, dir+"bmc.json", func(context.Context) (any, error) { return b, nil })
-	}
-	if sensors, err := a.Site.Sensors(limited, h.ID); err == nil {
-		a.json(ctx, dir+"sensors.json", func(context.Context) (any, error) { return sensors, nil })
-	}
-}
-
-// journal adds the most recent lines of a priority. It reports whether the host responded.
-func (a *archive) journal(ctx context.Context, h *api.Host, name, priority string) bool {
-	a.progress(name)
-	ctx, cancel := context.WithTimeout(ctx, journalTimeout)
-	defer cancel()
-	var text strings.Builder
-	query := api.JournalQuery{Priority: priority, Since: a.Now().Add(-day), Lines: maxLines}
-	err := a.Site.Journal(ctx, h.ID, query, func(line *api.JournalLine) error {
-		fmt.Fprintf(&text, "%s %s %s[%d]: %s\n",
-			line.Time.UTC().Format(time.RFC3339), line.Priority, line.Source, line.PID, line.Message)
-		return nil
-	})
-	if err != nil {
-		a.addMissing(name, err)
-	}
-	a.file(name, []byte(Scrub(text.String())))
-	return err == nil
-}
-
 // json adds the result of fetch as a JSON file.
 func (a *archive) json(ctx context.Context, name string, fetch func(context.Context) (any, error)) {
-	a.progress(name)
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	value, err := fetch(ctx)
-	if err != nil {
-		a.addMissing(name, err)
-		return
-	}
-	text, err := encode(value)
-	if err != nil {
-		a.addMissing(name, err)
-		return
-	}
-	a.file(name, append(text, '\n'))
+	p := &part{Collector: a.Collector}
+	p.json(ctx, name, fetch)
+	a.add(p)
 }
 
-func (a *archive) progress(name string) {
-	if a.Progress != nil {
-		a.Progress(name)
+func (a *archive) add(p *part) {
+	a.missing = append(a.missing, p.missing...)
+	for _, f := range p.files {
+		a.file(f.name, f.content)
 	}
-}
-
-func (a *archive) addMissing(name string, err error) {
-	a.missing = append(a.missing, name+": "+Scrub(err.Error()))
 }
 
 func (a *archive) file(name string, content []byte) {
