@@ -30,8 +30,18 @@ func (b *bench) walkSite(ctx context.Context) ([]Row, error) {
 	return b.walk(ctx, walker{
 		name: "site", pages: console.Pages(), sizes: [3]int{1, max(b.walkHosts/10, 2), b.walkHosts},
 		describe: func(hosts int) string { return fmt.Sprintf("%d hosts and %d alarms", hosts, hosts*alarmsOfHost) },
-		with:     (*bench).withSite, more: changeSetting,
+		with:     (*bench).withSite, more: measureAtLimit,
 	})
+}
+
+// measureAtLimit returns the rows that only the largest site has.
+func measureAtLimit(ctx context.Context, t *target) ([]Row, error) {
+	watches, err := watchLists(ctx, t)
+	if err != nil {
+		return watches, err
+	}
+	change, err := changeSetting(ctx, t)
+	return append(watches, change...), err
 }
 
 func (b *bench) withSite(ctx context.Context, hosts int, measure func(*target) error) error {
@@ -47,6 +57,7 @@ func (b *bench) withSite(ctx context.Context, hosts int, measure func(*target) e
 	defer s.close()
 	crowd := s.machines()
 	crowd.Conditions = failingDisks
+	crowd.Configurable = true
 	dial := func(i int) simulated.Dial { return h.dial("client", machineAddress(i%machines)) }
 	stop, err := crowd.Workers(ctx, hosts, dial)
 	if err != nil {
@@ -177,17 +188,21 @@ func (s *site) awaitAlarms(ctx context.Context, n int) (id string, err error) {
 	return id, err
 }
 
-// changeSetting measures the controller's CPU time for a change of one setting, with what follows in the next seconds.
+// changeSetting measures the controller's CPU time for a change of one setting: until the command ends, and until all
+// hosts have confirmed it.
 func changeSetting(ctx context.Context, t *target) ([]Row, error) {
 	t.bench.say("changing a setting")
-	const after = 5 * time.Second
-	var changed, idle []float64
+	const after = 12 * time.Second // a host receives the change with one heartbeat, and confirms it with the next
+	var stored, confirmed, idle []float64
 	for i := range 5 {
 		began := time.Now()
 		c, err := t.measure(ctx, task{run: func(ctx context.Context) (time.Duration, error) {
-			defer sleep.For(ctx, after)
 			return t.roost(ctx, "site", "config", "set", "--yes", fmt.Sprint("dns=10.77.0.", 50+i))
 		}})
+		if err != nil {
+			return nil, err
+		}
+		delivery, err := watchFor(ctx, t.pid, after)
 		if err != nil {
 			return nil, err
 		}
@@ -195,15 +210,20 @@ func changeSetting(ctx context.Context, t *target) ([]Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		changed = append(changed, c.server.Seconds())
+		stored = append(stored, c.server.Seconds())
+		confirmed = append(confirmed, (c.server + delivery.processor).Seconds())
 		idle = append(idle, rest.processor.Seconds())
 	}
-	slices.Sort(changed)
+	slices.Sort(stored)
+	slices.Sort(confirmed)
 	slices.Sort(idle)
+	const what = "CPU of the server: changing a setting, with 32 KB stored, "
 	note := fmt.Sprintf("until %v after the command, above the %.2f s of as long without a change; medians of 5",
 		after, idle[2])
-	return []Row{{
-		What: "CPU of the server: changing a setting, with 32 KB stored", Unit: Seconds, Target: Target{Limit: 0.5},
-		Results: []Result{sideOf(ours, max(0, changed[2]-idle[2]), note, nil)},
-	}}, nil
+	return []Row{
+		{What: what + "until the command ends", Unit: Seconds, Target: Target{Limit: 0.5},
+			Results: []Result{sideOf(ours, stored[2], "median of 5", nil)}},
+		{What: what + "until all hosts confirm it", Unit: Seconds, Target: Target{Limit: 0.5},
+			Results: []Result{sideOf(ours, max(0, confirmed[2]-idle[2]), note, nil)}},
+	}, nil
 }

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -40,6 +41,9 @@ type Site struct {
 	Admin     *client.Client
 	// Conditions returns what a worker finds wrong; nil: nothing.
 	Conditions func(*api.Assignment) []api.Condition
+	// Configurable makes workers confirm each configuration, as real hosts do. Otherwise the site sends it to them with
+	// each response.
+	Configurable bool
 }
 
 // Machine is a blank machine that becomes a host.
@@ -68,7 +72,11 @@ func (s *Site) Workers(ctx context.Context, n int, dial func(i int) Dial, parts 
 		}
 		m.Install = func(key *trust.Key, a *api.Assignment) error {
 			id := &trust.Identity{Assignment: a, Node: key.Node, Chain: a.Certificate}
-			faults, run, err := m.daemon(id, parts)
+			own := parts
+			if s.Configurable {
+				own = append(slices.Clip(parts), &configuration{})
+			}
+			faults, run, err := m.daemon(id, own)
 			if err != nil {
 				return err
 			}
@@ -92,6 +100,23 @@ func (s *Site) Workers(ctx context.Context, n int, dial func(i int) Dial, parts 
 		}
 	}
 	return stop, nil
+}
+
+// configuration reports the revision of the last configuration that a worker has received.
+type configuration struct{ revision atomic.Int64 }
+
+// Report implements [host.Part].
+func (c *configuration) Report(_ context.Context, r *api.Report) error {
+	r.Config = c.revision.Load()
+	return nil
+}
+
+// Apply implements [host.Part].
+func (c *configuration) Apply(_ context.Context, o *api.Orders) error {
+	if o.Config != nil {
+		c.revision.Store(o.Config.Revision)
+	}
+	return nil
 }
 
 // sources is about how many parts of a real host tell the site that they find nothing wrong.
