@@ -12,7 +12,6 @@
 package rest
 
 import (
-	"encoding/json"
 	"net/http"
 	"reflect"
 
@@ -149,5 +148,5 @@ func (o Operation) respond(w http.ResponseWriter, out any) {
 func WriteJSON(w http.ResponseWriter, out any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	json.NewEncoder(w).Encode(out) // the client is gone if this fails
+	encode(w, out) // the client is gone if this fails
 }

@@ -37,7 +37,7 @@ func pageFrom[T any](s *Server, cursor string, table pager[T]) func(*call, *noth
 		err = s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 			items, next := table.Page(tx, from, limit)
 			if n := rest.Fitting(items); n < len(items) {
-				items, next = table.Page(tx, from, n) // only the table knows the cursor
+				items, next = shorten(tx, table, from, items[:n])
 			}
 			out.Items = append(out.Items, items...)
 			out.Next = next
@@ -46,6 +46,14 @@ func pageFrom[T any](s *Server, cursor string, table pager[T]) func(*call, *noth
 		})
 		return out, err
 	}
+}
+
+// shorten returns the page that has only the first items of a longer one.
+func shorten[T any](tx *store.Tx, table pager[T], from string, first []*T) (items []*T, next string) {
+	if t, ok := table.(interface{ Cursor(last *T) string }); ok {
+		return first, t.Cursor(first[len(first)-1])
+	}
+	return table.Page(tx, from, len(first)) // only the table knows the cursor
 }
 
 // pageSize returns the number of items that a call asks for. Release 0.4 refuses a limit above pageLimit, but ignores

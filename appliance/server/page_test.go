@@ -50,6 +50,26 @@ func TestPagesFit(t *testing.T) {
 	}
 }
 
+func TestFullPageOfAlarmsContinues(t *testing.T) {
+	o := newOffice(t)
+	var ids []string
+	for i := range 40 {
+		ids = append(ids, fmt.Sprintf("%016x", i))
+	}
+	err := o.store.Each(t.Context(), ids, func(tx *store.Tx, id string) error {
+		store.Alarms().Put(tx, &api.Alarm{ID: id, Condition: api.Condition{Text: strings.Repeat("x", 300<<10)}})
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := readList[api.Alarm](o, "/v1/alarms?all=true")
+	second := readList[api.Alarm](o, "/v1/alarms?all=true&after="+first.Next)
+	if len(first.Items) != 27 || len(second.Items) != 13 || second.Next != "" {
+		t.Errorf("40 alarms are on pages of %d and %d", len(first.Items), len(second.Items))
+	}
+}
+
 // get returns the response to a GET request of a client that accepts gzip.
 func (o *office) get(caller, path string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodGet, path, nil)

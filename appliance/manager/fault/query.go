@@ -30,12 +30,15 @@ func (l List) Page(tx *store.Tx, after string, limit int) (items []*api.Alarm, n
 	all := read(tx)
 	for a := range l.among(tx, all, after) {
 		if limit > 0 && len(items) == limit {
-			return items, items[limit-1].ID
+			return items, l.Cursor(items[limit-1])
 		}
 		items = append(items, all.show(a))
 	}
 	return items, ""
 }
+
+// Cursor returns the value with which the list continues after an alarm.
+func (List) Cursor(last *api.Alarm) string { return last.ID }
 
 // Stored returns all selected alarms as they are stored, which is much cheaper than [List.Page]. They are shared and
 // must not be modified.
