@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"unique"
 
 	"roost/appliance/api"
 )
@@ -15,7 +16,17 @@ import (
 // conditions. The fault manager writes timed transitions and operator actions.
 func Alarms() Table[api.Alarm] {
 	return Table[api.Alarm]{kind: "alarm", identify: func(a *api.Alarm) string { return a.ID },
-		stamp: func(a *api.Alarm, r int64) { a.Revision = r }}
+		stamp: func(a *api.Alarm, r int64) { a.Revision = r }, compact: internTexts}
+}
+
+// internTexts lets alarms share the texts that many have in common. Each collection of garbage visits every text.
+func internTexts(a *api.Alarm) {
+	for _, text := range []*string{
+		&a.Kind, &a.Source, &a.Next, &a.Title, &a.Remedy, &a.Holds,
+		(*string)(&a.Severity), (*string)(&a.Logged), (*string)(&a.State),
+	} {
+		*text = unique.Make(*text).Value()
+	}
 }
 
 // alarmID returns the ID of an alarm. Alarms with the same root entity share an ID prefix, so one range read finds
@@ -56,8 +67,9 @@ func (tx *Tx) Reconcile(source, root string, conditions []api.Condition) (change
 		}
 	}
 	known := make(map[string]*api.Alarm, len(reported)) // alarms that source reports, or has reported
-	for _, a := range AlarmsOn(tx, root) {
-		if _, present := reported[a.ID]; present || a.Kind == mergedKind || reportedBy(a, source) {
+	for _, a := range Alarms().startingWith(tx, alarmRange(root)) {
+		_, present := reported[a.ID]
+		if (present || a.Kind == mergedKind || reportedBy(a, source)) && a.Root() == root {
 			known[a.ID] = a
 		}
 	}

@@ -113,6 +113,7 @@ type Table[T any] struct {
 	kind     string
 	identify func(*T) string
 	stamp    func(*T, int64) // sets the object's revision; nil if it has no such field
+	compact  func(*T)        // makes a decoded object smaller; may be nil
 	parts    *parts[T]       // nil: the record is the complete object
 }
 
@@ -329,6 +330,9 @@ func (t Table[T]) decode(tx *Tx, id string, value []byte, revision int64) *T {
 		return nil
 	}
 	api.AddCodes(object)
+	if t.compact != nil {
+		t.compact(object)
+	}
 	if t.stamp != nil {
 		t.stamp(object, revision)
 	}
