@@ -38,8 +38,9 @@ type sharedValue struct {
 	name    string
 	index   []int // index sequence of the field in [spec.Shared]
 	typed   any
-	generic any    // value in a document
-	text    []byte // JSON of generic
+	generic any      // value in a document
+	text    []byte   // JSON of generic
+	equal   []string // the last list that was found equal to typed; many hosts share it
 }
 
 // in returns the value's field in a configuration.
@@ -113,11 +114,23 @@ func (v *converter) separate(c *spec.Config) (known map[string]*sharedValue, res
 }
 
 func (s *sharedValue) equals(field reflect.Value) bool {
-	if lines, ok := s.typed.([]string); ok { // ten times as fast as by reflection
-		return slices.Equal(lines, field.Interface().([]string))
+	lines, ok := s.typed.([]string)
+	if !ok {
+		return reflect.DeepEqual(s.typed, field.Interface())
 	}
-	return reflect.DeepEqual(s.typed, field.Interface())
+	other := field.Interface().([]string)
+	if isSameList(other, lines) || isSameList(other, s.equal) {
+		return true
+	}
+	if !slices.Equal(lines, other) { // ten times as fast as by reflection
+		return false
+	}
+	s.equal = other
+	return true
 }
+
+// isSameList reports whether two lists share their memory.
+func isSameList(a, b []string) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
 
 // document is [toDocument] for a host.
 func (v *converter) document(c *spec.Config) document {

@@ -102,7 +102,7 @@ func checkSiteAddressesFree(hosts []member, have, next *spec.SiteConfig) error {
 
 // endpointOf returns the address of a store member's peer URL, or "" for other hosts.
 func endpointOf(tx *store.Tx, id string) string {
-	if vote := store.Votes().Get(tx, id); vote != nil {
+	if vote := store.Votes().Peek(tx, id); vote != nil {
 		return hostOf(vote.Peer)
 	}
 	return ""
