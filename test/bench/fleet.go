@@ -259,10 +259,16 @@ type countedConn struct {
 	bytes *atomic.Int64
 }
 
-func (c countedConn) count(n int, err error) (int, error) {
-	c.bytes.Add(int64(n + 2*52))
+const segmentHeaders = 2 * 52
+
+func (c countedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.bytes.Add(int64(n + segmentHeaders))
 	return n, err
 }
 
-func (c countedConn) Read(p []byte) (int, error)  { return c.count(c.Conn.Read(p)) }
-func (c countedConn) Write(p []byte) (int, error) { return c.count(c.Conn.Write(p)) }
+// Write counts first, because the receiver may end the measurement before the write returns.
+func (c countedConn) Write(p []byte) (int, error) {
+	c.bytes.Add(int64(len(p) + segmentHeaders))
+	return c.Conn.Write(p)
+}
