@@ -63,7 +63,7 @@ type Config struct {
 	Tunnel bool
 	// PingAfter is how long a connection to one of several controllers may be idle before it is probed; the default is
 	// 2 s. Every probe wakes the controller, so clients that exist by the hundred wait longer. A connection to the
-	// only controller gets at least 15 s.
+	// only controller gets at least 15 s. If it is negative, there are no probes, and each request needs a deadline.
 	PingAfter time.Duration
 }
 

@@ -55,6 +55,9 @@ func newHTTP2Transport(c *controllers, retired *Retired, conf *tls.Config, pingA
 	conf = conf.Clone()
 	conf.NextProtos = []string{"h2", "http/1.1"}
 	newPool := func(idle, ping time.Duration) *http.Transport {
+		if pingAfter < 0 {
+			idle = 0
+		}
 		return &http.Transport{
 			ForceAttemptHTTP2: true, IdleConnTimeout: 90 * time.Second, MaxIdleConnsPerHost: 4,
 			DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {

@@ -231,13 +231,14 @@ func (c *Client) Site(ctx context.Context, name string) (*client.Context, error)
 	return c.siteContext(&site, name)
 }
 
-// SiteClient returns a client of a site that was listed with its admission. It sends no request.
+// SiteClient returns a client of a site that was listed with its admission. It sends no request. Each request needs a
+// deadline, because the connection is not probed: Go's timer for that would keep thousands of closed ones in memory.
 func (c *Client) SiteClient(site *api.FleetSite) (*client.Client, error) {
 	own, err := c.siteContext(site, site.Name)
 	if err != nil {
 		return nil, err
 	}
-	return own.Client()
+	return own.Client(func(config *client.Config) { config.PingAfter = -1 })
 }
 
 func (c *Client) siteContext(site *api.FleetSite, name string) (*client.Context, error) {
