@@ -25,9 +25,14 @@ func newVerifiedOrders(parts packing.Parts) verifiedOrders {
 	return verifiedOrders{orders: map[string]verifiedOrder{}, parts: parts}
 }
 
+// addressee is an [api.SiteOrder] without its large fields, which decoding would copy.
+type addressee struct {
+	Site string `json:"site"`
+}
+
 // verifyOrder checks an order as its site will, and adds it to a set. It holds the lock only briefly.
 func (h *Hub) verifyOrder(c *call, set verifiedOrders, signed *api.SignedDocument, ifBegun bool) error {
-	id := charter.Content[api.SiteOrder](signed).Site
+	id := charter.Content[addressee](signed).Site
 	h.mu.Lock()
 	f := h.fleet
 	s := h.sites[id]

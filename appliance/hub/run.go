@@ -293,12 +293,15 @@ func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 	if !r.isTarget() {
 		return r.sites
 	}
-	sites := slices.Clone(r.sites)
+	var sites []api.CampaignSite               // nil while there is no latecomer, as in most rounds
 	selector, _ := api.ParseSelector(r.Select) // validated at the start
 	for _, s := range h.byName {
 		i, included := r.index[s.id]
-		if included && !h.mayReturn(r, s, sites[i]) || !r.wants(s) || !selector.Matches(s.values) {
+		if included && !h.mayReturn(r, s, r.sites[i]) || !r.wants(s) || !selector.Matches(s.values) {
 			continue
+		}
+		if sites == nil {
+			sites = slices.Clone(r.sites)
 		}
 		step := api.CampaignSite{Site: s.id, Name: s.name, Wave: r.Last, State: api.TaskWaiting, Since: now}
 		if included {
@@ -307,6 +310,9 @@ func (h *Hub) withLatecomers(r *run, now time.Time) []api.CampaignSite {
 		} else {
 			sites = append(sites, step)
 		}
+	}
+	if sites == nil {
+		return r.sites
 	}
 	return sites
 }

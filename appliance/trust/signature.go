@@ -20,8 +20,10 @@ type Signature struct {
 
 // statement returns the digest to sign. The kind provides domain separation between types of document.
 func statement(kind string, document []byte) []byte {
-	digest := sha256.Sum256(append([]byte("roost "+kind+" v1\n"), document...))
-	return digest[:]
+	hash := sha256.New()
+	hash.Write([]byte("roost " + kind + " v1\n"))
+	hash.Write(document)
+	return hash.Sum(nil)
 }
 
 // Sign signs a document of the given kind.

@@ -56,11 +56,11 @@ func Serve(w http.ResponseWriter, r *http.Request, peer net.Conn, size FrameSize
 	defer context.AfterFunc(r.Context(), func() { peer.Close() })()
 	var up sync.WaitGroup
 	up.Go(func() {
-		io.Copy(peer, r.Body)
+		io.CopyBuffer(peer, r.Body, make([]byte, PersonFrames))
 		peer.Close()
 		io.Copy(io.Discard, r.Body) // a sender that is blocked may never read the rest of the response
 	})
-	io.Copy(Writer(w, size), peer)
+	io.CopyBuffer(Writer(w, size), peer, make([]byte, size))
 	peer.Close()
 	r.Body.Close()
 	up.Wait()

@@ -43,6 +43,12 @@ type Site struct {
 	Elsewhere    bool             // another campaign has precedence
 }
 
+// availability is what [Step] keeps of each [Site]. It is small, because a hub takes a step each second.
+type availability struct {
+	ready    bool // it is connected, and in no other campaign
+	hindered bool // it reports why its task does not proceed
+}
+
 // World is the input of [Step].
 type World struct {
 	Now, HubStart time.Time
@@ -125,11 +131,12 @@ func Step(c api.Campaign, sites []api.CampaignSite, w World) (api.Campaign, []ap
 		return c, sites
 	}
 	next := slices.Clone(sites)
-	observed := make([]Site, len(sites))
+	observed := make([]availability, len(sites))
 	for i := range next {
 		if !next[i].State.Finished() {
-			observed[i] = w.Site(next[i].Site)
-			next[i] = stepSite(&c, next[i], observed[i], w)
+			site := w.Site(next[i].Site)
+			observed[i] = availability{ready: site.Connected && !site.Elsewhere, hindered: site.Task.Reason != ""}
+			next[i] = stepSite(&c, next[i], site, w)
 		}
 	}
 	before := c.State
@@ -296,7 +303,7 @@ func describeFailures(sites []api.CampaignSite) string {
 type tally struct{ done, failed, open int }
 
 // count counts the newest wave. A site that is silent or in another campaign is open only if it is a canary.
-func count(c *api.Campaign, sites []api.CampaignSite, observed []Site) (t tally) {
+func count(c *api.Campaign, sites []api.CampaignSite, observed []availability) (t tally) {
 	for i := range sites {
 		switch s := &sites[i]; {
 		case s.Wave != c.Wave || s.Accepted:
@@ -305,7 +312,7 @@ func count(c *api.Campaign, sites []api.CampaignSite, observed []Site) (t tally)
 		case isFailure(s):
 			t.failed++
 		case s.State == api.TaskSkipped:
-		case !s.State.Pending() || s.Wave == 0 && !c.StageOnly || observed[i].Connected && !observed[i].Elsewhere:
+		case !s.State.Pending() || s.Wave == 0 && !c.StageOnly || observed[i].ready:
 			t.open++
 		}
 	}
@@ -313,7 +320,7 @@ func count(c *api.Campaign, sites []api.CampaignSite, observed []Site) (t tally)
 }
 
 // advance begins the next wave or ends the campaign, if the newest wave allows that.
-func advance(c *api.Campaign, sites []api.CampaignSite, observed []Site, w World) {
+func advance(c *api.Campaign, sites []api.CampaignSite, observed []availability, w World) {
 	t := count(c, sites, observed)
 	passed := t.done*100 >= quorum*(t.done+t.failed+t.open)
 	switch {
@@ -335,11 +342,11 @@ func advance(c *api.Campaign, sites []api.CampaignSite, observed []Site, w World
 // refill exchanges the silent sites of the newest wave for connected ones of later waves, so that each wave tests the
 // release on its full number of sites. It reports whether the wave must continue. Without replacements it must if most
 // sites are silent: an outage of the hub or a carrier would otherwise pass all waves.
-func refill(c *api.Campaign, sites []api.CampaignSite, observed []Site) bool {
+func refill(c *api.Campaign, sites []api.CampaignSite, observed []availability) bool {
 	var absent, spare []*api.CampaignSite
 	silent := 0
 	for i := range sites {
-		switch s, available := &sites[i], observed[i].Connected && !observed[i].Elsewhere; {
+		switch s, available := &sites[i], observed[i].ready; {
 		case !s.State.Pending():
 		case available && s.Wave > c.Wave:
 			spare = append(spare, s)
@@ -358,12 +365,12 @@ func refill(c *api.Campaign, sites []api.CampaignSite, observed []Site) bool {
 }
 
 // promote makes another site a canary, because none of the others has tried. Without any, the campaign is done.
-func promote(c *api.Campaign, sites []api.CampaignSite, observed []Site) {
+func promote(c *api.Campaign, sites []api.CampaignSite, observed []availability) {
 	pending := false
 	for i := range sites {
 		if s := &sites[i]; s.State.Pending() {
 			pending = true
-			if observed[i].Connected && !observed[i].Elsewhere {
+			if observed[i].ready {
 				s.Wave = 0
 				return
 			}
@@ -375,10 +382,10 @@ func promote(c *api.Campaign, sites []api.CampaignSite, observed []Site) {
 }
 
 // stage lets further sites download. A site that is silent or has a problem does not occupy a place.
-func stage(c *api.Campaign, sites []api.CampaignSite, observed []Site, now time.Time) {
+func stage(c *api.Campaign, sites []api.CampaignSite, observed []availability, now time.Time) {
 	free := c.StageParallelism
 	for i := range sites {
-		if o := &observed[i]; sites[i].State == api.TaskStaging && o.Connected && !o.Elsewhere && o.Task.Reason == "" {
+		if o := &observed[i]; sites[i].State == api.TaskStaging && o.ready && !o.hindered {
 			free--
 		}
 	}
@@ -386,7 +393,7 @@ func stage(c *api.Campaign, sites []api.CampaignSite, observed []Site, now time.
 		for i := range sites {
 			s := &sites[i]
 			o := &observed[i]
-			if s.State == api.TaskWaiting && o.Connected && !o.Elsewhere && (s.Wave == 0) == canaries && free > 0 {
+			if s.State == api.TaskWaiting && o.ready && (s.Wave == 0) == canaries && free > 0 {
 				*s = enter(*s, api.TaskStaging, s.Reason, now)
 				free--
 			}

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	garbageBytes   = 128 << 20 // garbage that may accumulate between two collections
-	leastGCPercent = 20        // keeps the collector's share of the CPU bounded
-	defaultPercent = 100       // Go's own setting
+	garbageBytes   = 80 << 20 // garbage that may accumulate between two collections
+	leastGCPercent = 8        // keeps the collector's share of the CPU bounded
+	defaultPercent = 100      // Go's own setting
 )
 
 // limitGarbage tunes the garbage collector until ctx ends, unless GOGC is set. Most of a large hub's memory belongs to
