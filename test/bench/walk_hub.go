@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -92,7 +93,9 @@ func (f *fleetBench) fill(ctx context.Context, sites int) (string, error) {
 
 // startMeter starts a meter that has the hub's key, so that it also ends the links of commands.
 func (f *fleetBench) startMeter() (*meter, error) {
-	leaf, err := certificate.SelfSign(f.HubKey, "hub", "fleet", time.Now())
+	leaf, err := certificate.Issuer{Key: f.HubKey}.Sign(&x509.Certificate{
+		DNSNames: []string{link.Host}, KeyUsage: x509.KeyUsageDigitalSignature, // Chromium refuses that of a CA
+	}, f.HubKey.Public(), time.Now(), certificate.LeafLifetime)
 	if err != nil {
 		return nil, err
 	}
