@@ -26,7 +26,7 @@ func TestOldFormat(t *testing.T) {
 	f := startHub(t, "")
 	f.logIn()
 	f.stop()
-	openOld(t, database.Location{Dir: f.config.Dir}).Close()
+	openOld(t, database.Location{Dir: f.config.Dir, URL: f.config.Database}).Close()
 	f.start()
 	site := f.site("shop", "shops")
 	applied := api.FleetDocuments{Order: new(f.order(f.Admin, site, 1, largeConfig()))}
