@@ -111,6 +111,9 @@ func (s *site) fill(ctx context.Context, t *target, hosts int) error {
 	if err := s.access.Save(filepath.Join(t.home, "roost", s.file.Name+".json")); err != nil {
 		return err
 	}
+	if err := s.awaitDefaults(ctx); err != nil {
+		return err
+	}
 	for i := range hosts * recordsOfHost {
 		if _, err := s.admin.LogEvent(ctx, api.ManualReport{Text: fmt.Sprint("inspection ", i)}); err != nil {
 			return err
@@ -140,6 +143,15 @@ func (s *site) fill(ctx context.Context, t *target, hosts int) error {
 		return err
 	}
 	return t.signIn(ctx, "/enter/"+ticket.Ticket)
+}
+
+// awaitDefaults waits until the site has added this release's defaults to its configuration. That change would conflict
+// with those of the walk.
+func (s *site) awaitDefaults(ctx context.Context) error {
+	return s.running["one"].await(ctx, time.Minute, func() bool {
+		config, err := s.admin.SiteConfig(ctx, 0)
+		return err == nil && config.Firewall != nil
+	})
 }
 
 // samples returns the names of objects that exist. It starts and aborts an update, so that there is one.
