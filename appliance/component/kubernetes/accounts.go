@@ -107,17 +107,17 @@ func (r *reconciler) bindAccounts(ctx context.Context) error {
 			}
 			failures = append(failures, err)
 		}
+		bound := errors.Join(failures...) == nil // a namespace that refuses its binding must not delay each kubeconfig
 		local, err := roleBindingsNamed(ctx, client, r.editorsOf("").name)
 		for _, have := range local {
 			if want := r.editorsOf(have.Metadata.Namespace); !slices.Equal(have.Subjects, want.subjects) {
 				failures = append(failures, client.Apply(ctx, want.object()))
 			}
 		}
-		if err := errors.Join(append(failures, err)...); err != nil {
-			return err
+		if bound {
+			r.observe(func(s *api.KubernetesStatus) { s.Accounts = r.accountUsers() })
 		}
-		r.observe(func(s *api.KubernetesStatus) { s.Accounts = r.accountUsers() })
-		return nil
+		return errors.Join(append(failures, err)...)
 	})
 }
 
