@@ -38,8 +38,8 @@ func fleetApplyCommand() *cobra.Command {
 	f.BoolVar(&plan.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&plan.Overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
 	f.BoolVar(&plan.SkipChecks, "skip-validation", false,
-		"ask no site for its plan, and leave validation to the sites when they get their orders, as for files that "+
-			"refer to settings which they do not own")
+		"leave validation to the sites when they get their orders, as for files that refer to settings which they "+
+			"do not own")
 	f.StringVar(&plan.Out, "out", "", "write the orders to this directory for roost site order, and start no campaign")
 	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
 		if err := plan.Compute(c, hub, args[0], *selector); err != nil {

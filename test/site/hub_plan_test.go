@@ -29,5 +29,5 @@ func TestHubPlan(t *testing.T) {
 	m.write("fleet/fleet.yaml", "proxy: {url: 'http://controller-0:3128'}\n")
 	m.run("! "+plan, "it is on controller controller-0")
 	m.run("! fleet apply $/fleet --yes", "lab refuses its order")
-	m.omits(plan+" --skip-validation", "refused: ", "was not asked")
+	m.run(plan+" --skip-validation", "refused: ")
 }

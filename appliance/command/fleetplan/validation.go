@@ -33,12 +33,6 @@ type siteRefusal struct{ error }
 // askSites adds the sites' own plans of their orders. The hub has neither their configurations nor their hosts'
 // addresses. A site that cannot be asked does not keep the others from their orders.
 func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
-	if p.SkipChecks {
-		for _, o := range p.Orders {
-			p.warnUnasked(o.Name, "was not asked")
-		}
-		return
-	}
 	lines := make([][]line, len(p.Orders))
 	errs := make([]error, len(p.Orders))
 	var group errgroup.Group
@@ -54,6 +48,7 @@ func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
 	group.Wait() // the errors are in errs
 	var refused []string
 	var first error
+	explained := false
 	for i, o := range p.Orders {
 		name := o.Name
 		_, refuses := errs[i].(siteRefusal)
@@ -66,18 +61,23 @@ func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
 		}
 		p.changes[name] = slices.Concat(p.changes[name], lines[i])
 		if errs[i] != nil && !refuses {
-			p.warnUnasked(name, "cannot be asked")
+			p.warnUnasked(name)
+			if o.State == api.SiteConnected && !explained { // each error names its site, and would get its own group
+				p.changes[name] = slices.Concat(p.changes[name], linesOf("the request failed: "+errs[i].Error()))
+				explained = true
+			}
 		}
 	}
-	if first != nil && p.Deferred == nil {
+	if first != nil && !p.SkipChecks && p.Deferred == nil {
 		p.Deferred = fmt.Errorf("cannot configure %s; %s refuses its order: %s; correct the files, or leave these "+
 			"sites out with --select", display.SomeNames(refused), refused[0], cli.Printable(first.Error()))
 	}
 }
 
 // warnUnasked adds what the plan cannot show without a site.
-func (p *Plan) warnUnasked(name, why string) {
-	lines := []string{display.Warning("The site " + why + " for its plan. It validates the order when that arrives.")}
+func (p *Plan) warnUnasked(name string) {
+	lines := []string{display.Warning("The site cannot be asked for its plan, so lost values, removed components " +
+		"and restarts are not shown. It validates the order when that arrives.")}
 	if slices.ContainsFunc(p.changes[name], func(l line) bool {
 		return strings.HasPrefix(l.Value(), "updates: null") || strings.HasPrefix(l.Value(), "updates.window")
 	}) {
