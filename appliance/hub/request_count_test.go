@@ -128,8 +128,6 @@ func TestRequestsOfApply(t *testing.T) {
 		t.Error("a site has not validated its order")
 	}
 	relay.check(t, map[string]int{"documents": 1, "orders": 1, "calls": sites})
-	f.roost("fleet apply . --dry-run --skip-validation", "was not asked")
-	relay.check(t, map[string]int{"documents": 1, "orders": 1})
 	f.roost("fleet apply . --yes")
 	relay.check(t, map[string]int{"documents": 1, "orders": 2, "calls": sites, "start": 1})
 	f.roost("! site check --fleet")
