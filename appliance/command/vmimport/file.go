@@ -115,9 +115,13 @@ func (f *files) attach(ctx context.Context, d *Disk) error {
 		if err != nil {
 			return err
 		}
+		start := readText(file, 0, vmimage.StartSize)
+		if err := vmimage.CheckPartitions([]byte(start), file.Size()); err != nil {
+			return err
+		}
 		d.Format = "raw"
 		d.Capacity = 0
-		d.setStart(readText(file, 0, vmimage.StartSize))
+		d.setStart(start)
 	} else if err := inspect(file, d); err != nil {
 		return err
 	}

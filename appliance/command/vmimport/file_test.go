@@ -132,6 +132,24 @@ func TestDiskFiles(t *testing.T) {
 	}
 }
 
+func TestIncompleteDisks(t *testing.T) {
+	disk := []byte(partitioned("\xeb\x63", 0x83))
+	copy(disk[454:], "\x00\x08\x00\x00\x00\xf8\x9f\x00") // the partition ends at 5 GiB
+	w := newWorkspace(t)
+	w.write("cut", string(disk))
+	w.run(`qemu-img convert -O qcow2 cut cut.qcow2; qemu-img convert -O vmdk -o subformat=monolithicFlat cut cut.vmdk
+		qemu-img create -f vmdk -o subformat=twoGbMaxExtentSparse sp.vmdk 5G
+		qemu-img create -f vmdk -o subformat=twoGbMaxExtentFlat fl.vmdk 5G; dd if=cut of=fl-f001.vmdk conv=notrunc
+		qemu-img convert -O qcow2 fl.vmdk entire.qcow2`)
+	for _, name := range []string{"cut", "cut.qcow2", "cut.vmdk", "fl-f001.vmdk"} {
+		w.expectRefusal(name, "but its partitions need 5368709120")
+	}
+	for _, name := range []string{"fl-f001.vmdk", "sp-s001.vmdk"} {
+		w.expectRefusal(name, "convert the descriptor")
+	}
+	w.mustOpen("entire.qcow2")
+}
+
 func TestTransferResumes(t *testing.T) {
 	w := newWorkspace(t)
 	source := w.mustOpen("raw")

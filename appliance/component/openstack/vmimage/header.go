@@ -3,6 +3,7 @@ package vmimage
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 
@@ -27,16 +28,23 @@ type Header struct {
 }
 
 // ReadHeader identifies a file. It refuses other formats, containers, and an image whose header or tables show that the
-// site could not convert it.
+// site could not convert it, or that its disk is incomplete.
 func ReadHeader(file *io.SectionReader) (Header, error) {
 	format, err := detect(file)
 	if err != nil {
 		return Header{}, err
 	}
-	return readHeader(file, format)
+	h, err := readHeader(file, format)
+	if err != nil || format == "iso" {
+		return h, err
+	}
+	if err := CheckPartitions(h.Start, cmp.Or(h.Capacity, file.Size())); err != nil {
+		return Header{}, err
+	}
+	return h, nil
 }
 
-// CheckFile returns the reason why the site would refuse a file as an image after its transfer, if the file shows it.
+// CheckFile returns the reason why a file is of no use as an image, if the file shows it before its transfer.
 func CheckFile(file *io.SectionReader) error {
 	h, err := ReadHeader(file)
 	if err != nil {
@@ -94,8 +102,10 @@ func detect(file *io.SectionReader) (string, error) {
 		return "vmdk", nil
 	case has(0, "vhdxfile"):
 		return "vhdx", nil
-	case has(0, "# Disk DescriptorFile", "COWD", "\xbe\xba\xfe\xca\x00\x00\x00\x00"): // the last is seSparse
+	case has(0, "# Disk DescriptorFile"):
 		return "", errPartOfVMDK()
+	case has(0, "COWD", "\xbe\xba\xfe\xca\x00\x00\x00\x00"): // the last is seSparse
+		return "", errExtent()
 	case has(0, "conectix"):
 		return "", unsupported("VHD")
 	case has(64, "\x7f\x10\xda\xbe"):

@@ -7,6 +7,10 @@ import (
 
 const flatten = "convert it to a single file with qemu-img convert -O qcow2"
 
+// flattenExtents is the advice for an extent of a VMDK, which qemu-img reads only through its descriptor.
+const flattenExtents = "convert the descriptor (NAME.vmdk for NAME-s001.vmdk or NAME-f001.vmdk) to a single file " +
+	"with qemu-img convert -O qcow2"
+
 // ErrLUKS is the refusal of a LUKS volume. It is either an image that QEMU has encrypted, or a guest's data disk.
 var ErrLUKS = errors.New("the file is encrypted with LUKS, so no VM can boot from it; decrypt it with qemu-img convert")
 
@@ -31,6 +35,8 @@ func errEncrypted() error { return refuse("the image is encrypted; decrypt it wi
 func errEmptyDisk() error { return refuse("the image has an empty disk") }
 
 func errPartOfVMDK() error { return refuse("the file is one part of a VMDK; " + flatten) }
+
+func errExtent() error { return refuse("the file is one part of a VMDK; " + flattenExtents) }
 
 func errTruncated() error { return refuse("the image is truncated; get the file again") }
 

@@ -48,6 +48,8 @@ func (r *imageReader) vmdk(h *Header) {
 		r.fail(errBackingFile())
 	case vmdkEncrypted.Match(descriptor):
 		r.fail(refuse("the image is encrypted; decrypt the VM, and export it again"))
+	case !vmdkExtent.Match(descriptor):
+		r.fail(errExtent())
 	case len(vmdkExtent.FindAll(descriptor, 2)) != 1 || capacity == 0:
 		r.fail(errPartOfVMDK())
 	case grain == 0 || grain > 1<<30 || grainsPerTable == 0 || grainsPerTable > 512:
