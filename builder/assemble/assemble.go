@@ -117,15 +117,18 @@ func Tree(ctx context.Context, c Config) (Result, error) {
 	if err == nil {
 		err = checkServices(a.Recipe, result.Tree)
 	}
-	var ineffective []string
+	var ineffective, readOnly []string
 	if err == nil {
 		ineffective, err = a.ineffectiveFiles(result.Tree)
+	}
+	if err == nil {
+		readOnly, err = a.readOnlyHomes(result.Tree)
 	}
 	if err != nil {
 		return Result{}, fmt.Errorf("cannot assemble %s: %w", a.Recipe.Name, explainFull(err))
 	}
 	// These warnings are not cached, because they contain positions in the recipe.
-	result.Warnings = slices.Concat(result.Warnings, gateWarnings(a.Recipe, result.Tree), ineffective)
+	result.Warnings = slices.Concat(result.Warnings, gateWarnings(a.Recipe, result.Tree), ineffective, readOnly)
 	for _, w := range result.Warnings {
 		a.Log.Warn(w)
 	}

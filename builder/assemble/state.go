@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"roost/builder/recipe"
 	"roost/builder/tree"
 )
 
@@ -100,12 +101,7 @@ func (a *assembly) lostState(d *tree.Draft, dir string, files int) string {
 	}
 	e, _ := d.Lookup(dir)
 	seed := "/usr/share/roost/state/" + path.Base(dir)
-	state := fmt.Sprintf("path: %s, mode: %04o", dir, e.Mode)
-	if owner, group := a.nameOf(d, "/etc/passwd", e.UID), a.nameOf(d, "/etc/group", e.GID); owner != group {
-		state += fmt.Sprintf(", owner: %q", owner+":"+group)
-	} else if owner != "root" {
-		state += ", owner: " + owner
-	}
+	state := a.stateEntry(d, dir, e)
 	return fmt.Sprintf(
 		begin+"write moves: [{from: %s, to: %s}] and state: [{%s, seed: %s}]. To start with an empty directory, write state: [{%s}]",
 		dir,
@@ -116,6 +112,52 @@ func (a *assembly) lostState(d *tree.Draft, dir string, files int) string {
 		seed,
 		state,
 	)
+}
+
+// stateEntry returns the keys of a recipe's state directory dir that has the mode and the owner of e.
+func (a *assembly) stateEntry(d *tree.Draft, dir string, e tree.Entry) string {
+	state := fmt.Sprintf("path: %s, mode: %04o", dir, e.Mode)
+	if owner, group := a.nameOf(d, "/etc/passwd", e.UID), a.nameOf(d, "/etc/group", e.GID); owner != group {
+		state += fmt.Sprintf(", owner: %q", owner+":"+group)
+	} else if owner != "root" {
+		state += ", owner: " + owner
+	}
+	return state
+}
+
+// readOnlyHomes warns about the users of packages whose home is a directory of the finished tree t below /home.
+func (a *assembly) readOnlyHomes(t tree.Tree) (warnings []string, err error) {
+	if len(t.Under("/home")) == 0 {
+		return nil, nil
+	}
+	d := t.Draft()
+	users, err := a.readAccounts(d, "/etc/passwd")
+	if err != nil {
+		return nil, err
+	}
+	for _, u := range users {
+		fields := strings.Split(u.line, ":")
+		if len(fields) != 7 {
+			continue
+		}
+		home := path.Clean(fields[5])
+		e, _ := t.Lookup(home)
+		isOwnHome := strings.HasPrefix(home, "/home/") && e.Type == tree.Directory && e.UID == u.id
+		ofRecipe := slices.ContainsFunc(a.Recipe.Users, func(x recipe.User) bool { return path.Clean(x.Home) == home })
+		if isOwnHome && !ofRecipe {
+			warnings = append(warnings, a.readOnlyHome(d, u.name, e))
+		}
+	}
+	return warnings, nil
+}
+
+// readOnlyHome returns the warning about a user's home, with the recipe entries that would make it writable.
+func (a *assembly) readOnlyHome(d *tree.Draft, user string, home tree.Entry) string {
+	dir := "/var" + home.Path
+	return fmt.Sprintf("the home %[1]s of the user %[2]s is read-only on a host. To make it writable and empty, write "+
+		"remove: [%[1]s], files: [{path: %[1]s, link: %[3]s}] and state: [{%[4]s}]. To keep its files, including any "+
+		"generated keys, replace remove with moves: [{from: %[1]s, to: %[5]s}], and add seed: %[5]s to the state",
+		home.Path, user, dir, a.stateEntry(d, dir, home), "/usr/share/roost/state"+home.Path)
 }
 
 // nameOf returns the name of an account, or its ID if it has no name.

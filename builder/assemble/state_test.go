@@ -58,3 +58,38 @@ func TestLostState(t *testing.T) {
 		t.Errorf("declared state is warned of: %q", r.Warnings)
 	}
 }
+
+// TestReadOnlyHome follows both remedies of the warning about the home of a package's user.
+func TestReadOnlyHome(t *testing.T) {
+	const seed = "/usr/share/roost/state/home/agent"
+	script := "#!/bin/sh -e\nmkdir -p /home; useradd -U --create-home agent; useradd -M homeless\n"
+	b := accountBench(t).group("top", pkg{name: "agent", members: map[string]string{"postinst": script}})
+	b.config.IDs = IDs{Users: []UserID{{Name: "agent", UID: 300, GID: 300}, {Name: "homeless", UID: 301, GID: 301}}}
+	r := b.config.Recipe
+	r.Users = []recipe.User{{Name: "ops", UID: 2000, Group: "ops", Home: "/home/ops", Shell: "/bin/sh"}}
+	const want = "the home /home/agent of the user agent is read-only on a host. To make it writable and empty, " +
+		"write remove: [/home/agent], files: [{path: /home/agent, link: /var/home/agent}] and " +
+		"state: [{path: /var/home/agent, mode: 0750, owner: agent}]. To keep its files, including any generated " +
+		"keys, replace remove with moves: [{from: /home/agent, to: " + seed + "}], and add seed: " + seed +
+		" to the state"
+	if got := strings.Join(b.build().Warnings, "\n"); got != want {
+		t.Errorf("got\n%s, want\n%s", got, want)
+	}
+	expect := func(tmpfiles, profile string) {
+		t.Helper()
+		built := b.build()
+		lines := b.read(built.Tree, "/usr/lib/tmpfiles.d/00-roost-state.conf")
+		if len(built.Warnings) > 0 || b.read(built.Tree, "/home/agent") != "-> /var/home/agent" ||
+			!strings.Contains(lines, tmpfiles) || b.read(built.Tree, seed+"/.profile") != profile {
+			t.Errorf("got the warnings %q and\n%s", built.Warnings, lines)
+		}
+	}
+	r.Remove = []recipe.Rule{{Pattern: "/home/agent"}}
+	r.Files = []recipe.File{{Path: "/home/agent", Link: "/var/home/agent"}}
+	r.State = []recipe.State{{Path: "/var/home/agent", Mode: 0o750, Owner: "agent", Group: "agent"}}
+	expect("d /var/home/agent 0750 300 300", "nothing")
+	r.Remove = nil
+	r.Moves = []recipe.Move{{From: "/home/agent", To: seed}}
+	r.State[0].Seed = seed
+	expect("C /var/home/agent - - - - "+seed+"\nz /var/home/agent 0750 300 300", "")
+}
