@@ -122,6 +122,9 @@ func describeSite(w io.Writer, name string, s selection, site *provision.Site) {
 	if site.Components {
 		fmt.Fprintf(w, "Its components need some minutes to start; roost site status%s shows their state.\n", flag)
 	}
+	for _, host := range site.Failed {
+		fmt.Fprintf(w, "Host %s has failed; roost host health %s%s shows why.\n", host, host, flag)
+	}
 	if flag != "" || !isDefault {
 		fmt.Fprintf(w, "\nThis computer knows other sites, and a command without --site may go to one of them.\n"+
 			"Select the lab in each shell in which you use it:\n\n    export ROOST_SITE=%s\n\n", name)

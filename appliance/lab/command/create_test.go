@@ -26,3 +26,11 @@ func TestDescribeSiteAsksToSelectLab(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribeSiteNamesFailedHosts(t *testing.T) {
+	var out strings.Builder
+	describeSite(&out, "lab", selection{}, &provision.Site{Failed: []string{"worker-0"}})
+	if !strings.Contains(out.String(), "Host worker-0 has failed; roost host health worker-0 --site lab shows why.") {
+		t.Errorf("got:\n%s", &out)
+	}
+}

@@ -41,6 +41,8 @@ type Site struct {
 	Link       string // sign-in link of the console
 	Components bool   // the hosts run components, which may still be starting
 	VMs        bool   // the site runs VMs
+
+	Failed []string // names of the hosts that have failed
 }
 
 // IncompleteError is a failure that has left a lab behind.

@@ -55,6 +55,23 @@ func (c *creation) awaitHosts(ctx context.Context, machines []*lab.Machine) erro
 	})
 }
 
+// failedHosts returns the names of the hosts that the site lists as failed.
+func (c *creation) failedHosts(ctx context.Context) (names []string, err error) {
+	err = c.await(ctx, func(ctx context.Context, site *client.Client) (follow.Progress, error) {
+		hosts, _, err := site.Hosts(ctx)
+		if err != nil {
+			return follow.Progress{}, err
+		}
+		for _, h := range hosts {
+			if h.Availability == api.Failed {
+				names = append(names, h.Name)
+			}
+		}
+		return follow.Progress{Done: true}, nil
+	})
+	return names, err
+}
+
 // hostOf returns the host of a machine, or nil. A machine that has restarted before its approval has several records.
 func hostOf(m *lab.Machine, hosts []api.Host) (found *api.Host) {
 	for i, h := range hosts {

@@ -21,6 +21,10 @@ func (c *creation) install(ctx context.Context) (*Site, error) {
 			return nil, err
 		}
 	}
+	failed, err := c.failedHosts(ctx)
+	if err != nil {
+		return nil, err
+	}
 	text, err := run(c.siteCommand(ctx, "console", "--output", "json"))
 	if err != nil {
 		return nil, err
@@ -32,7 +36,7 @@ func (c *creation) install(ctx context.Context) (*Site, error) {
 	c.step("The site is running.")
 	return &Site{
 		Hosts: c.plan.hosts, Link: link.URL, Components: len(c.plan.components) > 0,
-		VMs: c.plan.runsVMs(),
+		VMs: c.plan.runsVMs(), Failed: failed,
 	}, nil
 }
 
