@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 )
 
 // ExitCodes documents the exit codes that scripts can rely on. [Report] returns them.
@@ -37,13 +38,13 @@ func Report(ctx context.Context, err error, stderr io.Writer) int {
 	case errors.As(err, &program):
 		return program.Status
 	case errors.As(err, &usage):
-		fmt.Fprintf(stderr, "roost: %s\nSee %s --help.\n", Printable(err.Error()), usage.Command.CommandPath())
+		fmt.Fprintf(stderr, "roost: %s\nSee %s --help.\n", errorText(err), usage.Command.CommandPath())
 		return 2
 	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
 		fmt.Fprintln(stderr, "roost: interrupted")
 		return interruptedStatus
 	}
-	fmt.Fprintf(stderr, "roost: %s\n", Printable(err.Error())) // the error may contain text from a remote peer
+	fmt.Fprintf(stderr, "roost: %s\n", errorText(err))
 	// The error may be an effect of the interruption, such as an unanswered question.
 	if ctx.Err() != nil {
 		return interruptedStatus
@@ -55,6 +56,21 @@ func Report(ctx context.Context, err error, stderr io.Writer) int {
 		return 4
 	}
 	return 1
+}
+
+// maxQuoted is the length in bytes above which an error shows only the start of a quoted value.
+const maxQuoted = 2000
+
+var quotedValue = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"`)
+
+// errorText returns an error for a terminal. It may contain text from a remote peer, and quote input of any length.
+func errorText(err error) string {
+	return Printable(quotedValue.ReplaceAllStringFunc(err.Error(), func(value string) string {
+		if len(value) <= maxQuoted {
+			return value
+		}
+		return fmt.Sprintf(`%.80s..."`, value)
+	}))
 }
 
 // ExitError carries the exit status of the program that roost lab exec ran. The program has printed its own errors, so

@@ -25,6 +25,8 @@ func TestReport(t *testing.T) {
 		{t.Context(), &ExitError{Status: 7}, 7, ""},
 		{t.Context(), fmt.Errorf("cannot push: %w", context.Canceled), 1, "roost: cannot push: context canceled\n"},
 		{t.Context(), errors.New("it answers \x1b[2J550 no"), 1, "roost: it answers \\x1b[2J550 no\n"},
+		{t.Context(), fmt.Errorf("cannot use %q: not %q; correct it", `a"`, strings.Repeat("ä ", 10000)), 1,
+			`roost: cannot use "a\"": not "` + strings.Repeat("ä ", 39) + "ä...\"; correct it\n"},
 		{interrupted, context.Canceled, 130, "roost: interrupted\n"},
 		{interrupted, errors.New("canceled"), 130, "roost: canceled\n"},
 	} {
