@@ -105,7 +105,7 @@ func (a *Agent) runCheck(ctx context.Context, c Component, check Check) {
 		switch {
 		case config == nil:
 			continue
-		case !c.Wanted(config):
+		case !c.Wanted(config) || !slices.Contains(a.Image, c.Name()): // the failed start reports a missing component
 			previous = nil
 			a.publish(check, nil, nil)
 			continue
@@ -145,7 +145,7 @@ func (a *Agent) expect(check Check) {
 	}
 }
 
-// publish reports the result of a check. faults is nil for a component that is not configured.
+// publish reports the result of a check. faults is nil for a component that is not configured or not in the release.
 func (a *Agent) publish(check Check, faults *Faults, err error) {
 	var conditions []api.Condition
 	switch {

@@ -122,6 +122,25 @@ func TestChecks(t *testing.T) {
 	})
 }
 
+// TestNoChecksOfMissingComponent checks that a component that the release does not have only fails to start.
+func TestNoChecksOfMissingComponent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &checked{fake: fake{machine: &machine{}}, err: errors.New("connection refused")}
+		got := &settled{said: map[string][]string{}}
+		a := &Agent{Components: []Component{c}, Reconcile: got.settle}
+		a.Configure(&spec.Config{Shared: spec.Shared{Components: spec.Components{Kubernetes: &spec.Kubernetes{}}}})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
+		if err := a.Run(ctx); err != nil {
+			t.Fatal(err)
+		}
+		got.is(t, "after an hour", map[string][]string{"store": {}, "store-answers": {}})
+		if status := a.Status(); len(status) != 1 || status[0].State != api.Failed {
+			t.Errorf("got %+v", status)
+		}
+	})
+}
+
 // TestCertificates tells of the certificate that ends first, once its renewal is ten days late.
 func TestCertificates(t *testing.T) {
 	now := time.Date(2026, 12, 20, 0, 0, 0, 0, time.UTC)

@@ -38,7 +38,8 @@ func (c *core) connectGlance(ctx context.Context, sessions *openstack.Sessions) 
 		config := c.configs.Components(tx)
 		p := store.Placement(tx)
 		if config == nil || config.OpenStack == nil || len(p.OpenStack) == 0 {
-			return api.Conflict.Errorf("the site does not run OpenStack; enable it with roost site config --edit")
+			return api.Conflict.Errorf("the site does not run OpenStack; run a release that has it, such as one of " +
+				"the recipe openstack, and enable it with roost site config --edit")
 		}
 		address = p.CloudAddress()
 		return nil

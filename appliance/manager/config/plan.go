@@ -62,7 +62,7 @@ func (m *Manager) planHost(tx *store.Tx, v *converter, change hostChange, patch,
 	warn(have.OpenStack != nil && next.OpenStack != nil && have.OpenStack.DedicatedCPUs != next.OpenStack.DedicatedCPUs,
 		"nova-compute cannot start if a VM, even a stopped one, has no CPUs of its kind left: shared or dedicated.")
 	plan.Warnings = slices.Concat(plan.Warnings, addonWarnings(h, have, next), deviceWarnings(have, next),
-		next.Warnings())
+		componentWarnings(h, have, next), next.Warnings())
 	return plan
 }
 

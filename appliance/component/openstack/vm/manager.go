@@ -69,7 +69,8 @@ func (m *Manager) connect(ctx context.Context) (*client, error) {
 				return nil
 			}
 		}
-		return conflict("add openstack: {} with roost site config --edit", "the site does not run OpenStack")
+		return conflict("run a release that has it, such as one of the recipe openstack, and add openstack: {} with "+
+			"roost site config --edit", "the site does not run OpenStack")
 	})
 	if err != nil {
 		return nil, err
