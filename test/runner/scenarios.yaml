@@ -433,7 +433,7 @@
                by site replace, and again by network boot"}
     - {name: shop-local, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShopWithoutCeph],
-       shows: "the same without Ceph, by site replace; the spare continues the backups"}
+       shows: "the same without Ceph"}
     - {name: tempest, tier: qualify, group: upstream, limit: 45m, needs: &tempest [fdisk, syslinux],
        tests: [TestTempest],
        shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}

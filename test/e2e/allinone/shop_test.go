@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -22,20 +23,17 @@ type shop struct {
 	disks []int64 // of a spare
 }
 
-// TestShop destroys a shop with Ceph twice, for both ways of the manual. The second one restores a backup that the
-// first spare has made.
-func TestShop(t *testing.T) {
-	s := openShop(t, "openstack/shop", true)
+// TestShop destroys a shop with Ceph.
+func TestShop(t *testing.T) { openShop(t, "openstack/shop", true).restoreTwice() }
+
+// TestShopWithoutCeph destroys a shop with local disks and volumes.
+func TestShopWithoutCeph(t *testing.T) { openShop(t, "openstack/shop-local", false).restoreTwice() }
+
+// restoreTwice uses both ways of the manual. The second one restores a backup that the first spare has made.
+func (s *shop) restoreTwice() {
 	s.replace()
 	s.backUp()
 	s.restoreByNetwork()
-}
-
-// TestShopWithoutCeph destroys a shop with local disks and volumes. The spare continues the backups.
-func TestShopWithoutCeph(t *testing.T) {
-	s := openShop(t, "openstack/shop-local", false)
-	s.replace()
-	s.backUp()
 }
 
 // openShop installs a shop, and backs it up.
@@ -164,7 +162,11 @@ func (s *shop) restoreByNetwork() {
 	})
 	s.Step("type the commands that restore the site", func(ctx context.Context) error {
 		block = strings.ReplaceAll(block, "52:54:00:12:34:57", s.Controller.MAC())
-		block = strings.ReplaceAll(block, "/dev/disk/by-id/nvme-SPARE", s.Controller.DataID(0))
+		if len(s.disks) > 0 {
+			block = strings.ReplaceAll(block, "/dev/disk/by-id/nvme-SPARE", s.Controller.DataID(0))
+		} else { // as the page says
+			block = regexp.MustCompile(`.*ceph.*\n`).ReplaceAllString(block, "")
+		}
 		out, err := s.Type(ctx, s.Path("safe"), block)
 		if err != nil {
 			return err
