@@ -19,9 +19,6 @@ func TestReplace(t *testing.T) {
 	s := start(t, "ceph-repair/replace")
 	s.Build("1", "ceph")
 	s.installThree(containers("1"))
-	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
-		return s.trySecrets(ctx, "copy", "accepted")
-	})
 	s.Step("clients write to S3, and with a user of their own to RBD and CephFS", s.startOwnClients)
 	s.Step("a host cannot leave while the others are too few", func(ctx context.Context) error {
 		return s.Refused(ctx, []string{"copies"}, "host", "forget", third, "--drain")

@@ -23,9 +23,12 @@ func (s *site) startOwnClients(ctx context.Context) error {
 	return s.startClients(ctx)
 }
 
-// rotationSteps rotate the secrets of Ceph through a power cut. The first host must have copied the credentials.
+// rotationSteps rotate the secrets of Ceph through a power cut.
 func (s *site) rotationSteps() {
 	s.T.Helper()
+	s.Step("copy the credentials: each is accepted", func(ctx context.Context) error {
+		return s.trySecrets(ctx, "copy", "accepted")
+	})
 	s.Step("a rotation starts, and waits for the active controller, which loses its power", s.interruptRotation)
 	s.Step("the rotation completes", func(ctx context.Context) error {
 		began := time.Now()

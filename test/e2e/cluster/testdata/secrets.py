@@ -68,6 +68,7 @@ def handshake(cert, port, host=address, send=b"", protocols=()):
 def ceph():
     import rados
     users = {u["entity"]: u["key"] for u in json.loads(saved("users", "ceph auth ls -f json"))["auth_dump"]}
+    users.pop("client.writer", None)  # the test has created it, so no rotation changes it
     users["mon."] = saved("monitor", "ceph-authtool -p -n mon. /run/roost/ceph/monitor.keyring")
     for user, key in users.items():
         try:
