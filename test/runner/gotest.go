@@ -111,10 +111,13 @@ func (s Scenario) arguments() []string {
 	} else {
 		args = append(args, "-p=4", "-parallel=8")
 	}
-	if len(s.Tests) == 0 { // no package takes a tenth of this; one that hangs must not use up the scenario's limit
-		args = append(args, "-timeout="+scenario.Stretch(20*time.Minute).String())
-	} else {
-		args = append(args, "-timeout=0", "-run=^"+strings.ReplaceAll(strings.Join(s.Tests, "$|^"), "/", "$/^")+"$")
+	timeout := time.Duration(0)
+	if s.Name == packagesName { // one package that hangs must not use up the limit of all
+		timeout = scenario.Stretch(20 * time.Minute)
+	}
+	args = append(args, "-timeout="+timeout.String())
+	if len(s.Tests) > 0 {
+		args = append(args, "-run=^"+strings.ReplaceAll(strings.Join(s.Tests, "$|^"), "/", "$/^")+"$")
 	}
 	return append(args, s.Packages...)
 }

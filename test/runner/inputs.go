@@ -36,7 +36,17 @@ var notProduct = regexp.MustCompile(`^(test|docs|\.ci)/|^\.gitignore$|_test\.go$
 
 // sourcesDigest identifies all of the product's sources and recipes in the work tree. Unlike a commit, it is not
 // affected by tests, documents, records or a rebase.
-func sourcesDigest(root string) (string, error) { return digest(root, []string{"."}, nil) }
+func sourcesDigest(root string) (string, error) {
+	return digest(root, []string{"."}, notProduct.MatchString, nil)
+}
+
+// documentsDigest identifies the documents that a scenario follows. It is empty if there are none.
+func (s Scenario) documentsDigest(root string) (string, error) {
+	if len(s.Follows) == 0 {
+		return "", nil
+	}
+	return digest(root, s.Follows, func(string) bool { return false }, nil)
+}
 
 // digest identifies the inputs of the group in the work tree. It is empty for a nil group.
 func (g *Group) digest(root string) (string, error) {
@@ -47,7 +57,7 @@ func (g *Group) digest(root string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot list the inputs of the group %s: %w", g.Name, err)
 	}
-	return digest(root, slices.Concat(g.Paths, files), modules)
+	return digest(root, slices.Concat(g.Paths, files), notProduct.MatchString, modules)
 }
 
 // importsFormat prints the module of a package, and for our own packages a pathspec for each kind of file.
@@ -81,8 +91,8 @@ func imports(root string, packages []string) (files, modules []string, err error
 	return files, slices.Compact(modules), nil
 }
 
-// digest identifies the product's files that match some pathspecs of git, together with the versions of modules.
-func digest(root string, pathspecs, modules []string) (string, error) {
+// digest identifies the files that match some pathspecs of git, together with the versions of modules.
+func digest(root string, pathspecs []string, omit func(name string) bool, modules []string) (string, error) {
 	args := []string{"ls-files", "-z", "--cached", "--others", "--exclude-standard", "--"}
 	list, err := git(root, append(args, pathspecs...)...)
 	if err != nil {
@@ -90,7 +100,7 @@ func digest(root string, pathspecs, modules []string) (string, error) {
 	}
 	h := sha256.New()
 	for _, name := range slices.Sorted(strings.SplitSeq(list, "\x00")) {
-		if name == "" || notProduct.MatchString(name) {
+		if name == "" || omit(name) {
 			continue
 		}
 		content, err := os.ReadFile(filepath.Join(root, name))

@@ -52,6 +52,10 @@ func (t Table) pending(root, upTo string) ([]pending, error) {
 				return nil, err
 			}
 		}
+		manual, err := s.documentsDigest(root)
+		if err != nil {
+			return nil, err
+		}
 		estimates[s.Name] = s.estimate(r)
 		p := pending{Scenario: s, estimate: estimates[s.Name] + estimates[s.After], measured: s.passedIn(r)}
 		switch {
@@ -60,7 +64,7 @@ func (t Table) pending(root, upTo string) ([]pending, error) {
 			p.reason = neverRun
 		case r.Shows != s.Shows:
 			p.reason = revised
-		case s.inputs == nil && r.Sources != sources, r.Inputs != inputs[s.inputs]:
+		case s.inputs == nil && r.Sources != sources, r.Inputs != inputs[s.inputs], r.Manual != manual:
 			p.reason = outdated
 		case r.Result != passed:
 			p.reason = failed

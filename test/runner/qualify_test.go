@@ -146,7 +146,7 @@ func TestGate(t *testing.T) {
 	table := Table{
 		{Name: "busy", Tier: tierGate, Lane: laneComputes, Limit: 5 * time.Minute, Packages: packages},
 		{Name: "idle", Tier: tierGate, Lane: laneWaits, Limit: 5 * time.Minute, Packages: packages},
-		{Name: "costly", Tier: tierQualify, inputs: group, Packages: packages},
+		{Name: "costly", Tier: tierQualify, inputs: group, Follows: []string{"docs/a.md"}, Packages: packages},
 	}
 	r := &run{table: table, out: t.Output()}
 	missing := func(want ...string) {
@@ -169,6 +169,13 @@ func TestGate(t *testing.T) {
 	}
 	if left, err := os.ReadDir(temporary); err != nil || len(left) > 0 {
 		t.Errorf("the gate has left %v: %v", left, err)
+	}
+	write(t, "docs/b.md", "new")
+	missing()
+	write(t, "docs/a.md", "new")
+	missing("costly")
+	if err := os.Remove("docs/a.md"); err != nil {
+		t.Fatal(err)
 	}
 	write(t, "pxe/a", "2")
 	missing("busy", "idle")

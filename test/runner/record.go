@@ -33,6 +33,7 @@ type Record struct {
 	Modified bool      `json:"modified,omitempty"` // the checkout had uncommitted changes
 	Sources  string    `json:"sources,omitempty"`  // see sourcesDigest; empty if they changed during the run
 	Inputs   string    `json:"inputs,omitempty"`   // digest of the inputs of its group, if it has one
+	Manual   string    `json:"manual,omitempty"`   // digest of the documents that it follows, if any
 	Date     time.Time `json:"date"`               // time of the start
 	Machine  string    `json:"machine"`
 	Seed     uint64    `json:"seed"`
@@ -62,9 +63,13 @@ func newRecord(root string, s Scenario, seed uint64) (*Record, error) {
 	if err != nil {
 		return nil, err
 	}
+	manual, err := s.documentsDigest(root)
+	if err != nil {
+		return nil, err
+	}
 	changed, err := changedFiles(root, "HEAD")
 	return &Record{Scenario: s.Name, Shows: s.Shows, Commit: commit, Modified: len(changed) > 0, Sources: sources,
-		Inputs: inputs, Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
+		Inputs: inputs, Manual: manual, Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
 }
 
 // machine describes this computer.

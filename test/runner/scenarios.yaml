@@ -14,6 +14,7 @@
 #   limit     on two idle CPUs without KVM; at most 90m. On a busy computer the time counts less.
 #   needs     Debian packages to install, beyond those of make host
 #   programs  sets of programs.yaml to unpack
+#   follows   documents whose commands or files it uses. Its record counts only while they are the same.
 #   after     a scenario that must pass first, in the same run; its time does not count
 #   tests     each must pass, and may be TEST/SUBTEST; without any, all tests of the packages run
 #   shows     what it checks. Change it when you add checks: a record counts only for the text that it ran with.
@@ -92,10 +93,12 @@
        shows: "a site rotates its keys and refuses the old release key; a host that has missed that catches up"}
     - {name: install, limit: 90m,
        packages: [./test/e2e/boot], tests: [TestInstall],
+       follows: [docs/start/first-site.md],
        shows: "the manual's commands install a VM from the published files and a stick, with a wrong clock and a power
                cut; the stick is left in"}
     - {name: further-host, limit: 45m,
        packages: [./test/e2e/boot], tests: [TestInstallFurtherHost],
+       follows: [docs/start/first-site.md],
        shows: "a VM boots the site's medium from a late USB CD, and joins with the site's newer release"}
     - {name: tpm, tier: qualify, group: firmware, limit: 75m,
        packages: [./test/e2e/boot], tests: [TestEncryption],
@@ -428,11 +431,13 @@
                beside the original, in place, with the destroyed site, and at another site"}
     - {name: shop, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShop],
+       follows: [docs/operate/backups.md, docs/examples],
        shows: "a container with Ceph, a UEFI guest and the example chart is destroyed; the manual's commands, typed as
                printed, bring both back with their data from the recovery kit, on a spare with another disk and NIC:
                by site replace, and again by network boot"}
     - {name: shop-local, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShopWithoutCeph],
+       follows: [docs/operate/backups.md, docs/examples],
        shows: "the same without Ceph"}
     - {name: tempest, tier: qualify, group: upstream, limit: 45m, needs: &tempest [fdisk, syslinux],
        tests: [TestTempest],
@@ -579,11 +584,13 @@
        shows: "a container site behind an HTTP proxy: calls, a campaign, a release that cuts the uplink"}
     - {name: install, tier: gate, lane: waits, where: containers, limit: 50m, needs: *browser,
        packages: [./test/e2e/boot], tests: [TestInstallThroughHubContainers],
+       follows: [docs/fleet/sites.md, docs/operate/encryption.md],
        shows: "two sites from a CSV file are installed behind NAT: a used medium, no DHCP, a wrong gateway, a power
                cut, and the group's newer release; the browser starts a campaign, whose canary fails its health gate,
                and a double click on Resume does not reach the second site"}
     - {name: install-vm, tier: soak, where: VM, limit: 60m,
        packages: [./test/e2e/boot], tests: [TestInstallThroughHub],
+       follows: [docs/fleet/sites.md, docs/operate/encryption.md],
        shows: "a VM behind NAT is installed from a SATA CD, recovered after its TPM is cleared, and replaced by a spare,
                without a key press"}
     - {name: vm, tier: soak, where: VM, limit: 60m,
@@ -597,16 +604,20 @@
     parts:
     - {name: package, tier: qualify, group: packaging, limit: 60m,
        packages: [./test/bare], tests: [TestFirstHour],
+       follows: [docs/start/quickstart.md],
        shows: "the quick start with the Debian package, on a bare Debian 12 and 13"}
     - {name: vm, tier: gate, lane: computes, limit: 40m, needs: [openssh-client],
        packages: [./test/e2e/cluster], tests: [TestQuickStartVM],
+       follows: [docs/start/quickstart.md],
        shows: "the quick start's VM, typed as the page shows it: a host with Ceph, and Debian with SSH on the LAN"}
     - {name: media, tier: gate, lane: waits, where: containers, limit: 30m,
        packages: [./test/e2e/boot], tests: [TestInstallContainers],
+       follows: [docs/start/first-site.md],
        shows: "containers are installed from a site's medium and from the published image; the wrong site, address,
                fingerprint and code are refused"}
     - {name: first-site, tier: gate, lane: computes, limit: 60m, needs: [openssh-client],
        packages: [./test/e2e/allinone], tests: [TestFirstSite],
+       follows: [docs/start/first-site.md],
        shows: "the page of the first site, typed in a container lab: build, stick, a Debian VM, its backup to S3, a
                restored copy that boots with its data, and the checklist"}
     - {name: clients, tier: qualify, group: packaging, where: process, limit: 45m,
@@ -618,6 +629,7 @@
        shows: "make dist writes signed files without private keys; its package and archives install and update a site"}
     - {name: cloud, tier: soak, limit: 40m, after: kubernetes-build,
        packages: [./test/e2e/cluster], tests: [TestQuickStart],
+       follows: [docs/start/quickstart.md],
        shows: "roost lab create makes a cloud of three hosts, whose pod survives a power cut and a pulled cable"}
   - name: build-tools
     tier: soak

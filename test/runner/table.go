@@ -42,6 +42,7 @@ type Scenario struct {
 	Limit             time.Duration
 	Needs, Programs   []string
 	Packages, Tests   []string
+	Follows           []string
 	Race, Continues   bool
 	Parts             Table // only while the table is parsed
 
@@ -103,6 +104,7 @@ func (s Scenario) expand() (parts Table) {
 		p.Needs = slices.Concat(s.Needs, p.Needs)
 		p.Programs = slices.Concat(s.Programs, p.Programs)
 		p.Packages = slices.Concat(s.Packages, p.Packages)
+		p.Follows = slices.Concat(s.Follows, p.Follows)
 		p.Tests = slices.Concat(s.Tests, p.Tests)
 		parts = append(parts, p)
 	}

@@ -85,6 +85,11 @@ func TestTable(t *testing.T) {
 		if !slices.ContainsFunc(environments, func(e environment) bool { return e.name == s.Where }) {
 			t.Errorf("%s: where is %q; %s lists the values", s.Name, s.Where, statusPath)
 		}
+		for _, path := range s.Follows {
+			if _, err := os.Stat(filepath.Join(root, path)); err != nil {
+				t.Errorf("%s: %v", s.Name, err)
+			}
+		}
 		for _, name := range s.Programs {
 			if _, err := findPrograms(name); err != nil {
 				t.Errorf("%s: %v", s.Name, err)

@@ -85,7 +85,7 @@ func TestConversion(t *testing.T) {
 }
 
 // timeBoots measures the time from power-on until roostd runs, with copies of the worker's disk from before and after
-// its conversion. Their order cancels a steady drift of this computer's speed.
+// its conversion.
 func (s *site) timeBoots(ctx context.Context, plain string) error {
 	disks := map[string]string{"plain": plain, "encrypted": s.Path("encrypted.raw")}
 	if err := s.Controller.PowerOff(); err != nil {
