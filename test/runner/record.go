@@ -69,7 +69,8 @@ func newRecord(root string, s Scenario, seed uint64) (*Record, error) {
 	}
 	changed, err := changedFiles(root, "HEAD")
 	return &Record{Scenario: s.Name, Shows: s.Shows, Commit: commit, Modified: len(changed) > 0, Sources: sources,
-		Inputs: inputs, Manual: manual, Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
+		Inputs: inputs, Manual: manual,
+		Date: time.Now().UTC().Truncate(time.Second), Machine: machine(), Seed: seed}, err
 }
 
 // machine describes this computer.
