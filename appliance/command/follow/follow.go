@@ -155,8 +155,7 @@ func (f *follower) run(ctx context.Context, poll Poll) (ended bool, err error) {
 		if progress.Done || progress.Failure != nil {
 			return true, progress.Failure
 		}
-		sleep.For(ctx, cmp.Or(progress.Pause, f.pause()))
-		if err := changes.await(ctx, progress.Revision); err != nil {
+		if err := changes.await(ctx, progress.Revision, cmp.Or(progress.Pause, f.pause())); err != nil {
 			return true, err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images/sleep"
 )
 
 // refreshInterval is the longest time without a poll. A watch hides outages, and a site computes some fields on read,
@@ -56,15 +57,18 @@ func (s *subscription) poll(ctx context.Context, poll Poll) (Progress, error) {
 	return poll(ctx)
 }
 
-// await returns when another poll is due after the one that has read revision, or when ctx has ended. It returns an
-// error if the site refuses the watch.
-func (s *subscription) await(ctx context.Context, revision int64) error {
+// await returns when another poll is due after the one that has read revision, but not before the pause has passed, or
+// when ctx has ended. It returns an error if the site refuses the watch.
+func (s *subscription) await(ctx context.Context, revision int64, pause time.Duration) error {
+	s.seen = max(s.seen, revision)
+	// The watch starts before the first pause. Otherwise the events of that pause would arrive during the next poll,
+	// and cause another one.
+	if s.watch != nil && s.arrived == nil {
+		s.start(ctx, s.seen)
+	}
+	sleep.For(ctx, pause)
 	if s.watch == nil {
 		return nil
-	}
-	s.seen = max(s.seen, revision)
-	if s.arrived == nil {
-		s.start(ctx, s.seen)
 	}
 	refresh := time.NewTimer(refreshInterval)
 	defer refresh.Stop()
