@@ -10,11 +10,11 @@ const (
 	laneWaits    = "waits"    // it mostly waits for timers, and runs beside one of either lane
 )
 
-// inLanes calls do for each scenario, and tells it whether another may be running. Failed scenarios come last, so that
-// they do not use up the budget of each call.
+// inLanes calls do for each scenario, and tells it whether another may be running. The lanes come first, because they
+// find the most faults in an hour. Failed scenarios come last, so that they do not use up the budget of each call.
 func inLanes(list []pending, do func(p pending, beside bool)) {
 	for _, repeated := range []bool{false, true} {
-		var computing []pending
+		var alone, computing []pending
 		waiting := make(chan pending, len(list))
 		for _, p := range list {
 			switch {
@@ -24,7 +24,7 @@ func inLanes(list []pending, do func(p pending, beside bool)) {
 			case p.Lane == laneWaits:
 				waiting <- p
 			default:
-				do(p, false)
+				alone = append(alone, p)
 			}
 		}
 		close(waiting)
@@ -40,6 +40,9 @@ func inLanes(list []pending, do func(p pending, beside bool)) {
 		}
 		drain()
 		second.Wait()
+		for _, p := range alone {
+			do(p, false)
+		}
 	}
 }
 
