@@ -205,14 +205,17 @@ func (s *site) leaveAlone(ctx context.Context) error {
 	return s.awaitAlarm(ctx, "ceph-single-copy", "only "+first)
 }
 
-// expireReadLease shortens the read leases of the survivor's OSD until a write meets an expired one, in a placement
-// group that this OSD serves alone. The length of a lease changes only with the next OSD map, which the flag causes.
+// expireReadLease stalls the survivor's OSD for longer than its read leases, until a write meets an expired one in a
+// placement group that this OSD serves alone. The leases are shortened to 0.4 s, which takes effect with the OSD map
+// that the flag causes. The renewals of much shorter leases would flood the link to the other OSD.
 func (s *site) expireReadLease(ctx context.Context) error {
 	s.AllowIdle(6 * time.Minute)
 	err := s.Script(ctx, s.machines[first], `timeout 300 rados -p .mgr bench 40 write -b 4096 >/dev/null & load=$!
-		ceph tell osd.0 config set osd_pool_default_read_lease_ratio 0.0001
+		ceph tell osd.0 config set osd_pool_default_read_lease_ratio 0.02
 		ceph osd set nosnaptrim
-		timeout 60 sh -c 'until ceph pg ls-by-pool .mgr laggy | grep -F " [0]p0 "; do sleep 1; done'
+		timeout 60 sh -c 'until ceph pg ls-by-pool .mgr laggy | grep -F " [0]p0 "; do
+			systemctl kill --signal=STOP ceph-osd@0; sleep 0.5; systemctl kill --signal=CONT ceph-osd@0; sleep 0.5
+		done'
 		ceph tell osd.0 config unset osd_pool_default_read_lease_ratio
 		ceph osd unset nosnaptrim
 		wait $load`)
