@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,12 +10,16 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/api/certificate"
 	"roost/appliance/lab"
 	"roost/images/sleep"
 )
 
 // ShortLifetime replaces the 90 days of certificates after [Site.ShortenPeriods].
 const ShortLifetime = 12 * time.Minute
+
+// shortBackdate replaces the time by which a certificate is valid before its issue.
+const shortBackdate = 10 * time.Second
 
 // shortAudit replaces the week of a firewall's audit after [Site.ShortenAudit].
 const shortAudit = 4 * time.Minute
@@ -24,7 +29,7 @@ const shortAudit = 4 * time.Minute
 func (s *Site) ShortenPeriods() {
 	s.T.Helper()
 	s.shorten(map[string]map[string]time.Duration{
-		"appliance/api/certificate/issuer.go": {"LeafLifetime": ShortLifetime, "Backdate": 10 * time.Second},
+		"appliance/api/certificate/issuer.go": {"LeafLifetime": ShortLifetime, "Backdate": shortBackdate},
 		"appliance/manager/software/prune.go": {"pruneAge": time.Minute, "pruneFirst": 1, "pruneInterval": 1},
 	})
 }
@@ -76,6 +81,31 @@ func (s *Site) AwaitExpiry(ctx context.Context, issued time.Time) error {
 	s.AllowIdle(ShortLifetime + IdleLimit)
 	sleep.For(ctx, time.Until(issued.Add(ShortLifetime+time.Second)))
 	return ctx.Err()
+}
+
+// AwaitKubernetesRenewal returns when the one host's Kubernetes has no certificate to renew within the next minute, and
+// has completed the last renewal. A renewal restarts the API server and the kubelet, which ends each kubectl exec.
+func (s *Site) AwaitKubernetesRenewal(ctx context.Context) error {
+	var issued time.Time
+	if err := s.Eventually(ctx, func() error {
+		text, err := s.Exec(ctx, s.Controller, "cat /var/lib/roost/kubernetes/apiserver.crt")
+		if err != nil {
+			return err
+		}
+		chain, err := certificate.ParseChain([]byte(text))
+		if err != nil {
+			return err
+		}
+		if certificate.Renewable(chain[0], time.Now().Add(time.Minute)) {
+			return errors.New("the certificates of Kubernetes are about to be renewed")
+		}
+		issued = chain[0].NotBefore.Add(shortBackdate)
+		return nil
+	}); err != nil {
+		return err
+	}
+	_, err := s.AwaitHost(ctx, "controller-0", HasReady(issued, "kubernetes"))
+	return err
 }
 
 // CheckCertificates fails if a port or a file of a host has an expired certificate, or if none is short-lived.

@@ -81,6 +81,9 @@ func resources() []resource {
 
 // sample checks the workloads, adds a line to the volume, and measures the resources.
 func (s *agingSite) sample(ctx context.Context) error {
+	if err := s.AwaitKubernetesRenewal(ctx); err != nil {
+		return err
+	}
 	err := s.checkVolume(ctx, s.lines)
 	if err == nil {
 		err = s.CheckWorkload(ctx)
