@@ -10,7 +10,7 @@ const (
 	laneWaits    = "waits"    // it mostly waits for timers, and runs beside one of either lane
 )
 
-// inLanes calls do for each scenario, and tells it whether another may be running. The lanes come first, because they
+// inLanes calls do for each scenario, with whether another may be running. The lanes come first, because they
 // find the most faults in an hour. Failed scenarios come last, so that they do not use up the budget of each call.
 func inLanes(list []pending, do func(p pending, beside bool)) {
 	for _, repeated := range []bool{false, true} {
