@@ -32,6 +32,8 @@ passdb backend = smbpasswd:DIR/smbpasswd
 username map = DIR/users
 map to guest = bad user
 load printers = no
+# Each smbd starts its own notifyd. A tree connect fails with STATUS_NO_MEMORY while none is registered.
+change notify = no
 server multi channel support = no
 interfaces = lo
 [backups]
