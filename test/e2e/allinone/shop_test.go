@@ -21,6 +21,9 @@ type shop struct {
 	till  *till
 	feeds *feeds
 	disks []int64 // of a spare
+	// local gives each machine a file system of its own. Local volumes would find no room on a computer whose disk is
+	// 70 % full.
+	local bool
 }
 
 // TestShop destroys a shop with Ceph.
@@ -40,8 +43,8 @@ func (s *shop) restoreTwice() {
 func openShop(t *testing.T, scenario string, withCeph bool) *shop {
 	t.Helper()
 	site := e2e.New(t, scenario)
-	s := &shop{Site: site, till: &till{Site: site}, feeds: &feeds{Site: site}}
-	machine := lab.Spec{Memory: 8 << 30}
+	s := &shop{Site: site, till: &till{Site: site}, feeds: &feeds{Site: site}, local: !withCeph}
+	machine := lab.Spec{Memory: 8 << 30, DiskFaults: s.local}
 	flags := []string{"--personality", "all-in-one", "--kubernetes", "--openstack", "--ssh-key", s.AuthorizedKey()}
 	components := []string{"kubernetes", "openstack-controller", "openstack-compute"}
 	if withCeph {
@@ -127,6 +130,7 @@ func (s *shop) replace() {
 		}
 		s.Controller, err = s.Lab.Add(lab.Spec{
 			Name: "spare", Kind: lab.Container, Medium: s.Path("safe", "spare.iso"), Disks: s.disks, Memory: 8 << 30,
+			DiskFaults: s.local,
 		})
 		if err != nil {
 			return err
@@ -154,6 +158,7 @@ func (s *shop) restoreByNetwork() {
 		m := e2e.Container("third", "1")
 		m.Disks = s.disks
 		m.Memory = 8 << 30
+		m.DiskFaults = s.local
 		s.Controller, err = s.Add(ctx, m)
 		if err != nil {
 			return err
