@@ -13,6 +13,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,12 +77,12 @@ func serveJournal(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, ur
 
 // judgeSurvivor checks what a controller without quorum serves to an operator, and not to a stranger.
 func judgeSurvivor(t *testing.T, ann, stranger *client.Client) {
-	warned := false
-	ann.OnStale(func() { warned = true })
+	var warned atomic.Bool // the support bundle sends its requests concurrently
+	ann.OnStale(func() { warned.Store(true) })
 	status, err := ann.Status(t.Context())
-	if err != nil || !status.Stale || !warned || len(status.Store.Members) != 2 ||
+	if err != nil || !status.Stale || !warned.Load() || len(status.Store.Members) != 2 ||
 		status.Store.Members[1].Name != "controller-b" || status.Store.Members[1].UnreachableSince.IsZero() {
-		t.Fatalf("%v: the status is %+v; marked as stale: %t", err, status, warned)
+		t.Fatalf("%v: the status is %+v; marked as stale: %t", err, status, warned.Load())
 	}
 	if a, err := ann.Alarm(t.Context(), "quorum-lost"); err != nil || a.State != api.Active {
 		t.Errorf("%v: the alarm is %+v", err, a)
