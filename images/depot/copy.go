@@ -129,15 +129,15 @@ func (c *copier) run(ctx context.Context, o CopyOptions) error {
 	if err := w.putBlob(ctx, repository, r.Manifest.Config, openBytes(r.Bundle.Document)); err != nil {
 		return fmt.Errorf("cannot store release document: %w", err)
 	}
+	if err := c.signatures(ctx); err != nil {
+		return fmt.Errorf("cannot copy signatures: %w", err)
+	}
 	if err := w.putManifest(ctx, repository, string(r.Manifest.Digest), release.MediaTypeManifest,
 		r.Bundle.Manifest); err != nil {
 		return fmt.Errorf("cannot store manifest: %w", err)
 	}
 	if err := c.referrers(ctx, o.KeepDeltas); err != nil {
 		return fmt.Errorf("cannot copy attachments: %w", err)
-	}
-	if err := c.signatures(ctx); err != nil {
-		return fmt.Errorf("cannot copy signatures: %w", err)
 	}
 	for {
 		err := w.putManifest(ctx, repository, Tag(r.Document.Version), release.MediaTypeManifest, r.Bundle.Manifest)

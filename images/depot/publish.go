@@ -29,8 +29,9 @@ type Publication struct {
 	Replaced func(previous images.Digest)
 }
 
-// Publish stores a release in the depot and returns it as stored. It writes the blobs, the manifest, the attachments,
-// the signature and finally the tag, so a tag never refers to an incomplete release. Publish is idempotent.
+// Publish stores a release in the depot and returns it as stored. It writes the blobs, the signature, the manifest,
+// the attachments and finally the tag. A reader that knows the digest therefore never finds the release without its
+// signature, and a tag never refers to an incomplete release. Publish is idempotent.
 func (d *Depot) Publish(ctx context.Context, p Publication) (*Release, error) {
 	r, err := d.publish(ctx, p)
 	if err != nil {
@@ -76,14 +77,14 @@ func (d *Depot) publish(ctx context.Context, p Publication) (*Release, error) {
 	if err := w.putBlob(ctx, repository, m.Config, openBytes(document)); err != nil {
 		return nil, fmt.Errorf("cannot store release document: %w", err)
 	}
+	if err := d.attachSignature(ctx, w, repository, p, m.Digest, signature); err != nil {
+		return nil, fmt.Errorf("cannot attach signature: %w", err)
+	}
 	if err := w.putManifest(ctx, repository, string(m.Digest), release.MediaTypeManifest, manifest); err != nil {
 		return nil, fmt.Errorf("cannot store manifest: %w", err)
 	}
 	if err := d.attachDocuments(ctx, w, repository, m, p.Attachments); err != nil {
 		return nil, fmt.Errorf("cannot attach SBOM and provenance: %w", err)
-	}
-	if err := d.attachSignature(ctx, w, repository, p, m.Digest, signature); err != nil {
-		return nil, fmt.Errorf("cannot attach signature: %w", err)
 	}
 	if err := d.tag(ctx, w, repository, p, manifest); err != nil {
 		return nil, fmt.Errorf("cannot tag release: %w", err)

@@ -28,8 +28,7 @@ type RegistryConfig struct {
 	// the pulls that a push needs. An error is returned to the client as 403, or as 401 if it wraps ErrLogin.
 	Allow func(r *http.Request, push bool, repository string) error
 	// Admit, if set, validates a release when it is tagged, using the signatures pushed so far. An error is returned
-	// to the client as 403. Other clients must push the manifest, the signature and the tag in this order, as Publish
-	// and Copy do.
+	// to the client as 403. Other clients must push the signature before the tag, as Publish and Copy do.
 	Admit func(release.Bundle) error
 	// Arrived, if set, is called after a release is tagged, and the push does not complete until it returns. An error
 	// is returned to the client as 503 with Retry-After.

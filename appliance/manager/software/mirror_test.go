@@ -295,6 +295,33 @@ func TestMirrorResumes(t *testing.T) {
 	}
 }
 
+// TestMirrorShowsNoUnsignedRelease reads the second controller's depot at each request of a transfer, which is where
+// the loss of the first controller can stop it. Hosts and roost release use look a release up by its digest.
+func TestMirrorShowsNoUnsignedRelease(t *testing.T) {
+	p := newPair(t)
+	digest := p.place(t, "1", p.key)
+	check := func(when string) (found bool) {
+		r, err := p.second.Get(t.Context(), string(digest))
+		if errors.Is(err, depot.ErrNotFound) {
+			return false
+		}
+		if err == nil {
+			err = p.mirror.config.Trusted(r.Bundle)
+		}
+		if err != nil {
+			t.Errorf("%s: %v", when, err)
+		}
+		return true
+	}
+	p.answered = func(_ http.ResponseWriter, r *http.Request) bool {
+		check("before the request for " + r.URL.Path)
+		return false
+	}
+	if err := p.mirror.Ensure(t.Context()); err != nil || !check("after the transfer") {
+		t.Errorf("the release was not fetched: %v", err)
+	}
+}
+
 func TestMirrorRefuses(t *testing.T) {
 	p := newPair(t)
 	foreign := p.place(t, "1", releasetest.Key(t))
