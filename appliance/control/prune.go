@@ -15,7 +15,7 @@ import (
 // which it must not touch.
 type ownDepot struct{ *Depot }
 
-// Arrived returns the time at which the release's manifest was written. The manifest is pushed last.
+// Arrived returns the time at which the release's manifest was written. The manifest follows the parts.
 func (s ownDepot) Arrived(_ context.Context, digest images.Digest) (time.Time, error) {
 	info, err := os.Stat(filepath.Join(s.dir, "blobs", "sha256", digest.Hex()))
 	if err != nil {

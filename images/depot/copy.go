@@ -299,12 +299,13 @@ func (c *copier) blob(ctx context.Context, x release.Descriptor) error {
 	return nil
 }
 
-// signatures copies the signature attachment unchanged, or merges it with the signatures at the destination.
+// signatures copies the signature attachment unchanged, or merges it with the signatures at the destination. It
+// fails if the source has lost the signatures since the release was opened.
 func (c *copier) signatures(ctx context.Context) error {
 	r := c.from
 	tag := release.SignatureTag(r.Manifest.Digest)
 	data, err := r.depot.storage.manifest(ctx, r.repository, tag)
-	if errors.Is(err, ErrNotFound) {
+	if errors.Is(err, ErrNotFound) && len(r.Bundle.Signatures) == 0 {
 		return nil
 	}
 	if err != nil {

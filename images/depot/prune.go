@@ -128,7 +128,7 @@ func (s *remote) removeManifest(ctx context.Context, repository, reference strin
 
 // Prune deletes unreferenced blobs and incomplete downloads from a layout directory, and returns the number of bytes
 // freed. It keeps files younger than age, because they may belong to a publication in progress, whose manifest is
-// written last.
+// written after them.
 func Prune(path string, age time.Duration) (int64, error) {
 	l, err := openLayout(path, false)
 	if err != nil {

@@ -322,6 +322,27 @@ func TestMirrorShowsNoUnsignedRelease(t *testing.T) {
 	}
 }
 
+// TestMirrorOfWithdrawnRelease removes a release from the first controller while the second one fetches its parts.
+func TestMirrorOfWithdrawnRelease(t *testing.T) {
+	p := newPair(t)
+	digest := p.place(t, "1", p.key)
+	uki := imagestest.Release("edge", "1").UKI
+	p.answered = func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, "/blobs/"+string(uki.Digest)) {
+			if err := p.first.Remove(r.Context(), digest); err != nil {
+				t.Error(err)
+			}
+		}
+		return false
+	}
+	if err := p.mirror.Ensure(t.Context()); !errors.Is(err, depot.ErrNotFound) {
+		t.Errorf("the transfer ended with %v, want %v", err, depot.ErrNotFound)
+	}
+	if _, err := p.second.Get(t.Context(), string(digest)); !errors.Is(err, depot.ErrNotFound) {
+		t.Errorf("the second controller has the release without its signature: %v", err)
+	}
+}
+
 func TestMirrorRefuses(t *testing.T) {
 	p := newPair(t)
 	foreign := p.place(t, "1", releasetest.Key(t))
