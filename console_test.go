@@ -27,7 +27,7 @@ var shownOnPage = map[string]string{
 	"ceph restart-osd": "/services/ceph/repair", "ceph reset-monitor": "/services/ceph/repair",
 	"ceph prune": "/services/ceph/repair", "vm top": "/workloads/vms/{vm}",
 
-	"release key list": "/updates",
+	"release key list": "/updates", "host capture": "/hosts/{host}/diagnosis",
 
 	"operation show": "/events/operations", "operation wait": "/events/operations",
 
@@ -48,6 +48,7 @@ const (
 	unsigned    = "it parses entire SBOMs and data from the internet, which is left to the operator's computer"
 	atHub       = "it works on a hub, which has its own pages"
 	signs       = "it needs a document that the person's own key has signed"
+	rootShell   = "a browser's session must neither become root, nor read what root has seen"
 	preview     = "the console calls it to show a plan"
 )
 
@@ -75,7 +76,7 @@ var verbsNotInConsole = map[string]string{
 	"release key trust": rootKey, "site recover-quorum": rootKey,
 
 	"site authority": rootKey, "site certificate": ownTLS, "alarm raise": scripts, "host reinstall": repeated,
-	"site restore": files, "openstack restore": files, "site replace": rootKey,
+	"site restore": files, "openstack restore": files, "site replace": rootKey, "host shell": rootShell,
 	"alarm kinds": "it is a reference; the page of an alarm describes its kind",
 }
 
@@ -102,6 +103,9 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/site/config/plan": preview, "POST /v1/site/config/revisions/{}/plan": preview,
 	"POST /v1/hosts/{}/config/plan": preview, "POST /v1/hosts/{}/config/follow/plan": preview,
 	"POST /v1/hosts/{}/config/revisions/{}/plan": preview,
+
+	"POST /v1/hosts/{}/shell": rootShell, "POST /v1/hosts/{}/shell/recordings": rootShell,
+	"POST /v1/hosts/{}/capture": "the page of the network tests calls it, besides the ping in its footer",
 
 	"DELETE /v1/hosts/{}": "the console uses POST /v1/hosts/{host}/forget, which does the same",
 }

@@ -57,7 +57,7 @@ var routeClasses = map[string]pathClasses{
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
-			forgetDamagedDataBackups
+			forgetDamagedDataBackups pingFromHost capturePackets openShell readShellRecordings
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
 			writeToTheEventLog setUpBackups createRecoveryKit recoverQuorum reportSightings cancelOperation`,
 	},

@@ -59,7 +59,7 @@ func TestGolden(t *testing.T) {
 		"Inventory":           &Inventory{},
 		"JournalLine":         &JournalLine{},
 		"JournalQuery":        &JournalQuery{},
-		"JournalRequest":      &JournalRequest{},
+		"RemoteRequest":       &RemoteRequest{},
 		"List":                &List[Record]{},
 		"Mark":                &Annotation{},
 		"Membership":          &Membership{},

@@ -62,12 +62,6 @@ func (q *JournalQuery) Validate() error {
 	return nil
 }
 
-// JournalRequest asks a host to send entries of its journal.
-type JournalRequest struct {
-	ID    string       `json:"id"`    // ID of the request
-	Query JournalQuery `json:"query"` // entries to send
-}
-
 // JournalLine is one entry of a host's journal.
 type JournalLine struct {
 	Time     time.Time `json:"time,omitzero"`      // time of the entry

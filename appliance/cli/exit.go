@@ -23,8 +23,8 @@ const ExitCodes = `Exit status of roost:
          came back
     130  interrupted by Ctrl-C or SIGTERM; a second signal skips any cleanup
 
-roost lab exec returns the exit status of the program that it runs, or 128 plus
-the signal's number if a signal ended the program.`
+roost lab exec and roost host shell return the exit status of the program that
+they run, or 128 plus the signal's number if a signal ended the program.`
 
 // Report prints an error and returns the exit status.
 func Report(ctx context.Context, err error, stderr io.Writer) int {
@@ -73,8 +73,9 @@ func errorText(err error) string {
 	}))
 }
 
-// ExitError carries the exit status of the program that roost lab exec ran. The program has printed its own errors, so
-// roost prints nothing and exits with the same status. Other verbs report a failed subprocess as an ordinary error.
+// ExitError carries the exit status of the program that roost lab exec or roost host shell ran. The program has
+// printed its own errors, so roost prints nothing and exits with the same status. Other verbs report a failed
+// subprocess as an ordinary error.
 type ExitError struct {
 	Status int // 128 plus the signal number if the program was killed, as in a shell
 }

@@ -160,7 +160,7 @@ func TestStreamsBeginAtTheActiveController(t *testing.T) {
 	active := a.controller(site)
 	first := a.controller(refer(active.url))
 	c := newClient(t, a, first.url, active.url)
-	if err := c.SendJournal(t.Context(), "1", io.MultiReader(strings.NewReader("line"))); err != nil {
+	if err := c.Respond(t.Context(), "1", io.MultiReader(strings.NewReader("line")), io.Discard); err != nil {
 		t.Fatal(err)
 	}
 	first.want(t, "GET /v1/site/status")

@@ -26,6 +26,23 @@ const maxJournalLine = 8 << 20
 func (c *Client) Journal(
 	ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error,
 ) error {
+	return c.followJournal(ctx, hostsPath(host, "journal"), query, each)
+}
+
+// ShellRecordings is like [Client.Journal], for the input and output of the root shells on a host.
+func (c *Client) ShellRecordings(
+	ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error,
+) error {
+	return c.followJournal(ctx, hostsPath(host, "shell/recordings"), query, each)
+}
+
+func hostsPath(host, resource string) string {
+	return "/v1/hosts/" + url.PathEscape(host) + "/" + resource
+}
+
+func (c *Client) followJournal(
+	ctx context.Context, path string, query api.JournalQuery, each func(*api.JournalLine) error,
+) error {
 	var newest time.Time
 	var seen []string // messages with the timestamp newest
 	resumed := false
@@ -42,7 +59,7 @@ func (c *Client) Journal(
 		return each(line)
 	}
 	for {
-		err := c.journal(ctx, host, query, deliver)
+		err := c.journal(ctx, path, query, deliver)
 		var broken *interruptedError
 		if !errors.As(err, &broken) || !query.Follow || len(c.controllers.endpoints()) == 1 ||
 			!sleep.For(ctx, maxBackoff) {
@@ -63,14 +80,13 @@ func (b *interruptedError) Error() string { return "the journal ends here: " + b
 func (b *interruptedError) Unwrap() error { return b.cause }
 
 func (c *Client) journal(
-	ctx context.Context, host string, query api.JournalQuery, each func(*api.JournalLine) error,
+	ctx context.Context, path string, query api.JournalQuery, each func(*api.JournalLine) error,
 ) error {
 	body, err := json.Marshal(query)
 	if err != nil {
 		return fmt.Errorf("cannot encode request: %w", err)
 	}
-	response, err := c.send(ctx, "/v1/hosts/"+url.PathEscape(host)+"/journal", "application/json",
-		bytes.NewReader(body))
+	response, err := c.send(ctx, path, "application/json", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -93,25 +109,6 @@ func (c *Client) journal(
 		return &interruptedError{err}
 	}
 	return nil
-}
-
-// AwaitJournal waits up to d for a request to read this host's journal. It returns nil if there is none.
-func (c *Client) AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRequest, error) {
-	request := &api.JournalRequest{}
-	status, err := c.call(ctx, http.MethodGet, "/v1/node/journal?wait="+wait(d), nil, request)
-	if err != nil || status == http.StatusAccepted {
-		return nil, err
-	}
-	return request, nil
-}
-
-// SendJournal streams lines of this host's journal for a request, until they end or the reader disconnects.
-func (c *Client) SendJournal(ctx context.Context, id string, lines io.Reader) error {
-	response, err := c.send(ctx, "/v1/node/journal/"+url.PathEscape(id), "application/x-ndjson", lines)
-	if err != nil {
-		return err
-	}
-	return response.Body.Close()
 }
 
 // send posts a body and returns the response, whose body the caller closes.

@@ -18,7 +18,9 @@ import (
 func Host() *cobra.Command {
 	c := cli.Noun("host", "Approve, monitor and manage the hosts of a site")
 	cli.Group(c, "Monitor", hostListCommand(), hostShowCommand(), hostHealthCommand(), hostTopCommand(),
-		hostLogsCommand(), hostFirewallCommand())
+		hostFirewallCommand())
+	cli.Group(c, "Diagnose", hostLogsCommand(), hostDiskUsageCommand(), hostPingCommand(), hostCaptureCommand(),
+		hostShellCommand())
 	cli.Group(c, "Set up and remove", hostApproveCommand(), hostConfigCommand(), hostReinstallCommand(),
 		hostForgetCommand(), hostResetCommand())
 	cli.Group(c, "Maintain", hostLockCommand(), hostUnlockCommand(), withFirmwareFlag(hostRestartCommand()),

@@ -47,7 +47,8 @@ func hostLogsCommand() *cobra.Command {
 	f.IntVarP(&query.Lines, "lines", "n", 100,
 		"number of most recent lines; 0 shows all, which is the default with --since")
 	f.BoolVarP(&query.Follow, "follow", "f", false, "keep printing new lines until interrupted")
-	c.MarkFlagsMutuallyExclusive("unit", "component")
+	shells := f.Bool("shell", false, "show the recordings of root shells instead; this requires the admin role")
+	c.MarkFlagsMutuallyExclusive("unit", "component", "shell")
 	cli.Offer(c, "component", cobra.FixedCompletions(loggingComponents(), cobra.ShellCompDirectiveNoFileComp))
 	cli.Offer(c, "priority", cobra.FixedCompletions(api.Priorities(), cobra.ShellCompDirectiveNoFileComp))
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -73,8 +74,12 @@ func hostLogsCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		read := site.Journal
+		if *shells {
+			read = site.ShellRecordings
+		}
 		found := false
-		err = site.Journal(c.Context(), args[0], query, func(line *api.JournalLine) error {
+		err = read(c.Context(), args[0], query, func(line *api.JournalLine) error {
 			found = true
 			return writeLine(c.OutOrStdout(), line, *format)
 		})

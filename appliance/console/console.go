@@ -114,6 +114,8 @@ func New(config Config) *Console {
 	}
 	c.mux.HandleFunc("POST /configuration/edit", c.configure)
 	c.mux.HandleFunc("POST "+hostEditRoute().path, c.configureHost)
+	c.mux.HandleFunc("POST "+diagnosisRoute().path, c.diagnose)
+	c.mux.HandleFunc("POST "+diagnosisRoute().path+"/download", c.downloadCapture)
 	c.mux.HandleFunc("GET /hosts/{host}/logs/stream", c.followLogs)
 	c.mux.HandleFunc("GET "+vmScreenRoute().path+"/socket", c.relayScreen)
 	c.mux.HandleFunc("GET /novnc/{file...}", c.serveNoVNC)

@@ -131,6 +131,8 @@ func (p *page) loadSubject() error {
 			return err
 		}
 		return p.loadLogs()
+	case "diskusage", "diagnosis":
+		return p.loadDiagnosis()
 	case "hostedit":
 		if err := p.permitted("operator", nil); err != nil {
 			return err

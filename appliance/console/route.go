@@ -120,6 +120,8 @@ func sections() []section {
 				path: "/hosts/{host}/logs", title: "Logs", tab: "Logs", template: "logs",
 				verb: "roost host logs {host}", call: "/v1/hosts/{host}/journal", method: http.MethodPost,
 			},
+			diskUsageRoute(),
+			diagnosisRoute(),
 			{
 				path: "/hosts/{host}/configuration", title: "Configuration", tab: "Configuration",
 				template: "hostconfig", verb: "roost host config {host}", call: "/v1/hosts/{host}/config",

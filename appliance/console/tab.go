@@ -20,6 +20,8 @@ func (p *page) Tabs() (tabs []tabLink) {
 		hidden = map[string]bool{
 			"graphs":     h.Phase != api.InService,
 			"logs":       h.Phase != api.InService || !p.May("operator"),
+			"diskusage":  h.Phase != api.InService || !p.May("operator"),
+			"diagnosis":  h.Phase != api.InService || !p.May("operator"),
 			"hostconfig": !hostView{Host: h}.Approved(),
 		}
 	}

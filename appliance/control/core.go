@@ -16,8 +16,8 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/fault"
-	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
@@ -152,7 +152,7 @@ func (c *core) serverConfig(releases software.Depot) server.Config {
 	out := server.Config{
 		Store: c.store, Authority: c.config.Authority, Configs: c.configs, Trust: c.trust, Enroll: c.enroll,
 		Host: c.host, Software: c.software, Components: c.components, Faults: c.faults, Messages: c.messages,
-		Journal: journal.New(c.store, journal.Limits{}), Firewall: c.firewall, BMCs: c.bmcs, Usage: c.usage,
+		Remote: remote.NewBroker(c.store, 0, c.config.Log), Firewall: c.firewall, BMCs: c.bmcs, Usage: c.usage,
 		Depot: releases, Packages: c.releases.Packages, Registry: c.registry, Addresses: c.config.Addresses,
 		Now: c.config.Now, Log: c.config.Log,
 	}

@@ -21,6 +21,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command/support"
 	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/store"
 	"roost/appliance/trust"
 	"roost/images"
@@ -65,13 +66,13 @@ func hostClient(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, url 
 // serveJournal runs the journal agent of host w until the test ends. Its journal has one line.
 func serveJournal(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, url string) {
 	agent := &journal.Agent{
-		Site: hostClient(t, root, key, url), Log: slog.New(slog.DiscardHandler),
 		Start: func(context.Context, ...string) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(`{"MESSAGE":"the fan stopped","PRIORITY":"3"}` + "\n")), nil
 		},
 	}
+	poller := &remote.Poller{Site: hostClient(t, root, key, url), Serve: agent.Serve, Log: slog.New(slog.DiscardHandler)}
 	ended := make(chan error)
-	go func() { ended <- agent.Run(t.Context()) }()
+	go func() { ended <- poller.Run(t.Context()) }()
 	t.Cleanup(func() { <-ended })
 }
 

@@ -133,3 +133,9 @@ func runCtr(ctx context.Context, input io.Reader, args ...string) (string, error
 	}
 	return string(out), nil
 }
+
+// SnapshotUsage returns the table of ctr snapshots usage: the key, the bytes and the inodes of each snapshot. The key
+// of a container's writable layer is the container's ID.
+func (m Machine) SnapshotUsage(ctx context.Context) (string, error) {
+	return m.ctr(ctx, "snapshots", "usage", "-b")
+}

@@ -18,6 +18,8 @@
 //	roostd front FILE     terminate TLS for OpenStack's services, with the routes in FILE
 //	roostd proxy FILE     forward connections to the API servers of Kubernetes, with the routes in FILE
 //	roostd vm-hook OP     decide, as libvirt's hook, whether a VM may start
+//	roostd disk-usage     measure what uses the state partition, for roost host disk-usage
+//	roostd shell          run and record a root shell, for roost host shell
 //	roostd stop-vms       shut the VMs of this host down
 //
 // When invoked as roost, it provides the verbs with which users and scripts on a host raise alarms and log events.
@@ -45,7 +47,7 @@ import (
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
 	"level | encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms | " +
-	"directory | release-services"
+	"directory | release-services | disk-usage | shell"
 
 func main() {
 	runtime.MemProfileRate = 0 // etcd links the profiler, whose samples would take megabytes
@@ -134,6 +136,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 			fmt.Fprintln(stderr, err)
 			return 1
 		}
+	case "disk-usage":
+		err = daemon.PrintDiskUsage(ctx, stdout)
+	case "shell":
+		err = daemon.Shell(ctx, os.Stdin, stdout)
 	case "release-services":
 		err = daemon.ReleaseServices()
 	case "stop-vms":

@@ -13,7 +13,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/console"
-	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/store"
 	"roost/images"
 )
@@ -295,8 +295,8 @@ func TestEveryFormIsProtected(t *testing.T) {
 // TestLogsOfAHostAreText relays a line with markup and one of a megabyte from a host to the Logs page.
 func TestLogsOfAHostAreText(t *testing.T) {
 	o := newOffice(t)
-	journals := journal.New(o.store, journal.Limits{Host: time.Minute})
-	o.server.config.Journal = journals
+	journals := remote.NewBroker(o.store, time.Minute, nil)
+	o.server.config.Remote = journals
 	var lines bytes.Buffer
 	for _, message := range []string{"<script>alert(1)</script>", strings.Repeat("x", 1<<20), "the last line"} {
 		json.NewEncoder(&lines).Encode(api.JournalLine{Message: message})

@@ -3,53 +3,55 @@ package server
 import (
 	"net/http"
 	"reflect"
-	"sync"
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/fault/journal"
 	"roost/appliance/rest"
 )
 
-// journalWriteTimeout is long because a user's pager stops reading while it shows a page.
-const journalWriteTimeout = 10 * time.Minute
+// pagerTimeout limits a write of a host's output. It is long because a user's pager stops reading while it shows a
+// page.
+const pagerTimeout = 10 * time.Minute
 
 func (s *Server) journalRoutes() []route {
-	get := http.MethodGet
 	post := http.MethodPost
-	read := onStream(post, "/v1/hosts/{host}/journal", operator, "readJournalOfHost", s.journal).
-		audited("read journal of host").anySession().optionalBody().producing(rest.JSONLines).allowStale()
-	read.In = reflect.TypeFor[api.JournalQuery]()
-	read.Out = reflect.TypeFor[api.JournalLine]()
-	return []route{
-		read,
-		on(get, "/v1/node/journal", node, "waitForAReaderOfTheJournal", s.awaitJournal).activeOnly().
-			reads("wait").orPending("There is no request yet.").allowStale().forAllHosts(),
-		onStream(post, "/v1/node/journal/{reading}", node, "sendJournal", s.receiveJournal).
-			audited("send journal").consuming(rest.JSONLines).allowStale().forAllHosts(),
+	routes := []route{
+		onStream(post, "/v1/hosts/{host}/journal", operator, "readJournalOfHost", s.readJournal).
+			audited("read journal of host").anySession().allowStale(),
+		onStream(post, "/v1/hosts/{host}/shell/recordings", admin, "readShellRecordings", s.readRecordings).
+			audited("read shell recordings of host"),
 	}
+	for i, r := range routes {
+		r.In = reflect.TypeFor[api.JournalQuery]()
+		r.Out = reflect.TypeFor[api.JournalLine]()
+		routes[i] = r.optionalBody().producing(rest.JSONLines)
+	}
+	return routes
 }
 
-// journal streams the lines of a host's journal to an operator.
-func (s *Server) journal(c *call, w http.ResponseWriter) error {
-	request := rest.Operation{In: reflect.TypeFor[api.JournalQuery](), BodyOptional: true}
-	body, err := request.ReadBody(w, c.request)
+func (s *Server) readJournal(c *call, w http.ResponseWriter) error {
+	return streamJournal(c, w, journal.Manager{Broker: s.config.Remote})
+}
+
+func (s *Server) readRecordings(c *call, w http.ResponseWriter) error {
+	if c.session != nil {
+		return errCertificate
+	}
+	return streamJournal(c, w, journal.Manager{Broker: s.config.Remote, Recordings: true})
+}
+
+// streamJournal streams the lines of a host's journal to an operator.
+func streamJournal(c *call, w http.ResponseWriter, m journal.Manager) error {
+	query, err := readOptionalBody[api.JournalQuery](c, w)
 	if err != nil {
 		return err
-	}
-	in, err := request.Decode(body)
-	if err != nil {
-		return err
-	}
-	query := in.(*api.JournalQuery)
-	if s.config.Store.Stale(c.ctx) {
-		s.config.Log.Warn("cannot audit a journal request without quorum",
-			"operator", c.by.Name, "source", c.by.Source, "host", c.path("host"))
 	}
 	w.Header().Set("Content-Type", rest.JSONLines)
 	w.Header().Set("Cache-Control", "no-store")
 	control := http.NewResponseController(w)
-	return s.config.Journal.Read(c.ctx, c.by, c.path("host"), query, func(line []byte, more bool) error {
-		control.SetWriteDeadline(time.Now().Add(journalWriteTimeout)) // if unsupported, the TCP timeout applies
+	return m.Read(c.ctx, c.by, c.path("host"), query, func(line []byte, more bool) error {
+		control.SetWriteDeadline(time.Now().Add(pagerTimeout)) // if unsupported, the TCP timeout applies
 		if _, err := w.Write(line); err != nil || more {
 			return err
 		}
@@ -57,31 +59,16 @@ func (s *Server) journal(c *call, w http.ResponseWriter) error {
 	})
 }
 
-// awaitJournal returns the next request for the calling host's journal.
-func (s *Server) awaitJournal(c *call, _ *nothing) (*api.JournalRequest, error) {
-	return s.config.Journal.Await(c.ctx, c.caller.ID, c.wait()), nil
-}
-
-// receiveJournal receives the lines that a host sends.
-func (s *Server) receiveJournal(c *call, w http.ResponseWriter) error {
-	var mu sync.Mutex // guards done: the connection must not be used after the handler returns
-	done := false
-	control := http.NewResponseController(w)
-	stop := func() {
-		mu.Lock()
-		defer mu.Unlock()
-		if !done {
-			control.SetReadDeadline(time.Now())
-		}
+// readOptionalBody decodes the JSON body of a request for a stream.
+func readOptionalBody[In any](c *call, w http.ResponseWriter) (*In, error) {
+	request := rest.Operation{In: reflect.TypeFor[In](), BodyOptional: true}
+	body, err := request.ReadBody(w, c.request)
+	if err != nil {
+		return nil, err
 	}
-	defer func() {
-		mu.Lock()
-		defer mu.Unlock()
-		done = true
-	}()
-	if err := s.config.Journal.Receive(c.ctx, c.caller.ID, c.path("reading"), c.request.Body, stop); err != nil {
-		return err
+	in, err := request.Decode(body)
+	if err != nil {
+		return nil, err
 	}
-	w.WriteHeader(http.StatusNoContent)
-	return nil
+	return in.(*In), nil
 }

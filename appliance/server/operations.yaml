@@ -420,6 +420,39 @@ operations:
     description: >-
       Streams journal entries, oldest first. With `follow`, the response stays open for new entries. The audit log
       records the request.
+  readShellRecordings:
+    tag: Hosts
+    summary: Read the recordings of root shells
+    description: >-
+      Streams the input and output of the root shells on a host as journal entries, oldest first. The audit log records
+      the request.
+  showDiskUsage:
+    tag: Hosts
+    summary: Show what uses the system disk of a host
+    description: >-
+      The host measures its state partition, which takes at most three minutes. The result names pods, VMs, volumes and
+      the parts of the platform.
+  pingFromHost:
+    tag: Hosts
+    summary: Test a connection from a host
+    description: >-
+      The host resolves the target's name, looks up the route, sends four pings, and connects to the port if there is
+      one. An unreachable target is no error. Loopback, link-local, multicast and metadata addresses are refused.
+  capturePackets:
+    tag: Hosts
+    summary: Capture packets on a host
+    description: >-
+      Streams a pcap file or lines of text, with at most 1,600 bytes of each packet. The response begins when the
+      capture has begun. The trailer `Roost-Capture-End` has the numbers of captured and dropped packets, and
+      `Roost-Capture-Error` the reason why a capture was cut short.
+  openShell:
+    tag: Hosts
+    summary: Open a root shell on a host
+    description: >-
+      Needs HTTP/2, and a release whose recipe includes `parts/shell.yaml`. The request and the response stay open, and
+      have one JSON object per line. The first line of the request is `{"open":{}}`, whose object may have `command`,
+      `terminal`, `size` and `seconds`. Further lines have `data`, the keystrokes in base64, or `size`, with `rows` and
+      `columns`. The shell ends with the request. It is recorded and audited, and raises an alarm.
   forgetHost:
     tag: Hosts
     summary: Remove a host
@@ -1380,8 +1413,8 @@ operations:
     description: Adds messages of local programs to the event log. Duplicates are ignored.
   waitForAReaderOfTheJournal:
     tag: Node
-    summary: Wait for a journal request
-    description: Returns the next request of an operator to read this host's journal.
+    summary: Wait for an operator's request
+    description: Returns the next request of an operator for this host's journal, a diagnosis or a root shell.
   replicateGraphs:
     tag: Node
     summary: Copy the history of the graphs
@@ -1398,5 +1431,5 @@ operations:
     description: A controller without quorum records the result of the host's probes, and returns what to probe.
   sendJournal:
     tag: Node
-    summary: Send journal entries
-    description: Streams the entries for a journal request, one JSON object per line.
+    summary: Respond to an operator's request
+    description: Streams the output, one JSON object per line. For a root shell, the response streams its input.

@@ -50,8 +50,8 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/fault"
-	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
@@ -81,7 +81,7 @@ type Config struct {
 	Host       *host.Manager
 	Software   *software.Manager
 	Components *component.Manager
-	Journal    *journal.Manager
+	Remote     *remote.Broker
 	BMCs       *bmc.Manager
 	Firewall   *firewall.Manager
 	Usage      *usage.Manager

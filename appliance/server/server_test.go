@@ -25,8 +25,8 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/config/firewall"
 	"roost/appliance/manager/fault"
-	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
@@ -140,7 +140,7 @@ func newOffice(t *testing.T) *office {
 		Software: software.New(software.Config{Store: s, Depot: emptyDepot{}}),
 		Faults:   fault.New(fault.Config{Store: s}),
 		Messages: notify.New(notify.Config{Store: s}),
-		Journal:  journal.New(s, journal.Limits{Host: time.Millisecond}),
+		Remote:   remote.NewBroker(s, time.Millisecond, nil),
 		Firewall: firewall.New(s, nil),
 		Routes: slices.Concat(
 			GroupRoutes(group.New(group.Config{Store: s})),

@@ -32,6 +32,8 @@ func (s *Server) table() []route {
 		s.bind(FenceRoutes(nil)),
 		s.bmcRoutes(),
 		s.journalRoutes(),
+		s.diagnosisRoutes(),
+		s.remoteRoutes(),
 		s.alarmRoutes(),
 		s.receiverRoutes(),
 		s.metricRoutes(),

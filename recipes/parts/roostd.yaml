@@ -6,6 +6,7 @@ packages: [ipxe]
 recommends:
   - smartmontools    # the daemon reads the health of disks with smartctl; smartd does not run
   - linuxptp         # for the setting ptp
+  - tcpdump          # for roost host capture
   - tzdata           # for the setting timeZone
   # For the encrypted state partition. systemd loads the TPM libraries at run time, and does not depend on them.
   - cryptsetup-bin

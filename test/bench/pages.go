@@ -17,8 +17,8 @@ import (
 	certs "roost/appliance/api/certificate"
 	"roost/appliance/control"
 	"roost/appliance/manager/config"
-	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/notify"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
@@ -76,7 +76,7 @@ func (b *bench) openConsole(ctx context.Context, alarms int, graphs string) (*co
 		Faults:   faults,
 		BMCs:     bmcs,
 		Messages: notify.New(notify.Config{Store: s}),
-		Journal:  journal.New(s, journal.Limits{}),
+		Remote:   remote.NewBroker(s, 0, nil),
 		Usage:    usage.New(usage.Config{Store: s, Dir: graphs}),
 		Routes: slices.Concat(
 			server.FenceRoutes(fence.New(fence.Config{Store: s, BMCs: bmcs})),

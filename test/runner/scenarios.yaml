@@ -25,7 +25,7 @@
 - feature: All packages, and a basic site
   scenarios:
   - {name: packages, tier: test, where: process, limit: 40m,
-     needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, openssh-client, perl, python3],
+     needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, openssh-client, perl, python3, tcpdump],
      programs: [8021x, bmc, monitoring, postgresql, proxies, registry, samba, smartmontools, softhsm, sshd],
      packages: [./test/site, ./test/quorum, ./...], # the slowest first
      shows: "the tests of all packages, among them those of Redfish and IPMI, notifications and SNMP, certificates,
@@ -183,7 +183,8 @@
   - {name: hosts, tier: gate, lane: waits, where: containers, limit: 50m, programs: [servers, 8021x],
      packages: [./test/e2e/site], tests: [TestHosts],
      shows: "proxy, CAs, time zone, sysctl, PTP, syslog and 802.1X; power cut, ordered restart, lost store, crashing
-             daemon; names below .local; rollback of a wrong address and MTU, and a change after it"}
+             daemon; names below .local; rollback of a wrong address and MTU, and a change after it; disk usage, ping,
+             packet capture, and the root shell with its recording and alarm"}
   - {name: bmc, tier: gate, lane: waits, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestBMC],
      shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}
@@ -302,7 +303,7 @@
        tests: [TestKubernetes],
        shows: "a container: service, network policy, metrics, local volumes, power cut; the host's ports, a disabled
                add-on, a webhook that is down; a NodePort, an exhausted address pool; the site's registry;
-               local volumes are backed up in use, and restored"}
+               local volumes are backed up in use, and restored; the pod that fills the disk is named"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume and its backup, ordered restarts, a refused version jump,

@@ -25,6 +25,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/manager/fault"
 	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/host"
 	"roost/appliance/trust"
 	"roost/images/sleep"
@@ -131,16 +132,16 @@ func (m *Machine) daemon(id *trust.Identity, parts []host.Part) (*fault.Agent, f
 	}
 	reading, err := host.Connect(id, nil, func(c *client.Config) {
 		c.Dial = m.Dial
-		c.PingAfter = journal.IdleTimeout
+		c.PingAfter = remote.IdleTimeout
 	})
 	if err != nil {
 		return nil, nil, err
 	}
 	agent := Worker(site, m.MAC)
-	journals := &journal.Agent{Site: reading, Log: agent.Log}
-	journals.Start = func(context.Context, ...string) (io.ReadCloser, error) {
+	empty := &journal.Agent{Start: func(context.Context, ...string) (io.ReadCloser, error) {
 		return io.NopCloser(strings.NewReader("")), nil
-	}
+	}}
+	journals := &remote.Poller{Site: reading, Serve: empty.Serve, Log: agent.Log}
 	faults := fault.NewAgent(site, agent.Log)
 	for i := range sources {
 		faults.Reconcile(fmt.Sprintf("source-%d", i), nil)

@@ -25,36 +25,7 @@ func TestConsoleOfARealSite(t *testing.T) {
 	s := startRefusing(t, l)
 	s.saveContext()
 	s.journal(s.worker.machine, "<b>started</b>")
-	out, ok := s.roost("console", "-o", "json")
-	var link struct {
-		URL         string
-		Certificate images.Digest
-	}
-	if err := json.Unmarshal([]byte(out), &link); err != nil || !ok {
-		t.Fatalf("%v in %s", err, out)
-	}
-	shown := images.Digest("")
-	jar, err := cookiejar.New(nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	browser := &http.Client{Jar: jar, Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{
-		InsecureSkipVerify: true, // as who compares the fingerprint
-		VerifyConnection: func(state tls.ConnectionState) error {
-			shown = images.DigestOf(state.PeerCertificates[0].Raw)
-			return nil
-		},
-	}}}
-	t.Cleanup(browser.CloseIdleConnections)
-	answer, err := browser.Post(link.URL, "application/x-www-form-urlencoded", nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer.Body.Close()
-	if answer.StatusCode != http.StatusOK || shown != link.Certificate {
-		t.Errorf("%s, with the certificate %s, want %s", answer.Status, shown, link.Certificate)
-	}
-	site, _, _ := strings.Cut(link.URL, "/enter/")
+	browser, site := s.signIn()
 	for path, want := range map[string]string{
 		"/": "worker-0", "/hosts": "worker-0", "/hosts/worker-0": "Slot A", "/alarms": "Alarms", "/events": "worker-0",
 		"/updates": "1.1", "/hosts/worker-0/restart": "Stops", "/hosts/worker-0/lock": "Effects",
@@ -87,7 +58,7 @@ func TestConsoleOfARealSite(t *testing.T) {
 		url.Values{"platform": {"0"}})
 	s.configureWith(browser, site+"/hosts/worker-0/configuration/edit?setting=network", "rolls it back",
 		url.Values{"text": {"interfaces: [{mac: '" + mac(1) + "', dhcp: true, mtu: 1400}]"}})
-	out, _ = s.roost("host", "config", "worker-0")
+	out, _ := s.roost("host", "config", "worker-0")
 	for _, want := range []string{"10.0.0.7", "platform:", "mtu: 1400"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("there is no %q in the configuration of worker-0: %s", want, out)
@@ -105,7 +76,7 @@ func TestConsoleOfARealSite(t *testing.T) {
 		t.Log(table)
 	}
 	s.downloadBackup(browser, site)
-	answer, err = browser.Get(site + "/live")
+	answer, err := browser.Get(site + "/live")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,6 +88,42 @@ func TestConsoleOfARealSite(t *testing.T) {
 		}
 	}
 	t.Errorf("the stream ended before anything changed: %v", heard.Err())
+}
+
+// signIn follows the link of roost console, and returns the browser and the console's URL.
+func (s *refusing) signIn() (browser *http.Client, site string) {
+	t := s.t
+	out, ok := s.roost("console", "-o", "json")
+	var link struct {
+		URL         string
+		Certificate images.Digest
+	}
+	if err := json.Unmarshal([]byte(out), &link); err != nil || !ok {
+		t.Fatalf("%v in %s", err, out)
+	}
+	shown := images.Digest("")
+	jar, err := cookiejar.New(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	browser = &http.Client{Jar: jar, Transport: &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{
+		InsecureSkipVerify: true, // as who compares the fingerprint
+		VerifyConnection: func(state tls.ConnectionState) error {
+			shown = images.DigestOf(state.PeerCertificates[0].Raw)
+			return nil
+		},
+	}}}
+	t.Cleanup(browser.CloseIdleConnections)
+	answer, err := browser.Post(link.URL, "application/x-www-form-urlencoded", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	answer.Body.Close()
+	if answer.StatusCode != http.StatusOK || shown != link.Certificate {
+		t.Errorf("%s, with the certificate %s, want %s", answer.Status, shown, link.Certificate)
+	}
+	site, _, _ = strings.Cut(link.URL, "/enter/")
+	return browser, site
 }
 
 // downloadBackup checks that the console's download is a complete archive, and counts as an off-site backup.

@@ -18,6 +18,7 @@ import (
 	"roost/appliance/client"
 	"roost/appliance/command"
 	"roost/appliance/manager/fault/journal"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/host"
 	"roost/images"
 	"roost/images/depot/depottest"
@@ -247,9 +248,7 @@ func (s *refusing) journal(m *machine, messages ...string) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	agent := &journal.Agent{Site: site, Log: s.log, Start: func(
-		_ context.Context, args ...string,
-	) (io.ReadCloser, error) {
+	agent := &journal.Agent{Start: func(_ context.Context, args ...string) (io.ReadCloser, error) {
 		if len(messages) == 0 {
 			return nil, os.ErrNotExist
 		}
@@ -262,7 +261,8 @@ func (s *refusing) journal(m *machine, messages ...string) {
 	}}
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
-	go func() { ended <- agent.Run(ctx) }()
+	poller := &remote.Poller{Site: site, Serve: agent.Serve, Log: s.log}
+	go func() { ended <- poller.Run(ctx) }()
 	s.t.Cleanup(func() {
 		cancel()
 		if err := <-ended; err != nil {

@@ -25,9 +25,9 @@ import (
 	"roost/appliance/manager/config"
 	"roost/appliance/manager/config/supplicant"
 	"roost/appliance/manager/fault"
-	"roost/appliance/manager/fault/journal"
 	"roost/appliance/manager/fault/local"
 	"roost/appliance/manager/fault/probe"
+	"roost/appliance/manager/fault/remote"
 	"roost/appliance/manager/fault/usage"
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
@@ -372,15 +372,15 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		return err
 	}
 	defer firewallClient.Site.Close()
-	journalClient, err := host.Connect(id, d.identity, func(c *client.Config) {
-		c.PingAfter = journal.IdleTimeout
+	remoteClient, err := host.Connect(id, d.identity, func(c *client.Config) {
+		c.PingAfter = remote.IdleTimeout
 		c.Sibling = p.site
 	})
 	if err != nil {
 		return err
 	}
-	defer journalClient.Close()
-	journals := &journal.Agent{Site: journalClient, Log: d.log}
+	defer remoteClient.Close()
+	requests := d.remoteRequests(id.Assignment, remoteClient)
 	settings, logs := d.settings(id.Assignment.Host)
 	devices, devicePlugin := d.devices(id.Assignment.Host)
 	probes := d.probes(id.Assignment.Host)
@@ -415,7 +415,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			d.locks,
 			d.faults,
 			probes,
-			journals,
+			requests,
 			p.updates,
 		},
 	}
@@ -449,7 +449,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		p.updates.Stage.Run, p.updates.Keys.Run,
 		components.Run,
 		d.groups.Run,
-		journals.Run,
+		requests.Run,
 		addons.Run, d.bootLoader(id.Assignment, p, agent, restarts, addons),
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
 	}

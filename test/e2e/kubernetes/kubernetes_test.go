@@ -41,6 +41,7 @@ func TestKubernetes(t *testing.T) {
 	s.Step("pods that crash are one alarm", s.crashPods)
 	s.Step("a kubelet that keeps failing degrades its host", s.crashKubelet)
 	s.Step("a pod cannot write more than its local volume holds", s.writeLocalVolumes)
+	s.Step("one command names the pod that fills the disk", s.findFillingPod)
 	s.Step("a local volume grows, but not beyond its host's space", s.growLocalVolume)
 	s.Step("local volumes are backed up while they are written", s.backUpLocalVolumes)
 	s.Step("they are restored beside the originals", s.restoreLocalBeside)

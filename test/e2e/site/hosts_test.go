@@ -20,16 +20,20 @@ func TestHosts(t *testing.T) {
 	machines := e2e.Containers("1")
 	machines[1].Release = "2" // the worker starts with another release than the one that the site installs
 	s.MakeSite(machines)
+	s.Step("limit the worker's disk", func(context.Context) error { return s.Worker.LimitState(stateSize) })
 	s.InstallPair()
 	(&servers{site: s}).settingsSteps()
 	s.portAuthenticationSteps()
 	s.Step("check units, ports and memory of both hosts", s.lookInside)
 	s.Step("run a container in a container", s.runNested)
+	s.diagnosisSteps()
 	s.Step("both lose their power, and come back", s.pullPlug)
+	s.Step("the boot has ended the shell's alarm, and kept its recording", s.checkShellAfterBoot)
 	s.Step("a planned restart waits for inhibitor locks", s.restartInOrder)
 	s.Step("the site's store is lost, and restored", s.loseStore)
 	s.Step("a daemon that exits at every start ends its trial", s.brokenDaemon)
 	s.Step("update both hosts to release 2, the controller last", s.Update)
+	s.Step("a release without the part has no root shell", s.refuseShell)
 	s.networkTrialSteps()
 }
 

@@ -19,7 +19,7 @@ import (
 	"roost/test/scenario"
 )
 
-// stateSize is that of /var on machines whose disk a storm fills.
+// stateSize is that of /var on machines whose disk a test fills.
 const stateSize = 2 << 30
 
 // storm is programs on the worker that change their alarms without a pause, while parts of the site fail.
@@ -161,6 +161,11 @@ func (s *storm) fillDisks(ctx context.Context) error {
 	for _, m := range machines {
 		fill := fmt.Sprintf("head -c %d /dev/zero 2>&1 >/var/filler | grep -q 'No space'", stateSize)
 		if err := s.Script(ctx, m, fill); err != nil {
+			return err
+		}
+	}
+	for _, host := range []string{"worker-0", name} {
+		if _, err := s.prints(ctx, []string{"host", "disk-usage", host}, "/var/filler"); err != nil {
 			return err
 		}
 	}

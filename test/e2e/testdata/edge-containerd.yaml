@@ -1,5 +1,5 @@
-# The release of the scenario hosts: the shipped edge with 802.1X, and containerd and runc to run nested containers.
-include: ["roost:edge.yaml", "roost:parts/8021x.yaml"]
+# The release of the scenario hosts: the shipped edge with 802.1X, the root shell, and containerd and runc.
+include: ["roost:edge.yaml", "roost:parts/8021x.yaml", "roost:parts/shell.yaml"]
 name: edge
 version: 1.0.0
 packages: [containerd, runc]

@@ -11,8 +11,8 @@
       means: A file system has little space left.
       effect: When it is full, services on this host cannot write data.
       remedy:
-        - do: Find the pods and VMs that keep data on this host, and delete or move them.
-          run: roost workload list --host HOST
+        - do: Find what uses the space, and delete or move the pods and VMs among it.
+          run: roost host disk-usage HOST
         - do: On a controller, delete releases that no host uses.
           run: roost release prune
         - do: Delete staged releases.
@@ -46,7 +46,7 @@
       effect: Creating files will soon fail, even if there is free space. Pods are evicted at 95 %.
       remedy:
         - do: Find the pod that creates many small files, and delete it.
-          run: roost workload list --host HOST
+          run: roost host disk-usage HOST
         - do: As a last resort, reinstall the host, which erases its system disk.
           run: roost host reinstall HOST
       service: critical

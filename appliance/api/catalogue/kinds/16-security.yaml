@@ -10,6 +10,20 @@
       remedy:
         - do: Enable Secure Boot in the firmware at the next visit.
 
+    - id: root-shell-opened
+      title: A root shell was opened
+      entity: host
+      severity: warning
+      independent: true
+      means: An admin has opened a root shell on the host since it booted.
+      effect: The running system may differ from its release and its configuration.
+      ends: the host boots
+      remedy:
+        - do: As an admin, review what was done.
+          run: roost host logs HOST --shell
+        - do: Restart the host, which undoes all changes outside its disks.
+          run: roost host restart HOST
+
     - id: state-unencrypted
       title: State partition is not encrypted
       entity: host

@@ -9,99 +9,32 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"roost/appliance/api"
-	"roost/images/sleep"
+	"roost/appliance/manager/fault/remote"
+	"roost/appliance/manager/fault/shell"
 )
 
-const (
-	pollTimeout   = 50 * time.Second // duration of one long poll
-	retryInterval = 5 * time.Second  // pause after a failed poll
-	maxReaders    = 4                // concurrent reads
-	maxBuffered   = 16 << 20         // bytes of lines buffered to reverse their order
-	maxEntrySize  = 4 << 20          // bytes
-)
+// maxBuffered is the number of bytes of lines that are buffered to reverse their order.
+const maxBuffered = 16 << 20
 
-// Site is the agent's client for the controller. client.Client implements it. It needs its own connection, because a
-// stalled reader would block other requests on a shared one.
-type Site interface {
-	// AwaitJournal waits up to d for a read request, and returns nil if there is none.
-	AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRequest, error)
-	// SendJournal streams lines until they end or the reader disconnects.
-	SendJournal(ctx context.Context, id string, lines io.Reader) error
-	// Close closes the connections, so that the next request reconnects with the latest certificate.
-	Close()
-}
-
-// Agent is the host side: it serves read requests from the local journal.
+// Agent is the host side: it reads the local journal. The zero value is ready to use.
 type Agent struct {
-	Site Site
-	// Start runs journalctl and returns its output, whose Read fails if the program does. The default runs the real
-	// one.
+	// Start runs journalctl and returns its output, whose Read fails if the program does; nil: it runs the real one.
 	Start func(ctx context.Context, args ...string) (io.ReadCloser, error)
-	Log   *slog.Logger
-
-	mu         sync.Mutex // guards the fields below
-	epoch      int64      // epoch of the last orders
-	reports    int        // reports since the last orders
-	cancelPoll func()     // cancels the current poll; nil before the first
 }
 
-// Run serves read requests until ctx is canceled.
-func (a *Agent) Run(ctx context.Context) error {
-	if a.Start == nil {
-		a.Start = journalctl
+// Serve writes the lines that a request selects. It is a [remote.Handler].
+func (a *Agent) Serve(ctx context.Context, request *api.RemoteRequest, _ io.Reader, output io.Writer) {
+	w := &writer{out: output}
+	if err := a.read(ctx, request, w); err != nil && ctx.Err() == nil {
+		_ = w.write(&api.JournalLine{Truncated: err.Error()}) // fails only if the reader has disconnected
 	}
-	var group sync.WaitGroup
-	defer group.Wait()
-	slots := make(chan struct{}, maxReaders)
-	for ctx.Err() == nil {
-		request, err := a.await(ctx)
-		if err != nil {
-			a.Site.Close()
-		}
-		switch {
-		case errors.Is(err, errBroken):
-		case err != nil:
-			sleep.For(ctx, retryInterval) // the heartbeat already logs an unreachable site
-		case request != nil:
-			slots <- struct{}{}
-			group.Go(func() {
-				defer func() { <-slots }()
-				if err := a.serve(ctx, request); err != nil && ctx.Err() == nil {
-					a.Log.Warn("cannot send the journal", "error", err)
-				}
-			})
-		}
-	}
-	return nil
-}
-
-// serve streams the lines that a request selects.
-func (a *Agent) serve(ctx context.Context, request *api.JournalRequest) error {
-	ctx, cancel := context.WithCancel(ctx)
-	lines, out := io.Pipe()
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		w := &writer{out: out}
-		if err := a.read(ctx, &request.Query, w); err != nil && ctx.Err() == nil && !errors.Is(err, io.ErrClosedPipe) {
-			_ = w.write(&api.JournalLine{Truncated: err.Error()}) // SendJournal reports a missing reader
-		}
-		out.Close()
-	}()
-	err := a.Site.SendJournal(ctx, request.ID, lines)
-	cancel()
-	lines.Close()
-	<-ended
-	return err
 }
 
 // writer writes journal lines, and holds the cursor of the newest entry.
@@ -112,7 +45,7 @@ type writer struct {
 
 func (w *writer) write(line *api.JournalLine) error {
 	text, err := json.Marshal(line)
-	if len(text) >= maxEntrySize { // escaping can make it six times as long
+	if len(text) >= remote.MaxLine { // escaping can make it six times as long
 		text, err = json.Marshal(placeholder(line.Time))
 	}
 	if err != nil {
@@ -129,10 +62,14 @@ func placeholder(at time.Time) *api.JournalLine {
 }
 
 // read writes the existing lines and then, if the query follows the journal, new ones.
-func (a *Agent) read(ctx context.Context, q *api.JournalQuery, w *writer) error {
+func (a *Agent) read(ctx context.Context, request *api.RemoteRequest, w *writer) error {
+	q := &request.Query
 	filter, err := arguments(q)
 	if err != nil {
 		return err
+	}
+	if request.Recordings {
+		filter = append(filter, "--namespace="+shell.Namespace)
 	}
 	begin := time.Now()
 	if q.Lines > 0 {
@@ -197,7 +134,11 @@ func (a *Agent) last(ctx context.Context, q *api.JournalQuery, filter []string, 
 func (a *Agent) each(ctx context.Context, args []string, f func(line *api.JournalLine, cursor string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	out, err := a.Start(ctx, args...)
+	start := a.Start
+	if start == nil {
+		start = journalctl
+	}
+	out, err := start(ctx, args...)
 	if err != nil {
 		return err
 	}
@@ -206,13 +147,13 @@ func (a *Agent) each(ctx context.Context, args []string, f func(line *api.Journa
 		out.Close()
 	}()
 	for in, previous := bufio.NewReaderSize(out, 64<<10), time.Now().UTC(); ; {
-		entry, err := readLine(in)
+		entry, err := remote.ReadLine(in)
 		line := placeholder(previous)
 		cursor := ""
 		switch {
 		case err == io.EOF:
 			return nil
-		case err == errTooLong:
+		case err == remote.ErrTooLong:
 			for err = bufio.ErrBufferFull; err == bufio.ErrBufferFull; {
 				_, err = in.ReadSlice('\n')
 			}

@@ -64,7 +64,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	if f.Start == nil {
 		f.Start = journalctl
 	}
-	f.Interval = cmp.Or(f.Interval, retryInterval)
+	f.Interval = cmp.Or(f.Interval, 5*time.Second)
 	cursor, _ := f.State.Read(cursorFile) // missing at first
 	f.delivered = string(cursor)
 	f.saved = string(cursor)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/manager/fault/remote/remotetest"
 	"roost/appliance/store"
 	"roost/images/sleep"
 )
@@ -122,68 +122,18 @@ func (m *machine) start(ctx context.Context, args ...string) (io.ReadCloser, err
 	return out, nil
 }
 
-// wire is the site as the host reaches it, without a network between them.
-type wire struct {
-	*Manager
-	host string
-}
-
-func (w wire) AwaitJournal(ctx context.Context, d time.Duration) (*api.JournalRequest, error) {
-	return w.Await(ctx, w.host, d), ctx.Err()
-}
-
-func (w wire) SendJournal(ctx context.Context, id string, lines io.Reader) error {
-	return w.Receive(ctx, w.host, id, lines, func() { lines.(io.Closer).Close() })
-}
-
-func (wire) Close() {}
-
-// site is a store with one host, and the manager on it.
-func site(t *testing.T, limits Limits) *Manager {
-	t.Helper()
-	s, err := store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { s.Close() })
-	_, err = s.Update(t.Context(), func(tx *store.Tx) error {
-		store.Hosts().Put(tx,
-			&api.Host{
-				Schema: 1, ID: "h1", Name: "worker-0", Phase: api.InService,
-				HostStatus: api.HostStatus{Availability: api.Available},
-			})
-		store.Hosts().Put(tx,
-			&api.Host{
-				Schema: 1, ID: "h2", Name: "worker-1", Phase: api.InService,
-				HostStatus: api.HostStatus{Availability: api.Offline},
-			})
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return New(s, limits)
-}
-
-// serve runs the agent of a host until the test ends.
-func serve(t *testing.T, m *Manager, start func(context.Context, ...string) (io.ReadCloser, error)) {
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan error, 1)
-	agent := &Agent{Site: wire{m, "h1"}, Start: start, Log: slog.New(slog.DiscardHandler)}
-	go func() { ended <- agent.Run(ctx) }()
-	t.Cleanup(func() {
-		cancel()
-		if err := <-ended; err != nil {
-			t.Error(err)
-		}
-	})
+// serve returns a manager whose site has the host worker-0, with a journalctl.
+func serve(t *testing.T, start func(context.Context, ...string) (io.ReadCloser, error)) (Manager, *store.Store) {
+	site := remotetest.New(t, time.Minute)
+	site.Serve(t, (&Agent{Start: start}).Serve)
+	return Manager{Broker: site.Broker}, site.Store
 }
 
 // TestRead takes lines from a host's journal to an operator.
 func TestRead(t *testing.T) {
-	m := site(t, Limits{Bytes: 4000})
 	host := &machine{entries: 1000}
-	serve(t, m, host.start)
+	m, records := serve(t, host.start)
+	m.maxBytes = 4000
 	read := func(q api.JournalQuery, enough int) (text string, err error) {
 		n := 0
 		err = m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", &q, func(line []byte, _ bool) error {
@@ -229,7 +179,7 @@ func TestRead(t *testing.T) {
 		t.Errorf("no unit: %v", err)
 	}
 	var lines []api.Record
-	if err := m.store.View(t.Context(), func(tx *store.Tx) error {
+	if err := records.View(t.Context(), func(tx *store.Tx) error {
 		records, _ := store.Records().Page(tx, "", 10)
 		for _, r := range records {
 			lines = append(lines, *r)
@@ -240,22 +190,20 @@ func TestRead(t *testing.T) {
 	}
 }
 
-// TestNobodyAnswers: the operator hears at once or soon why there is no journal.
-func TestNobodyAnswers(t *testing.T) {
-	m := site(t, Limits{Host: time.Millisecond})
-	for host, want := range map[string]string{
-		"worker-1": "it is offline", "worker-0": "the host is not polling for journal requests",
-		"worker-2": "cannot find host",
-	} {
-		err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, host, &api.JournalQuery{}, nil)
-		if err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v, want %q", host, err, want)
+// TestRecordingsAreSeparate: only a request for the recordings reads their namespace.
+func TestRecordingsAreSeparate(t *testing.T) {
+	host := &machine{}
+	m, _ := serve(t, host.start)
+	for i, recordings := range []bool{false, true} {
+		m.Recordings = recordings
+		query := &api.JournalQuery{Units: []string{"--namespace=*"}}
+		if err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", query, nil); err != nil {
+			t.Fatal(err)
 		}
-	}
-	go m.Await(t.Context(), "h1", time.Minute) // and never comes back
-	err := New(m.store, Limits{Host: time.Minute}).Receive(t.Context(), "h1", "x", strings.NewReader(""), func() {})
-	if !api.Gone.In(err) {
-		t.Errorf("lines that nobody wants: %v", err)
+		isNamespace := func(arg string) bool { return strings.HasPrefix(arg, "--namespace") }
+		if slices.ContainsFunc(host.asked[i], isNamespace) != recordings {
+			t.Errorf("recordings %t: journalctl %q", recordings, host.asked[i])
+		}
 	}
 }
 
@@ -268,9 +216,8 @@ func TestLargeEntries(t *testing.T) {
 		"markup":  {`"` + strings.Repeat("<", 1<<20) + `"`, "too large"},
 		"control": {"[27" + strings.Repeat(",120", 1<<20) + "]", "too large"},
 	} {
-		m := site(t, Limits{})
 		entries := `{"MESSAGE":"a"}` + "\n" + `{"MESSAGE":` + c.message + "}\n" + `{"MESSAGE":"b"}` + "\n"
-		serve(t, m, func(context.Context, ...string) (io.ReadCloser, error) {
+		m, _ := serve(t, func(context.Context, ...string) (io.ReadCloser, error) {
 			return io.NopCloser(strings.NewReader(entries)), nil
 		})
 		for _, q := range []api.JournalQuery{{}, {Lines: 10}} {
@@ -283,19 +230,5 @@ func TestLargeEntries(t *testing.T) {
 				t.Errorf("%s, %d lines: %.200q, %v", name, q.Lines, lines, err)
 			}
 		}
-	}
-}
-
-func TestTooManyReadersOfAHost(t *testing.T) {
-	m := site(t, Limits{Host: time.Millisecond})
-	for i := range maxReaders {
-		m.register(&session{JournalRequest: api.JournalRequest{ID: fmt.Sprint(i)}, host: "h1"})
-	}
-	err := m.Read(t.Context(), store.Actor{Name: "operator/ann"}, "worker-0", &api.JournalQuery{}, nil)
-	if !api.Conflict.In(err) || !strings.Contains(err.Error(), "already has 4 readers") {
-		t.Errorf("the fifth reader gets %v", err)
-	}
-	if err := m.register(&session{host: "h2"}); err != nil {
-		t.Errorf("the reader of another host gets %v", err)
 	}
 }

@@ -1,4 +1,4 @@
-package journal
+package remote
 
 import (
 	"context"
@@ -14,13 +14,13 @@ import (
 // mute is a site that never answers.
 type mute struct{ asked, closed int }
 
-func (m *mute) AwaitJournal(ctx context.Context, _ time.Duration) (*api.JournalRequest, error) {
+func (m *mute) AwaitRemoteRequest(ctx context.Context, _ time.Duration) (*api.RemoteRequest, error) {
 	m.asked++
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
 
-func (*mute) SendJournal(context.Context, string, io.Reader) error { return nil }
+func (*mute) Respond(context.Context, string, io.Reader, io.Writer) error { return nil }
 
 func (m *mute) Close() { m.closed++ }
 
@@ -28,7 +28,7 @@ func (m *mute) Close() { m.closed++ }
 func TestQuestionFollowsReports(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		site := &mute{}
-		a := &Agent{Site: site, Log: slog.New(slog.DiscardHandler)}
+		a := &Poller{Site: site, Log: slog.New(slog.DiscardHandler)}
 		go a.Run(t.Context())
 		for _, step := range []struct {
 			name           string
