@@ -16,7 +16,7 @@ import (
 // journal keeps entries, and fails for one that contains a text.
 type journal struct {
 	mu      sync.Mutex // guards text
-	text    string
+	text    strings.Builder
 	failsAt string
 }
 
@@ -26,7 +26,7 @@ func (j *journal) Write(entry []byte) (int, error) {
 	if j.failsAt != "" && strings.Contains(string(entry), j.failsAt) {
 		return 0, errors.New("the journal is down")
 	}
-	j.text += string(entry) + "\n"
+	j.text.WriteString(string(entry) + "\n")
 	return len(entry), nil
 }
 
@@ -102,8 +102,8 @@ func TestInteractiveShell(t *testing.T) {
 	for _, want := range []string{
 		"operator/ann opens a root shell\n", "input: stty size\n", "40 120\n", "bo^@ld\n", "ended: exit status 7\n",
 	} {
-		if !strings.Contains(a.journal.text, want) {
-			t.Errorf("there is no %q in the recording %q", want, a.journal.text)
+		if !strings.Contains(a.journal.text.String(), want) {
+			t.Errorf("there is no %q in the recording %q", want, a.journal.text.String())
 		}
 	}
 }
@@ -119,7 +119,7 @@ func TestShellEnds(t *testing.T) {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			a := open(t, request, &journal{})
-			if last := a.end(); last.End != want || !strings.HasSuffix(a.journal.text, want+"\n") {
+			if last := a.end(); last.End != want || !strings.HasSuffix(a.journal.text.String(), want+"\n") {
 				t.Errorf("the shell ends with %q", last.End)
 			}
 		})
