@@ -116,6 +116,10 @@ type Report struct {
 	Usage      Usage       `json:"usage,omitempty"`      // current values of the host's gauges, by name
 	// Values of the gauges of its VMs, by UUID. Each measurement is sent once.
 	VMUsage map[string]Usage `json:"vmUsage,omitempty"`
+	// Counters of all its running VMs, by UUID. Each measurement is sent once, also an empty one.
+	VMSamples map[string]VMSample `json:"vmSamples,omitzero"`
+	// Observations of the clusters that it coordinates. Each is sent once.
+	Clusters *ClusterSample `json:"clusters,omitempty"`
 }
 
 // HostReport is the host manager's section of a [Report].

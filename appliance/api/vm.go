@@ -67,9 +67,18 @@ type VMNIC struct {
 	ID      string `json:"id"`      // UUID of the port in neutron
 	MAC     string `json:"mac"`     // MAC address
 	Network string `json:"network"` // name of the network
-	// Its IP addresses. On a network with its own DHCP server, they are the last ones that the guest has reported.
+	// Its IP addresses. On a network with its own DHCP server, they are the last ones that the guest has reported, or
+	// else those that the site has leased to it.
 	Addresses  []string `json:"addresses,omitempty"`
 	FloatingIP string   `json:"floatingIP,omitempty"` // address at which a router forwards to it
+
+	// State of its port in neutron. That of a stopped VM is down.
+	Port   string    `json:"port,omitempty" enum:"up,down,disabled,failed"`
+	Leases []VMLease `json:"leases,omitempty"` // its current leases, those of IPv4 first
+	// Its counters; absent in a list of VMs, and without a current measurement.
+	Traffic *VMTraffic `json:"traffic,omitempty"`
+	// Why it may not work; absent in a list of VMs, for a VM that is busy or does not run, and without a finding.
+	Diagnosis *VMNICDiagnosis `json:"diagnosis,omitempty"`
 }
 
 // VMDisk is a disk or CD-ROM of a VM.

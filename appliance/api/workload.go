@@ -32,13 +32,16 @@ type Workload struct {
 	Project string `json:"project"`        // project of a VM, or namespace of a pod
 	Host    string `json:"host,omitempty"` // name of its host; absent if it is not scheduled
 
-	State string `json:"state"`          // nova's vm_state, or a pod's phase or the reason why it waits
+	State string `json:"state"`          // nova's vm_state, or a pod's status as kubectl get pods prints it
 	Task  string `json:"task,omitempty"` // nova's task_state
 	// Reason why a pod is not ready; absent if it is.
 	Unready   string `json:"unready,omitempty"`
 	Temporary bool   `json:"temporary,omitempty"` // the pod is of a Job, which ends by itself
 	CPUs      int    `json:"cpus,omitempty"`      // virtual CPUs of a VM
 	Memory    int64  `json:"memory,omitempty"`    // memory of a VM in bytes
+
+	Restarts  int       `json:"restarts,omitempty"` // restarts of a pod's containers, as kubectl counts them
+	Restarted time.Time `json:"restarted,omitzero"` // time at which the last of those containers ended
 
 	Migration *Migration      `json:"migration,omitempty"` // migration of a VM that is in progress
 	Alarms    []WorkloadAlarm `json:"alarms,omitempty"`    // its three most severe alarms that are not shelved
