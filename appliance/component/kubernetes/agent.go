@@ -67,6 +67,7 @@ type Agent struct {
 	turn       string // UID of the Lease that this server holds; only the steps use it
 	move       move
 	throttle   component.Throttle
+	samples    samples
 	clients    sync.Map // *sharedClient, by the name of its certificate
 
 	mu      sync.Mutex // guards the fields below

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/component"
 	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
@@ -90,6 +91,7 @@ func checkPods(ctx context.Context, r *reconciler, f *component.Faults) error {
 	if !ok {
 		return errors.New("the pods of the cluster have not been read yet")
 	}
+	r.samples.pods.Store(&observation[api.PodsSample]{summarizePods(pods), f.Now})
 	if len(dnsNodes(pods)) > 0 { // a further replica waits for a second node
 		maps.DeleteFunc(pods, func(_ string, p kube.Pod) bool { return isDNS(&p) && p.Unschedulable() != nil })
 	}
@@ -158,6 +160,7 @@ func checkVolumes(ctx context.Context, r *reconciler, f *component.Faults) error
 		}
 	}
 	if len(nodes) == 0 {
+		r.samples.claims.Store(nil)
 		return nil
 	}
 	all := &volumeStats{}
@@ -173,6 +176,7 @@ func checkVolumes(ctx context.Context, r *reconciler, f *component.Faults) error
 	})
 	if err == nil {
 		all.report(f)
+		r.samples.claims.Store(&observation[api.ClaimSample]{all.claims(), f.Now})
 	}
 	return err
 }

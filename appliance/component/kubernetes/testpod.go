@@ -147,7 +147,8 @@ func reachTestPod(ctx context.Context, client *kube.Client, name string) error {
 		return err
 	}
 	if !p.IsReady() {
-		return fmt.Errorf("the pod is not ready, in the state %s%s", podState(&p), lastWarning(ctx, client, name))
+		return fmt.Errorf("the pod is not ready, in the state %s%s", statusOf(&p).state,
+			lastWarning(ctx, client, name))
 	}
 	dialer := net.Dialer{Timeout: 3 * time.Second}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(p.Status.PodIP, strconv.Itoa(testPort)))

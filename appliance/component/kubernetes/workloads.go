@@ -33,9 +33,11 @@ func workloadsOf(pods map[string]kube.Pod, now time.Time) (list []api.Workload) 
 			continue
 		}
 		prefix := api.PodEntity + p.Metadata.Namespace + "/"
+		status := statusOf(&p)
 		w := api.Workload{
 			Kind: api.WorkloadPod, Name: p.Metadata.Name, Entity: prefix + p.Metadata.Name,
-			Project: p.Metadata.Namespace, Host: p.Spec.NodeName, State: podState(&p),
+			Project: p.Metadata.Namespace, Host: p.Spec.NodeName, State: status.state,
+			Restarts: status.restarts, Restarted: status.restarted,
 		}
 		kind, owner := p.Workload()
 		if owner != w.Name {
@@ -59,25 +61,11 @@ func whyUnready(p *kube.Pod, now time.Time) string {
 	if cause, _ := podFailure(p, now); cause != "" {
 		return cause
 	}
-	isReady := func(c kube.PodCondition) bool { return c.Type == "Ready" && c.Status == "True" }
-	switch state := podState(p); {
+	switch state := statusOf(p).state; {
 	case state != "Running":
 		return "it is in the state " + state
-	case !slices.ContainsFunc(p.Status.Conditions, isReady):
+	case !p.HasCondition("Ready"):
 		return "it runs, but is not ready"
 	}
 	return ""
-}
-
-// podState returns a short form of the STATUS column of kubectl get pods.
-func podState(p *kube.Pod) string {
-	if !p.Metadata.Deleted.IsZero() {
-		return "Terminating"
-	}
-	for _, c := range slices.Concat(p.Status.InitContainers, p.Status.Containers) {
-		if c.State.Waiting != nil && c.State.Waiting.Reason != "" {
-			return c.State.Waiting.Reason
-		}
-	}
-	return p.Status.Phase
 }

@@ -8,9 +8,12 @@ import (
 )
 
 // IsReady reports whether the pod is ready.
-func (p *Pod) IsReady() bool {
-	return p.Metadata.Deleted.IsZero() && slices.ContainsFunc(p.Status.Conditions, func(c PodCondition) bool {
-		return c.Type == "Ready" && c.Status == "True"
+func (p *Pod) IsReady() bool { return p.Metadata.Deleted.IsZero() && p.HasCondition("Ready") }
+
+// HasCondition reports whether the pod's condition of a type is true.
+func (p *Pod) HasCondition(kind string) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c PodCondition) bool {
+		return c.Type == kind && c.Status == "True"
 	})
 }
 
@@ -28,19 +31,26 @@ type ContainerState struct {
 	Name     string `json:"name"`
 	Image    string `json:"image"`
 	Restarts int    `json:"restartCount"`
+	Started  bool   `json:"started"`
+	Ready    bool   `json:"ready"`
 	State    struct {
 		Waiting *struct {
 			Reason  string `json:"reason"`
 			Message string `json:"message"`
 		} `json:"waiting"`
+		Terminated *Termination `json:"terminated"`
 	} `json:"state"`
 	Last struct {
-		Terminated *struct {
-			Reason   string    `json:"reason"`
-			Code     int       `json:"exitCode"`
-			Finished time.Time `json:"finishedAt"`
-		} `json:"terminated"`
+		Terminated *Termination `json:"terminated"`
 	} `json:"lastState"`
+}
+
+// Termination is the end of a container. It omits the message, which is output of the container.
+type Termination struct {
+	Reason   string    `json:"reason"`
+	Code     int       `json:"exitCode"`
+	Signal   int       `json:"signal,omitempty"`
+	Finished time.Time `json:"finishedAt"`
 }
 
 // Unschedulable returns the PodScheduled condition of an unschedulable pod; nil for other pods.
@@ -94,6 +104,7 @@ type Pod struct {
 	} `json:"spec"`
 	Status struct {
 		Phase          string           `json:"phase"`
+		Reason         string           `json:"reason"`
 		PodIP          string           `json:"podIP"`
 		Conditions     []PodCondition   `json:"conditions"`
 		Containers     []ContainerState `json:"containerStatuses"`
@@ -103,6 +114,7 @@ type Pod struct {
 
 // Container is a container in the spec of a pod.
 type Container struct {
+	Name string `json:"name"`
 	// Always makes an init container a sidecar, which runs as long as the pod
 	RestartPolicy string `json:"restartPolicy"`
 	Ports         []struct {
