@@ -6,13 +6,14 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/api/poll"
+	"roost/appliance/component/inspection"
 	"roost/appliance/component/workload"
 )
 
 // Limits of a status in bytes. The list of workloads has about 250 for each.
 const (
 	pollLimit   = 12 << 20
-	statusLimit = 1 << 20 // limit of all other topics
+	statusLimit = 1 << 20 // limit of all topics except workloads and inspections
 )
 
 func (s *Server) pollRoute() route {
@@ -25,7 +26,7 @@ func (s *Server) poll(c *call, in *api.Poll) (*api.PollResponse, error) {
 	if i < 0 {
 		return nil, api.NotFound.Errorf("cannot poll %q: this controller has no such topic", c.path("topic"))
 	}
-	if len(in.Status) > statusLimit && c.path("topic") != workload.Topic {
+	if len(in.Status) > statusLimit && c.path("topic") != workload.Topic && c.path("topic") != inspection.Topic {
 		return nil, api.Invalid.Errorf("cannot poll %q: the status exceeds %d bytes", c.path("topic"), statusLimit)
 	}
 	return s.config.Topics[i].Serve(c.ctx, c.caller.ID, in)

@@ -17,6 +17,7 @@ import (
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
 	"roost/appliance/backup/data"
+	"roost/appliance/component/inspection"
 	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
@@ -61,6 +62,8 @@ type office struct {
 
 	repairs   *repair.Manager
 	workloads *workload.Manager
+
+	inspections *inspection.Manager
 }
 
 func newOffice(t *testing.T) *office {
@@ -132,6 +135,7 @@ func newOffice(t *testing.T) *office {
 	})
 	o.repairs = repair.New(s)
 	o.workloads = workload.New(s)
+	o.inspections = inspection.New(s)
 	o.server = New(Config{
 		Store: s, Authority: root, Depot: emptyDepot{}, Registry: registry,
 		Configs: configs, Enroll: enrollment, Host: hostManager, Usage: graphs,
@@ -147,6 +151,7 @@ func newOffice(t *testing.T) *office {
 			FenceRoutes(fence.New(fence.Config{Store: s})),
 			EncryptionRoutes(&encryption.Manager{Store: s}, hostManager, enrollment),
 			WorkloadRoutes(o.workloads),
+			InspectionRoutes(o.inspections),
 			VolumeRoutes(o.repairs),
 			VMRoutes(vms, graphs),
 			VMImageRoutes(vmImages, vms),
