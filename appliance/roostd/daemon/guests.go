@@ -4,9 +4,11 @@ import (
 	"context"
 	"slices"
 
+	"roost/appliance/client"
 	"roost/appliance/component"
 	"roost/appliance/component/openstack/hypervisor"
 	"roost/appliance/manager/fault/usage"
+	"roost/appliance/trust"
 )
 
 // hypervisorOf returns the component that runs VMs, or nil if the image has none.
@@ -33,4 +35,20 @@ func measureGuests(ctx context.Context, agent *component.Agent, gauges *usage.Ag
 		return compute.MeasureGuests(ctx, gauges.AddVMs)
 	}
 	return nil
+}
+
+// powerOffGuests powers off the VMs that the site names, until ctx ends.
+func (d *daemon) powerOffGuests(
+	ctx context.Context, id *trust.Identity, sibling *client.Client, agent *component.Agent,
+) error {
+	compute := hypervisorOf(agent)
+	if compute == nil || !id.Assignment.Personality.RunsWorkloads() {
+		return nil
+	}
+	site, err := d.poller(id, sibling)
+	if err != nil {
+		return err
+	}
+	defer site.Site.Close()
+	return compute.ServePowerOffs(ctx, site)
 }

@@ -54,6 +54,9 @@ type definedInterface struct {
 	Target struct {
 		Device string `xml:"dev,attr"`
 	} `xml:"target"`
+	Model struct {
+		Type string `xml:"type,attr"`
+	} `xml:"model"`
 	MTU struct {
 		Size string `xml:"size,attr"`
 	} `xml:"mtu"`

@@ -100,7 +100,7 @@ func (a *Agent) powerOff(ctx context.Context, list []guest) error {
 		events = fmt.Appendf(events, "virtual machine %s was powered off at %s, because %s\n",
 			api.Sanitize(g.name, 255), a.Now().UTC().Format(time.RFC3339), why)
 	}
-	return errors.Join(a.Keys.Write(powerOffsFile, events), a.forEach(ctx, list, 40*time.Second, "destroy"))
+	return errors.Join(a.Keys.Write(powerOffsFile, events), a.forEach(ctx, list, destroyTimeout, "destroy"))
 }
 
 func (a *Agent) logPowerOffs(ctx context.Context, _ *spec.Config) error {

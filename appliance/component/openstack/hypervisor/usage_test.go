@@ -22,6 +22,7 @@ const statsOfTwo = `Domain: 'instance-00000001'
   net.0.rx.bytes=%[2]d
   net.0.tx.bytes=7
   net.1.rx.bytes=%[2]d
+  block.count=1
   block.0.rd.bytes=%[3]d
 
 Domain: 'instance-00000002'
@@ -46,7 +47,11 @@ func FuzzStats(f *testing.F) {
 	f.Add(fmt.Sprintf(statsOfTwo, 1, 2, 3))
 	f.Fuzz(func(t *testing.T, text string) {
 		for _, s := range parseStats(text) {
-			for gauge, v := range s.since(domainStats{"cpu.time": 0, "net.rx.bytes": 0}, time.Second) {
+			sample := s.sample(&sampledDomain{})
+			if sample.CPUSeconds < 0 || len(sample.Disks) > api.MaxSampledDevices {
+				t.Errorf("the sample is %+v", sample)
+			}
+			for gauge, v := range s.since(domainStats{"cpu.time": "0", "net.rx.bytes": "0"}, time.Second) {
 				if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 { // JSON could not encode the host's heartbeat
 					t.Errorf("%s is %v", gauge, v)
 				}
