@@ -7,9 +7,7 @@ import (
 
 	"roost/appliance/api"
 	certs "roost/appliance/api/certificate"
-	"roost/appliance/component/openstack"
 	"roost/appliance/manager/host/enroll"
-	"roost/appliance/store"
 )
 
 const (
@@ -64,24 +62,10 @@ func (s *Server) report(c *call, in *api.Report) (*api.Orders, error) {
 	}
 	s.config.Host.RecordContact(c.caller.ID, c.caller.Cert.NotAfter, in)
 	s.config.Usage.Observe(c.caller.ID, in.Usage)
-	s.observeVMs(c, in.VMUsage)
+	s.observeWorkloads(c, in)
 	orders.Epoch = epoch
 	orders.Renew = certs.Renewable(c.caller.Cert, s.config.Now())
 	return orders, nil
-}
-
-// observeVMs records the usage of the caller's own VMs.
-func (s *Server) observeVMs(c *call, reported map[string]api.Usage) {
-	if len(reported) == 0 {
-		return
-	}
-	err := s.config.Store.LeaseView(c.ctx, func(tx *store.Tx) error {
-		s.config.Usage.ObserveVMs(openstack.OwnUsage(tx, c.caller.ID, reported))
-		return nil
-	})
-	if err != nil { // the host needs its orders nevertheless
-		s.config.Log.Warn("cannot record the usage of VMs", "host", c.caller.ID, "error", err)
-	}
 }
 
 func (s *Server) adopt(c *call, in *api.Adoption) (*api.Host, error) {

@@ -24,7 +24,7 @@ func (s *Server) metricRoutes() []route {
 	}
 }
 
-// metric declares a gauge. Its name and labels are part of the API.
+// metric declares a gauge, or a counter if its name ends in _total. Its name and labels are part of the API.
 type metric struct {
 	name   string
 	labels string // separated by spaces
@@ -67,11 +67,12 @@ func siteMetrics() []metric {
 		{"roost_updates", "state", "Whether an update is running or paused."},
 	}
 	all = slices.AppendSeq(all, maps.Values(usageMetrics()))
+	all = append(all, workloadMetrics()...)
 	slices.SortFunc(all, func(a, b metric) int { return strings.Compare(a.name, b.name) })
 	return all
 }
 
-// MetricsReference returns a Markdown table of the metrics at /metrics. All of them are gauges.
+// MetricsReference returns a Markdown table of the metrics at /metrics.
 func MetricsReference() []byte {
 	out := bytes.NewBufferString("| Metric | Labels | Description |\n| --- | --- | --- |\n")
 	for _, m := range siteMetrics() {
@@ -85,10 +86,20 @@ func MetricsReference() []byte {
 }
 
 // gauges holds the metrics of one scrape by name. They are computed from the store for each request.
-type gauges map[string]*prometheus.GaugeVec
+type gauges map[string]func(value float64, labels []string)
 
-func (g gauges) add(name string, value float64, labels ...string) {
-	g[name].WithLabelValues(labels...).Add(value)
+func (g gauges) add(name string, value float64, labels ...string) { g[name](value, labels) }
+
+// register returns the function that adds to a series of the metric. A counter takes no negative value.
+func (m metric) register(registry *prometheus.Registry) func(value float64, labels []string) {
+	if strings.HasSuffix(m.name, "_total") {
+		v := prometheus.NewCounterVec(prometheus.CounterOpts{Name: m.name, Help: m.help}, strings.Fields(m.labels))
+		registry.MustRegister(v)
+		return func(value float64, labels []string) { v.WithLabelValues(labels...).Add(value) }
+	}
+	v := prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: m.name, Help: m.help}, strings.Fields(m.labels))
+	registry.MustRegister(v)
+	return func(value float64, labels []string) { v.WithLabelValues(labels...).Add(value) }
 }
 
 // metrics serves a Prometheus scrape.
@@ -96,13 +107,13 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 	registry := prometheus.NewRegistry()
 	g := gauges{}
 	for _, m := range siteMetrics() {
-		g[m.name] = prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: m.name, Help: m.help}, strings.Fields(m.labels))
-		registry.MustRegister(g[m.name])
+		g[m.name] = m.register(registry)
 	}
 	err := s.config.Store.View(c.ctx, func(tx *store.Tx) error {
 		s.collectBMCs(g, tx)
 		s.collectRecords(g, tx)
 		s.collectFirewalls(g, tx)
+		s.collectWorkloads(g, tx)
 		collectGroups(g, tx)
 		return nil
 	})

@@ -8,6 +8,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/store"
+	"roost/images"
 	"roost/test/scenario"
 )
 
@@ -27,6 +28,8 @@ func TestMetrics(t *testing.T) {
 	); w.Code != http.StatusOK {
 		t.Fatalf("a receiver is refused: %s", w.Body)
 	}
+	coordinate(o, images.CurrentLevel)
+	reportSamples(o, "host")
 	reportUsage(o)
 	w := o.call("reader", http.MethodGet, "/metrics", "")
 	text := w.Body.String()

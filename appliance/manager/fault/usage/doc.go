@@ -4,6 +4,9 @@
 // and the host's clock never reach the site. Every ten seconds, the [Manager] on the active controller adds the latest
 // rates, the worst alarm and a running update to a ring of rows for each period, as RRDtool does.
 //
+// Heartbeats also carry the counters of VMs, and the last observations of Ceph, pods and claims. Those have no history:
+// the active controller keeps the newest ones for metrics and diagnoses, until they are half a minute old.
+//
 // Every controller has a complete copy. Changed rows are lines of text with a checksum, which a controller appends to
 // one file and serves to the other controllers. Merging rows is idempotent and commutative, so loading the file,
 // replication and catching up after an outage are one operation.

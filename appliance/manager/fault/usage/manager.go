@@ -37,8 +37,11 @@ type Manager struct {
 
 	synchronized time.Time // time by the wall clock; only for [Manager.Replicate]
 
-	mu      sync.Mutex        // guards samples
-	samples map[string]sample // samples by subject
+	mu         sync.Mutex                                   // guards the fields below
+	samples    map[string]sample                            // samples by subject
+	vms        map[string]received[map[string]api.VMSample] // counters of VMs by host ID and UUID
+	ceph       received[*api.CephSample]
+	kubernetes received[api.ClusterSample]
 }
 
 // sample is the last usage that a host reported.
@@ -55,6 +58,7 @@ func New(config Config) *Manager {
 	}
 	config.Log = cmp.Or(config.Log, slog.New(slog.DiscardHandler))
 	m := &Manager{config: config, session: rand.Text(), file: file{dir: config.Dir}, samples: map[string]sample{}}
+	m.vms = map[string]received[map[string]api.VMSample]{}
 	m.history = sync.OnceValue(func() *history {
 		h := &history{subjects: map[string]*rings{}}
 		if config.Dir == "" {
