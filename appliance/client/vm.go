@@ -59,6 +59,11 @@ func (c *Client) StopVM(ctx context.Context, vm string) (*api.VMOperation, error
 	return callFor[api.VMOperation](ctx, c, http.MethodPost, vmPath(vm, "stop"), nil)
 }
 
+// PowerOffVM stops a VM without waiting for its guest.
+func (c *Client) PowerOffVM(ctx context.Context, vm string) (*api.VMOperation, error) {
+	return callFor[api.VMOperation](ctx, c, http.MethodPost, vmPath(vm, "power-off"), nil)
+}
+
 // RestartVM restarts a VM.
 func (c *Client) RestartVM(ctx context.Context, vm string, in api.VMRestartRequest) (*api.VMOperation, error) {
 	return callFor[api.VMOperation](ctx, c, http.MethodPost, vmPath(vm, "restart"), in)

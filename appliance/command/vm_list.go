@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -64,6 +65,10 @@ func vmStatus(vm *api.VM) string {
 func vmShowCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "show VM", Short: "Show a VM with its disks, NICs, snapshots and last operation",
+		Long: "Show a VM with its disks, NICs, snapshots and last operation.\n\n" +
+			"Each NIC has the state of its port, its DHCP leases, its interface on the host, and its traffic, which " +
+			"the host counts every ten seconds. If these suggest a fault, such as a guest without a driver, a " +
+			"diagnosis names the next step. The leases of DHCP servers outside the site are not known.",
 		Example: "  roost vm show web", Args: cli.Exact(1),
 	}
 	format := cli.OutputFlag(c)
@@ -118,11 +123,7 @@ func printVM(w io.Writer, vm *api.VM, last *api.VMOperation) {
 		line("Disk", describeDisk(disk))
 	}
 	for _, nic := range vm.NICs {
-		text := strings.Join(append([]string{nic.MAC + " on " + nic.Network}, nic.Addresses...), ", ")
-		if nic.FloatingIP != "" {
-			text += ", floating IP " + nic.FloatingIP
-		}
-		line("NIC", text)
+		printNIC(line, &nic)
 	}
 	for _, snapshot := range vm.Snapshots {
 		line("Snapshot", snapshot.Name+", "+ago(snapshot.Created))
@@ -135,6 +136,33 @@ func printVM(w io.Writer, vm *api.VM, last *api.VMOperation) {
 	if last != nil {
 		line("Last operation", strings.TrimSuffix(
 			fmt.Sprintf("%s by %s, %s: %s: %s", last.Action, last.By, ago(last.Started), last.State, last.Error), ": "))
+	}
+}
+
+// printNIC prints a NIC, and below it its state. line omits empty values.
+func printNIC(line func(name, value string), nic *api.VMNIC) {
+	text := strings.Join(append([]string{nic.MAC + " on " + nic.Network}, nic.Addresses...), ", ")
+	if nic.FloatingIP != "" {
+		text += ", floating IP " + nic.FloatingIP
+	}
+	line("NIC", text)
+	line("  Port", nic.Port)
+	for _, lease := range nic.Leases {
+		line("  Lease", lease.Describe(time.Now()))
+	}
+	if nic.Port != "" && len(nic.Leases) == 0 { // release 0.4 reports neither
+		line("  Lease", "none from the site")
+	}
+	if t := nic.Traffic; t != nil {
+		line("  Interface", strings.TrimSuffix(t.Interface+" on the host, "+t.Model, ", "))
+		line("  Sent", t.Sent.String())
+		line("  Received", t.Received.String())
+		line("  Counted", t.Period()+", until "+t.Measured.Local().Format(time.TimeOnly))
+	}
+	if d := nic.Diagnosis; d != nil {
+		line("  Diagnosis", d.Text)
+		line("  Next step", d.Remedy)
+		line("  Command", d.Next)
 	}
 }
 

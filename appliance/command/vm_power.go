@@ -21,10 +21,15 @@ func vmStopCommand() *cobra.Command {
 		Long: "Ask the guest to shut down, and power it off if it still runs after three minutes. A VM that another " +
 			"client has created gets one minute, unless its image has the property os_shutdown_timeout.\n\n" +
 			"A VM in the state installing is powered off at once, and runs from its disk for up to a minute. Its " +
-			"next start boots the installer again.",
-		Example: "  roost vm stop web", Args: cli.Exact(1),
+			"next start boots the installer again.\n\n" +
+			"--force powers the VM off at once, also during a shutdown. Data that the guest has not written is lost.",
+		Example: "  roost vm stop web\n  roost vm stop web --force", Args: cli.Exact(1),
 	}
+	force := c.Flags().Bool("force", false, "power it off without waiting for the guest")
 	return changeVM(c, "VM %s is stopped.", func(site *client.Client, args []string) (*api.VMOperation, error) {
+		if *force {
+			return site.PowerOffVM(c.Context(), args[0])
+		}
 		return site.StopVM(c.Context(), args[0])
 	})
 }

@@ -144,6 +144,9 @@ func (p *page) loadVM() error {
 	return err
 }
 
+// DescribeLease returns a lease of a NIC in a few words.
+func (p *page) DescribeLease(l api.VMLease) string { return l.Describe(p.now) }
+
 // HasVolumes reports whether the site has Ceph, without which a VM has only its local disk.
 func (p *page) HasVolumes() bool {
 	c, err := p.Config()

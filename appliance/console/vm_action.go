@@ -72,6 +72,7 @@ func vmLifecycleActions() []action {
 		create.withForm("vm-create", (*vmForm).creation), cancel, reset, remove,
 		vmAction("start", "", "start {vm}", nil),
 		vmAction("stop", "Stop {vm}", "stop {vm}", stopVMEffect),
+		vmAction("power-off", "Power off {vm}", "stop {vm} --force", powerOffVMEffect),
 		vmAction("restart", "Restart {vm}", "restart {vm}", restartVMEffect),
 		vmAction("finish", "Finish the installation of {vm}", "disk remove {vm} cdrom", finishInstallationEffect).
 			deleting("/disks/cdrom"),
@@ -111,6 +112,16 @@ func stopVMEffect(_ *page, vm vmView) *effect {
 		}
 	}
 	return &effect{Effects: []string{"the guest shuts down, or is powered off after its timeout"}, Undo: "Start it."}
+}
+
+func powerOffVMEffect(p *page, vm vmView) *effect {
+	if vm.State == api.VMStopped || vm.State == api.VMInstalling {
+		return stopVMEffect(p, vm)
+	}
+	return &effect{
+		Effects: []string{"it stops at once, without a shutdown"},
+		Lost:    []string{"data that the guest has not written"}, Undo: "Start it.",
+	}
 }
 
 func restartVMEffect(_ *page, vm vmView) *effect {

@@ -65,6 +65,21 @@ func TestVMPages(t *testing.T) {
 	}
 }
 
+func TestVMPageDiagnosesNICs(t *testing.T) {
+	h := healthy()
+	nic := &h.answers["GET /v1/vms/web"].(*api.VM).NICs[0]
+	nic.Port = api.PortUp
+	nic.Leases = []api.VMLease{{Address: "192.0.2.7", Server: api.LeaseOfSite, Expires: today.Add(time.Hour)}}
+	nic.Traffic = &api.VMTraffic{
+		Interface: "tap1", Received: api.NICCounters{Packets: 2, Dropped: 7},
+		Since: before(time.Minute), Measured: today,
+	}
+	nic.Diagnosis = &api.VMNICDiagnosis{Text: "It is <silent>.", Remedy: "Check it.", Next: "roost vm console web"}
+	contains(t, ask(h, vmsPage+"/web").Body.String(), "tap1 on the host", "expires in 1h0m0s", "Sent 0 packets",
+		"7 dropped", "in the 1m0s since the VM migrated or resumed", "It is &lt;silent&gt;. Check it.",
+		"<code>roost vm console web</code>", `href="/vms/web/power-off"`)
+}
+
 // TestTabsOfWorkloads: each list leads to the others that the user may open.
 func TestTabsOfWorkloads(t *testing.T) {
 	h := healthy()
@@ -86,6 +101,7 @@ func TestVMActions(t *testing.T) {
 		{"create", "name=a&image=i2&drivers=i2", `POST /v1/vms {"name":"a","isos":["i2","i2"]}`},
 		{"create", "name=a&image=i1&cpus=1.5", ""},
 		{"web/reset", "", `POST /v1/vms/web/restart {"force":true}`},
+		{"web/power-off", "", "POST /v1/vms/web/power-off null"},
 		{"web/resize", "cpus=4", `POST /v1/vms/web/resize {"cpus":4}`},
 		{"web/migrate", "host=worker-1", `POST /v1/vms/web/migrate {"host":"worker-1"}`},
 		{"web/disks", "disk=1", `POST /v1/vms/web/disks {"size":1073741824}`},

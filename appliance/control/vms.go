@@ -3,6 +3,7 @@ package control
 import (
 	"context"
 	"path/filepath"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component"
@@ -10,6 +11,7 @@ import (
 	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/vm"
 	"roost/appliance/component/openstack/vmimage"
+	"roost/appliance/control/leases"
 	"roost/appliance/operation"
 	"roost/appliance/server"
 	"roost/appliance/store"
@@ -19,9 +21,12 @@ import (
 func (c *core) vmModule(sessions *openstack.Sessions) module {
 	staging := &vmimage.Importer{Dir: filepath.Join(c.config.Dir, "vm-imports")}
 	staging.Retain(nil) // no import survives a restart
-	c.vms = vm.New(vm.Config{Store: c.store, SignIn: sessions.SignIn, Staging: staging, OpenVolume: c.openVolume})
+	c.vms = vm.New(vm.Config{
+		Store: c.store, SignIn: sessions.SignIn, Staging: staging, OpenVolume: c.openVolume, Sample: c.usage.VMSample,
+		Leases: func(tx *store.Tx) map[string][]api.VMLease { return leases.Current(tx, time.Now()) },
+	})
 	return module{
-		routes: server.VMRoutes(c.vms, c.usage), run: c.vms.Run,
+		routes: server.VMRoutes(c.vms, c.usage), run: c.vms.Run, topic: c.vms.Topic(),
 		operations: []operation.Source{c.vms.OperationSource()},
 	}
 }

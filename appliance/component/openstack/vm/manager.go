@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/api/poll/call"
+	"roost/appliance/component/openstack"
 	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/openstack/vmimage"
 	"roost/appliance/operation"
@@ -25,6 +27,12 @@ type Config struct {
 	Staging *vmimage.Importer // keeps and converts the files of imported disks
 	// OpenVolume returns the data of a volume in cinder. Its writes are durable once it is closed.
 	OpenVolume func(ctx context.Context, id string) (Volume, error)
+
+	// Leases returns the current leases of the site's boot server by MAC address. It may be nil.
+	Leases func(*store.Tx) map[string][]api.VMLease
+	// Sample returns the counters of a VM on the host with an ID and the time of their arrival, or nil unless they are
+	// current. It may be nil.
+	Sample func(host, vm string) (*api.VMSample, time.Time)
 }
 
 // Manager serves the requests for VMs, and runs their operations.
@@ -39,6 +47,8 @@ type Manager struct {
 	copying sync.Mutex
 	// grouping is held while Roost's security group is looked up and created. Neutron would accept a second one.
 	grouping sync.Mutex
+
+	hypervisors *call.Caller[string, struct{}] // powers off the VM with a UUID
 }
 
 // New returns a manager.
@@ -46,7 +56,7 @@ func New(config Config) *Manager {
 	if config.Pause == 0 {
 		config.Pause = 2 * time.Second
 	}
-	m := &Manager{config: config}
+	m := &Manager{config: config, hypervisors: call.NewCaller[string, struct{}](openstack.PowerOffTopic)}
 	m.runner = operation.NewRunner(config.Store, m.operationKind())
 	return m
 }
@@ -99,7 +109,7 @@ func (m *Manager) List(ctx context.Context) (out *api.VMs, err error) {
 	if err != nil {
 		return nil, err
 	}
-	nics, err := c.nics(ctx, "project_id="+c.site.Project())
+	nics, err := m.nics(ctx, c, "project_id="+c.site.Project())
 	if err != nil {
 		return nil, err
 	}
@@ -121,15 +131,18 @@ func planned(op *api.VMOperation) api.VM {
 	return api.VM{Name: op.Name, State: api.VMCreating, Created: op.Started, Operation: op}
 }
 
-// Show returns a VM with its disks and snapshots. Here and in the other methods, ref is its name or UUID.
+// Show returns a VM with its disks, snapshots and traffic. Here and in the other methods, ref is its name or UUID.
 func (m *Manager) Show(ctx context.Context, ref string) (out *api.VM, err error) {
 	running, err := m.running(ctx)
 	if err != nil {
 		return nil, err
 	}
 	err = m.with(ctx, "show VM", ref, func(ctx context.Context, c *client, s *server) error {
-		nics, err := c.nics(ctx, "device_id="+s.ID)
+		nics, err := m.nics(ctx, c, "device_id="+s.ID)
 		out = new(s.view(nics[s.ID], running))
+		if err == nil {
+			err = m.examineNICs(ctx, s, out)
+		}
 		if err == nil {
 			out.Disks, err = c.disks(ctx, s)
 		}

@@ -25,6 +25,39 @@ type port struct {
 	Addresses       []portAddress `json:"fixed_ips"`
 	Created         time.Time     `json:"created_at"`
 	Tags            []string
+
+	Status  string
+	Enabled *bool  `json:"admin_state_up"`
+	VIF     string `json:"binding:vif_type"`
+}
+
+// state returns [api.VMNIC.Port].
+func (p *port) state() string {
+	switch {
+	case p.Enabled != nil && !*p.Enabled:
+		return api.PortDisabled
+	case p.VIF == "binding_failed" || p.Status == "ERROR":
+		return api.PortFailed
+	case p.Status == "ACTIVE":
+		return api.PortUp
+	}
+	return api.PortDown
+}
+
+// addresses returns those of neutron, or else those that the guest has reported, or else those of its leases.
+func (p *port) addresses(leases []api.VMLease) (list []string) {
+	for _, a := range p.Addresses {
+		list = append(list, a.Address)
+	}
+	if len(list) == 0 {
+		list = openstack.GuestAddresses(p.Tags)
+	}
+	if len(list) == 0 {
+		for _, l := range leases {
+			list = append(list, l.Address)
+		}
+	}
+	return list
 }
 
 type portAddress struct {
@@ -62,12 +95,20 @@ func (c *client) floatingIPs(ctx context.Context, query string) ([]floatingIP, e
 }
 
 // nics returns the ports that match a query, by the ID of their VM.
-func (c *client) nics(ctx context.Context, query string) (map[string][]api.VMNIC, error) {
+func (m *Manager) nics(ctx context.Context, c *client, query string) (map[string][]api.VMNIC, error) {
 	ports, err := c.ownPorts(ctx, query)
 	if err != nil || len(ports) == 0 {
 		return nil, err
 	}
 	networks, err := c.networks(ctx)
+	if err != nil {
+		return nil, err
+	}
+	subnets, err := c.dhcpSubnets(ctx, ports)
+	if err != nil {
+		return nil, err
+	}
+	leases, err := m.siteLeases(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -83,12 +124,9 @@ func (c *client) nics(ctx context.Context, query string) (map[string][]api.VMNIC
 	}
 	for _, p := range ports {
 		nic := api.VMNIC{ID: p.ID, MAC: p.MAC, Network: cmp.Or(names[p.Network], p.Network), FloatingIP: floating[p.ID]}
-		for _, a := range p.Addresses {
-			nic.Addresses = append(nic.Addresses, a.Address)
-		}
-		if len(nic.Addresses) == 0 {
-			nic.Addresses = openstack.GuestAddresses(p.Tags)
-		}
+		nic.Port = p.state()
+		nic.Leases = p.leases(subnets, leases)
+		nic.Addresses = p.addresses(nic.Leases)
 		out[p.Device] = append(out[p.Device], nic)
 	}
 	return out, err

@@ -24,6 +24,7 @@ const (
 	ActionConsole        = "open console of VM"
 	ActionStart          = "start VM"
 	ActionStop           = "stop VM"
+	ActionPowerOff       = "power off VM"
 	ActionRestart        = "restart VM"
 	ActionResize         = "resize VM"
 	ActionMigrate        = "migrate VM"
@@ -166,7 +167,10 @@ func (m *Manager) Cancel(ctx context.Context, by store.Actor, id string) (*api.V
 // then only a reset or a deletion helps. [checkState] refuses a restart that is not forced.
 func overrides(action, other string) bool {
 	if action == ActionRestart {
-		return other == ActionStart || other == ActionStop || other == ActionRestart
+		return other == ActionStart || other == ActionStop || other == ActionPowerOff || other == ActionRestart
+	}
+	if action == ActionPowerOff {
+		return other == ActionStop
 	}
 	return action == ActionDelete && other != ActionCreate && other != ActionDelete
 }

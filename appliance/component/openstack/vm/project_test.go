@@ -31,7 +31,7 @@ func TestNamesakesOfAnotherProject(t *testing.T) {
 	if err != nil || len(snapshots) != 1 || snapshots[0].ID != "p" {
 		t.Errorf("snapshots: %v, %v", snapshots, err)
 	}
-	nics, err := c.nics(t.Context(), "device_id=vm")
+	nics, err := s.nics(t.Context(), c, "device_id=vm")
 	if err != nil || len(nics["vm"]) != 1 || nics["vm"][0].ID != "p" {
 		t.Errorf("NICs: %v, %v", nics, err)
 	}

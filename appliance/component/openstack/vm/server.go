@@ -44,7 +44,7 @@ type server struct {
 	LockReason                    string `json:"locked_reason"`
 	ConfigDrive                   string `json:"config_drive"` // empty: it has none
 	Locked                        bool
-	Created                       time.Time
+	Created, Updated              time.Time
 	Image                         any // "" if it boots from a volume
 	Fault                         struct{ Message string }
 	Metadata                      map[string]string
@@ -57,6 +57,14 @@ func (s *server) path(parts ...string) string {
 }
 
 func (s *server) name() string { return api.Sanitize(s.Name, maxName) }
+
+// ref returns the VM's name if that can be typed in a command as it is, or else its UUID.
+func (s *server) ref() string {
+	if api.ValidateVMName(s.Name) != nil {
+		return s.ID
+	}
+	return s.Name
+}
 
 func (s *server) bootsFromVolume() bool { return s.Image == "" }
 
