@@ -25,7 +25,8 @@ func siteStatusCommand() *cobra.Command {
 			"the controllers and the impact of the next failure. LAST SEEN is set only for unreachable " +
 			"controllers.\n\nOn a site with components, also show the hosts of each role, the state of each service, " +
 			"the hosts whose loss would stop it or lose data, the operations in progress, and the next steps. " +
-			"Hosts that are offline or about to restart count as lost already.",
+			"Hosts that are offline or about to restart count as lost already. The steps towards redundancy appear " +
+			"once the site has a second host, or a machine waits for approval.",
 		Args: cli.Exact(0),
 	}
 	format := cli.OutputFlag(c)
@@ -62,9 +63,22 @@ func siteStatusCommand() *cobra.Command {
 		if err := printFencing(c.OutOrStdout(), status.Fencing); err != nil {
 			return err
 		}
+		if hosts, _, err := site.Hosts(c.Context()); err == nil && len(hosts) == 1 { // otherwise the advice remains
+			dropGrowthAdvice(status.Services)
+		}
 		return printServices(c.OutOrStdout(), &status.SiteServices)
 	}
 	return c
+}
+
+// dropGrowthAdvice removes the next steps of the services that are up, which would only add redundancy. A site of one
+// host has none by design, until a second machine appears.
+func dropGrowthAdvice(services []api.Service) {
+	for i, s := range services {
+		if s.State == api.Up {
+			services[i].Remedy = ""
+		}
+	}
 }
 
 func statusTable(sites []*api.SiteStatus) cli.Table {

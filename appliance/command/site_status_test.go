@@ -41,3 +41,17 @@ func TestStatusShowsUnreachableControllers(t *testing.T) {
 		t.Errorf("got %v and\n%s", err, &out)
 	}
 }
+
+func TestOneHostIsNotAdvisedToGrow(t *testing.T) {
+	services := []api.Service{
+		{Title: "Site API", State: api.Up, StopsWithout: []string{"a"}, Remedy: "Approve 2 more controllers"},
+		{Title: "Data in Ceph", State: api.Degraded, Remedy: "Replace the failed disks"},
+	}
+	dropGrowthAdvice(services)
+	var out strings.Builder
+	err := printServices(&out, &api.SiteServices{Services: services})
+	if text := out.String(); err != nil || strings.Contains(text, "Approve") ||
+		!strings.Contains(text, "stops without a") || !strings.Contains(text, "Replace the failed disks") {
+		t.Errorf("got %v and\n%s", err, text)
+	}
+}

@@ -64,7 +64,9 @@ func checkSources(sources []api.WorkloadSource, kind string) (err error) {
 
 func workloadTable(list *api.Workloads) cli.Table {
 	t := cli.Table{
-		Head:  []string{"HOST", "KIND", "PROJECT", "NAME", "STATE", "CPUS", "MEMORY", "MIGRATION", "ALARMS", "ENTITY"},
+		Head: []string{
+			"HOST", "KIND", "PROJECT", "NAME", "STATE", "RESTARTS", "CPUS", "MEMORY", "MIGRATION", "ALARMS", "ENTITY",
+		},
 		Wide:  []string{"CPUS", "MEMORY", "ENTITY"},
 		Value: list,
 	}
@@ -80,11 +82,22 @@ func workloadTable(list *api.Workloads) cli.Table {
 			alarms = append(alarms, a.Name)
 		}
 		t.Rows = append(t.Rows, []string{
-			dash(w.Host), w.Kind, dash(w.Project), dash(w.Name), w.Status(), cpus, memory, migrationText(w.Migration),
-			dash(strings.Join(alarms, ",")), w.Entity,
+			dash(w.Host), w.Kind, dash(w.Project), dash(w.Name), w.Status(), restartsText(w), cpus, memory,
+			migrationText(w.Migration), dash(strings.Join(alarms, ",")), w.Entity,
 		})
 	}
 	return t
+}
+
+// restartsText returns a pod's restarts. A host of release 0.4 reports none, so a zero is not printed.
+func restartsText(w api.Workload) string {
+	switch {
+	case w.Restarts == 0:
+		return "-"
+	case w.Restarted.IsZero():
+		return fmt.Sprint(w.Restarts)
+	}
+	return fmt.Sprintf("%d (%s)", w.Restarts, ago(w.Restarted))
 }
 
 func migrationText(m *api.Migration) string {
