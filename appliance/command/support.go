@@ -18,11 +18,15 @@ func Support() *cobra.Command {
 		Short: "Collect a support bundle",
 		Long: "Collect a support bundle: one archive with the site's status, hosts, hardware inventories, " +
 			"configurations, updates, alarms, events, receivers, audit log and versions, and the journals of the " +
-			"last 24 hours. This command also works without quorum.\n\n" +
+			"last 24 hours. It also has Ceph's status, health, usage and OSDs, the descriptions and events of pods, " +
+			"and the VMs with their operations. This command also works without quorum, and while a component is " +
+			"down.\n\n" +
+			"Pods are described without their annotations, commands, arguments and values of variables, and VMs " +
+			"without their user data and metadata. " +
 			"Passwords, tokens and keys are redacted. In journals, any string that looks random is redacted too. " +
 			"Names, addresses and serial numbers are kept. Items that could not be collected are listed in " +
 			"errors.txt.\n\n" +
-			"Collecting journals and receivers requires the operator role.",
+			"Collecting journals, receivers, Ceph and pods requires the operator role.",
 		Args:    cli.OutputArg(cobra.MaximumNArgs(1)),
 		Example: "  roost support\n  roost support /tmp/mysite.tar.gz",
 		RunE: func(c *cobra.Command, args []string) error {

@@ -1,5 +1,5 @@
 // Package support collects a support bundle: one archive with the site's status, hosts, configurations, updates,
-// alarms, events, receivers and audit log, and the journals of the last 24 hours.
+// alarms, events, receivers and audit log, the state of Ceph, pods and VMs, and the journals of the last 24 hours.
 //
 // Promises: the bundle contains no secret that the site stores, and none that appears in a journal in a recognized
 // format. It includes every item that could be fetched, and errors.txt lists the others.
@@ -109,6 +109,7 @@ func (a *archive) site(ctx context.Context) {
 		return hosts, err
 	})
 	a.addHosts(ctx, hosts, (*part).records)
+	a.addComponents(ctx, hosts)
 	a.addHosts(ctx, hosts, (*part).journals) // separately, so that they cannot delay the records on a slow link
 }
 
