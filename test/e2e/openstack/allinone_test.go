@@ -24,6 +24,7 @@ func TestAllInOne(t *testing.T) {
 	s.Step("a claim gets an image in Ceph", s.ClaimVolume)
 	s.Step("the ingress has port 443 of a pool address, and Horizon that of the host", s.startIngress)
 	s.guestSteps()
+	s.supportSteps()
 	deleteStorage := s.storageSteps()
 	s.Step("pods and the virtual machine are back after a power cut", s.restartAll)
 	s.Step("so are the ingress and Horizon", s.checkIngress)

@@ -47,6 +47,7 @@ func (s *site) debianSteps() {
 	s.Step("it has UEFI, its name, and its disk's size", func(context.Context) error {
 		return expect(guest, "test -d /sys/firmware/efi && hostname && lsblk -dno SIZE /dev/sda", "debian 2G")
 	})
+	s.Step("roost vm show has its lease from the site, and its traffic", s.checkLease)
 	s.Step("its agent freezes it for a snapshot", func(ctx context.Context) error { return s.timeSnapshot(ctx, guest) })
 	s.Step("its agent freezes it for a backup, and the next one reads only the changes", s.backUpDebian)
 	s.Step("it seals a secret with its TPM", func(context.Context) error {

@@ -33,6 +33,7 @@ func TestVMs(t *testing.T) {
 		return err
 	})
 	s.Step("roost vm create starts a VM with a floating IP", s.createVM)
+	s.Step("roost vm show finds that its guest has never sent a packet", s.diagnoseSilentVM)
 	s.Step("Chromium types at its screen, which returns after a reset", s.typeAtScreen)
 	s.Step("its page has graphs and events; the form creates another VM", s.useVMPages)
 	s.Step("the page of that VM adds a disk in Ceph, and takes a snapshot", s.changeDisksOnPage)
@@ -46,6 +47,7 @@ func TestVMs(t *testing.T) {
 	s.Step("its killed QEMU restarts three times, and then raises an alarm", s.crashVM)
 	s.Step("its backup is restored as another VM", s.restoreVM)
 	s.Step("an OVA and a raw disk are imported, and boot with their MAC address", s.importVMs)
+	s.Step("a forced stop does not wait for a guest without ACPI", s.powerOffVM)
 	s.Step("an interrupted creation is undone", s.interruptCreation)
 	s.Step("nothing remains of deleted VMs", func(ctx context.Context) error {
 		err := s.verbs(ctx, "delete web --yes", "delete till --yes", "delete form --yes")
