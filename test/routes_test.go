@@ -55,7 +55,7 @@ var routeClasses = map[string]pathClasses{
 			deleteRegistryImage addVMImage removeVMImage writeVMImage revokeReleaseKey trustReleaseKey
 			changeEncryptionOfHost readRecoveryKeysOfHost recoverHost storeRecoveryKeys
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
-			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
+			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM powerOffVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
 			forgetDamagedDataBackups
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite

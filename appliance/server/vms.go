@@ -41,6 +41,9 @@ func VMRoutes(m *vm.Manager, usage *usage.Manager) Routes {
 		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
 		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart).anySession(),
 		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop).anySession(),
+		// Release 0.4 would ignore a parameter of the route above.
+		on(post, one+"/power-off", operator, "powerOffVM", act("vm", m.PowerOff)).
+			audited(vm.ActionPowerOff).anySession(),
 		on(post, one+"/restart", operator, "restartVM", change("vm", m.Restart)).
 			audited(vm.ActionRestart).optionalBody().anySession(),
 		on(post, one+"/resize", operator, "resizeVM", change("vm", m.Resize)).audited(vm.ActionResize),
