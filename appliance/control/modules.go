@@ -19,6 +19,7 @@ func (c *core) sharedModules() []module {
 		c.bootPolicyModule(),
 		c.firewallModule(),
 		c.workloadModule(),
+		c.inspectionModule(),
 		c.vmModule(cloud),
 		c.vmImageModule(cloud),
 		c.repairModule(),

@@ -826,6 +826,13 @@ operations:
     description: Adds an operator's message to the event log.
     reads: [host, entity, severity, title, text]
     requires: [text]
+  inspectComponent:
+    tag: Monitoring
+    summary: Describe Ceph or Kubernetes
+    description: >-
+      Returns files for a support bundle, within 45 seconds: for `ceph` its status, health, usage and OSDs, and for
+      `kubernetes` its pods and events. Pods have no annotations, commands, arguments or values of variables. The
+      contents are those of the components, and may change with their versions.
   listWorkloads:
     tag: Monitoring
     summary: List VMs and pods
@@ -864,6 +871,10 @@ operations:
     tag: VMs
     summary: Stop a VM
     description: Asks the guest to shut down, and powers it off after a timeout.
+  powerOffVM:
+    tag: VMs
+    summary: Power a VM off
+    description: Stops it without waiting for the guest, also during a shutdown. Its host must run release 0.5 or later.
   restartVM:
     tag: VMs
     summary: Restart a VM
