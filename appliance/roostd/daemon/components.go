@@ -88,6 +88,8 @@ func (d *daemon) components(
 	}
 	loops = append(loops, func(ctx context.Context) error { return d.listWorkloads(ctx, id, site, agent) })
 	loops = append(loops, func(ctx context.Context) error { return d.publishGuestAddresses(ctx, agent) })
+	loops = append(loops, func(ctx context.Context) error { return d.powerOffGuests(ctx, id, site, agent) })
+	loops = append(loops, func(ctx context.Context) error { return d.serveInspections(ctx, id, site, agent) })
 	loops = append(loops, func(ctx context.Context) error { return d.repairVolumes(ctx, id, site) })
 	loops = append(loops, func(ctx context.Context) error { return d.takeSnapshots(ctx, id, site, agent) })
 	loops = append(loops, func(ctx context.Context) error { return d.sendDumps(ctx, id, site, agent) })

@@ -384,7 +384,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	settings, logs := d.settings(id.Assignment.Host)
 	devices, devicePlugin := d.devices(id.Assignment.Host)
 	probes := d.probes(id.Assignment.Host)
-	gauges := &usage.Agent{Root: d.root, Hardware: d.inventory}
+	gauges := &usage.Agent{Root: d.root, Hardware: d.inventory, Clusters: byFamily[usage.Cluster](components)}
 	agent := &host.Agent{
 		Site:     p.site,
 		Hardware: d.inventoryWithLinks,
