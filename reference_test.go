@@ -70,8 +70,9 @@ func TestReference(t *testing.T) {
 }
 
 func metricsReference() ([]byte, error) {
-	return append([]byte("# Metrics\n\nEvery controller serves these gauges at `/metrics`; see "+
-		"[Monitoring](../operate/monitoring.md#scrape-metrics).\n\n"), server.MetricsReference()...), nil
+	return append([]byte("# Metrics\n\nEvery controller serves these metrics at `/metrics`; see "+
+		"[Monitoring](../operate/monitoring.md#scrape-metrics).\nThose that end in `_total` are counters, and the "+
+		"others are gauges.\n\n"), server.MetricsReference()...), nil
 }
 
 const portsIntroduction = `# Ports

@@ -419,7 +419,8 @@
        shows: "a container: the verbs and pages of VMs; Chromium types at a screen, adds a disk and takes a snapshot;
                an ISO installs; a killed QEMU restarts; a VM is restored from its backup; an OVA and a raw disk are
                imported; a removed operator; one command starts Debian with SSH on the LAN; it is frozen for a backup;
-               its TPM unseals a secret after a stop and a restart of the host"}
+               its TPM unseals a secret after a stop and a restart of the host; a guest without a NIC driver is diagnosed,
+               and another has its lease; a forced stop"}
     - {name: restore, limit: 90m, tests: [TestRestore],
        shows: "a container: VMs of five kinds, a volume and an image equal their entire definitions after a restore
                beside the original, in place, with the destroyed site, and at another site; VMs start only with their
@@ -451,7 +452,8 @@
   - {name: all-in-one, tier: soak, where: containers, limit: 60m, after: kubernetes-build,
      packages: [./test/e2e/openstack], tests: [TestAllInOne],
      shows: "a container with all components: images and volumes in Ceph, a VM with a console and a floating IP;
-             a VM on the host's LAN; site verify; an ingress beside Horizon; a power cut"}
+             a VM on the host's LAN; site verify; an ingress beside Horizon; a power cut; metrics and a support bundle
+             with Ceph, pods and VMs"}
 
 - feature: The cloud on its own kernel
   scenarios:
