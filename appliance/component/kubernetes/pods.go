@@ -77,9 +77,10 @@ func containerFailure(c *kube.ContainerState, now time.Time) string {
 	case "ErrImagePull", "ImagePullBackOff", "InvalidImageName", "ErrImageNeverPull", "RegistryUnavailable",
 		"ImageInspectError", "SignatureValidationFailed":
 		return "image " + c.Image + " cannot be pulled"
-	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreStartHookError",
-		"PostStartHookError":
+	case "CreateContainerConfigError", "CreateContainerError", "RunContainerError", "PreStartHookError":
 		return fmt.Sprintf("container %s cannot start: %s", c.Name, cmp.Or(message, reason))
+	case kube.PostStartHookError:
+		return fmt.Sprintf("container %s cannot start: its postStart hook has failed", c.Name)
 	case "CrashLoopBackOff":
 		crashing = true
 	}

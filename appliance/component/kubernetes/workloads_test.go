@@ -41,6 +41,8 @@ func TestUnreadyPods(t *testing.T) {
 		`{"phase": "Pending"}`: "it is in the state Pending",
 		`{"phase": "Running", "containerStatuses": [{"image": "shop:1",
 			"state": {"waiting": {"reason": "ImagePullBackOff"}}}]}`: "image shop:1 cannot be pulled",
+		`{"phase": "Running", "containerStatuses": [{"name": "db", "state": {"waiting": {"reason": "PostStartHookError",
+			"message": "Exec lifecycle hook ([login hunter2]) failed"}}}]}`: "container db cannot start: its postStart hook has failed",
 	} {
 		var p kube.Pod
 		if err := json.Unmarshal([]byte(status), &p.Status); err != nil {

@@ -3,7 +3,6 @@ package kube
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -117,9 +116,13 @@ type waitDescription struct {
 	Message string `json:"message,omitempty"`
 }
 
-// MarshalJSON omits the message of a hook that has failed, because that quotes its command and output.
+// PostStartHookError is the reason of a container whose hook has failed. Its message quotes the hook's command and
+// output, which may have secrets.
+const PostStartHookError = "PostStartHookError"
+
+// MarshalJSON omits the message of [PostStartHookError].
 func (w waitDescription) MarshalJSON() ([]byte, error) {
-	if strings.HasSuffix(w.Reason, "HookError") {
+	if w.Reason == PostStartHookError {
 		w.Message = ""
 	}
 	type plain waitDescription
