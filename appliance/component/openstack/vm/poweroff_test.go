@@ -67,7 +67,8 @@ func TestPowerOffEndsAShutdown(t *testing.T) {
 	}
 	<-requested
 	forced := s.await(s.PowerOff(t.Context(), alice, "till"))
-	if stop = s.await(stop, nil); forced.State != api.Done || stop.State != api.Done || len(s.requests) != 1 {
+	stop = s.await(stop, nil)
+	if forced.State != api.Done || stop.State != api.Done || len(s.requests) != 1 {
 		t.Errorf("%+v and %+v after %q", forced, stop, s.requests)
 	}
 }
