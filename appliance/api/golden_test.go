@@ -103,6 +103,7 @@ func TestGolden(t *testing.T) {
 		"SiteRevision":        &spec.SiteRevision{},
 		"VM":                  &VM{},
 		"VMRequest":           &VMRequest{},
+		"Inspection":          &Inspection{},
 		"Workloads":           &Workloads{},
 	}
 	for name, v := range values {
@@ -180,7 +181,7 @@ func fill(v reflect.Value, path string) {
 		v.SetInt(n)
 	case reflect.Uint8:
 		v.SetUint(uint64(n%255 + 1))
-	case reflect.Uint16, reflect.Uint32:
+	case reflect.Uint16, reflect.Uint32, reflect.Uint64:
 		v.SetUint(uint64(n))
 	case reflect.Float64:
 		v.SetFloat(float64(n) + 0.5)
