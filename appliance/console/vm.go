@@ -67,6 +67,11 @@ func (v vmView) Installer() *api.VMDisk {
 	return nil
 }
 
+// MeasuredNICs returns the NICs that have counters.
+func (v vmView) MeasuredNICs() []api.VMNIC {
+	return slices.DeleteFunc(slices.Clone(v.NICs), func(nic api.VMNIC) bool { return nic.Traffic == nil })
+}
+
 // ChangeBlocker returns why its size, host, devices and snapshots cannot change now, or "".
 func (v vmView) ChangeBlocker() string {
 	switch {

@@ -75,7 +75,7 @@ func TestVMPageDiagnosesNICs(t *testing.T) {
 		Since: before(time.Minute), Measured: today,
 	}
 	nic.Diagnosis = &api.VMNICDiagnosis{Text: "It is <silent>.", Remedy: "Check it.", Next: "roost vm console web"}
-	contains(t, ask(h, vmsPage+"/web").Body.String(), "tap1 on the host", "expires in 1h0m0s", "Sent 0 packets",
+	contains(t, ask(h, vmsPage+"/web").Body.String(), "tap1", "port up", "expires in 1h0m0s", ">0 packets",
 		"7 dropped", "in the 1m0s since the VM migrated or resumed", "It is &lt;silent&gt;. Check it.",
 		"<code>roost vm console web</code>", `href="/vms/web/power-off"`)
 }
