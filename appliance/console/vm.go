@@ -67,6 +67,11 @@ func (v vmView) Installer() *api.VMDisk {
 	return nil
 }
 
+// MeasuredNICs returns the NICs that have counters.
+func (v vmView) MeasuredNICs() []api.VMNIC {
+	return slices.DeleteFunc(slices.Clone(v.NICs), func(nic api.VMNIC) bool { return nic.Traffic == nil })
+}
+
 // ChangeBlocker returns why its size, host, devices and snapshots cannot change now, or "".
 func (v vmView) ChangeBlocker() string {
 	switch {
@@ -143,6 +148,9 @@ func (p *page) loadVM() error {
 	}
 	return err
 }
+
+// DescribeLease returns a lease of a NIC in a few words.
+func (p *page) DescribeLease(l api.VMLease) string { return l.Describe(p.now) }
 
 // HasVolumes reports whether the site has Ceph, without which a VM has only its local disk.
 func (p *page) HasVolumes() bool {
