@@ -12,7 +12,12 @@ import (
 
 // connectAs connects the site's control plane to the API, through this host's proxy.
 func connectAs(user string, have component.Secrets, now time.Time) (*kube.Client, error) {
-	cert, err := issueToSelf(have, clusterCA, subject{name: user}, now)
+	return connectAsSubject(subject{name: user}, have, now)
+}
+
+// connectAsSubject is like connectAs, for a user with groups.
+func connectAsSubject(user subject, have component.Secrets, now time.Time) (*kube.Client, error) {
+	cert, err := issueToSelf(have, clusterCA, user, now)
 	if err != nil {
 		return nil, err
 	}
