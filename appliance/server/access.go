@@ -100,6 +100,9 @@ func (s *Server) authorize(c *call, r route) error {
 	if (r.root || r.access == rootHolder) && c.caller.Kind == "root" {
 		return nil
 	}
+	if r.noBrowsers && c.isFromBrowser() {
+		return api.Denied.Errorf("cannot do this from a browser: it needs the roost command")
+	}
 	need := r.access
 	isForMachines := need != anyone && need != rootHolder && rank(need) < 0
 	if c.by.Source == api.HubSource && isForMachines { // a stolen hub could offer false machines

@@ -15,6 +15,8 @@ type policy struct {
 	hosts func(api.Personality) bool
 	root  bool // the holder of the site's root key may also call it
 
+	noBrowsers bool // sessions and web pages are refused, whatever their role
+
 	routine  bool      // the route needs no recent sign-in, except for the calls that unless selects
 	unless   condition // may be nil
 	previews condition // selects the calls that are dry runs; nil: none
