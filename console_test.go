@@ -89,6 +89,9 @@ var routesNotInConsole = map[string]string{
 	"PUT /v1/site/certificate": ownTLS, "DELETE /v1/site/certificate": ownTLS,
 	"PUT /v1/vm-images/{}/file": files, "POST /v1/hosts/{}/recovery-keys": credentials,
 
+	"POST /v1/vms/{}/tunnel": local, "POST /v1/kubernetes/services/{}/{}/tunnel": local,
+	"POST /v1/hosts/{}/bmc/tunnel": local, "POST /v1/openstack/tunnel": local,
+
 	"POST /v1/release-keys": rootKey, "POST /v1/site/quorum/recover": rootKey,
 
 	"POST /v1/vm-imports": files, "PUT /v1/vm-imports/{}/disks/{}": files, "POST /v1/vm-imports/{}/commit": files,

@@ -12,7 +12,7 @@ import (
 // directories of one layer may not import each other. Test files and fakes are exempt.
 var layers = [][]string{
 	{"images"},
-	{"pxe", "updater", "recipes", "appliance/spec", "appliance/cli"},
+	{"pxe", "updater", "recipes", "appliance/spec", "appliance/cli", "appliance/tunnel"},
 	{"appliance/api", "appliance/initrd"},
 	{"appliance/store", "appliance/linux", "appliance/client", "appliance/console", "appliance/rest"},
 	{"appliance/operation"},
@@ -20,6 +20,7 @@ var layers = [][]string{
 	{
 		"appliance/manager/config", "appliance/manager/fault", "appliance/manager/host", "appliance/manager/service",
 		"appliance/manager/software", "appliance/backup", "appliance/fleet", "appliance/volumed",
+		"appliance/manager/forwarding",
 	},
 	{"appliance/server", "appliance/backupd", "appliance/setup"},
 	{"appliance/control", "appliance/hub"},

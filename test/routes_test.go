@@ -58,6 +58,7 @@ var routeClasses = map[string]pathClasses{
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
 			forgetDamagedDataBackups
+			openTunnelToBMC openTunnelToOpenStack openTunnelToService openTunnelToVM
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
 			writeToTheEventLog setUpBackups createRecoveryKit recoverQuorum reportSightings cancelOperation`,
 	},

@@ -53,6 +53,7 @@ func (c *Control) controllerModules() []module {
 		{run: c.usage.Run, runLocal: c.usage.Replicate},
 		c.fleetModule(),
 		c.recoveryModule(),
+		c.tunnelModule(),
 	}
 }
 

@@ -95,6 +95,16 @@ description: |
   Actions such as lock, restart and update record a request and return at once. Poll or watch the host or the update
   for the result. Repeating a lock, unlock or shutdown is harmless. Only one update can run at a time.
 
+  ## Tunnels
+
+  A tunnel carries one TCP connection in the bodies of a request and its response, over HTTP/2. Both consist of frames:
+  a type of one byte, the length of the payload in two bytes (big-endian), and the payload. Type 0 has 1 to 16384 bytes
+  of data, type 1 closes the sender's direction, and type 2 acknowledges 8 data frames. Send at most 32 unacknowledged
+  data frames, and keep the request open until the response ends. A response that ends without type 1 means a reset.
+
+  The header `Roost-Tunnel-Address` has the target's address. One audit record covers ten minutes of an operator's
+  connections to a target. An operator can have 100 connections, and a site 250. Browsers cannot open tunnels.
+
   ## Webhooks
 
   A receiver of the type `webhook` gets one JSON object for each message, by POST, and must respond with a 2xx status
@@ -170,6 +180,7 @@ tags:
   - {name: Configuration, description: "The site configuration, its revisions, and the overrides of each host."}
   - {name: Services, description: "Service groups: their placement, moves and restarts."}
   - {name: VMs, description: "Virtual machines in OpenStack's project `admin`, and the operations that change them."}
+  - {name: Tunnels, description: "TCP connections to VMs, Kubernetes services, BMCs and OpenStack."}
   - {name: Updates, description: "Releases in the site's depot, and their rollout to hosts."}
   - {name: Alarms, description: "Alarms, their catalog, and the receivers that are notified of them."}
   - {name: Monitoring, description: "The event log, the audit log, operations, workloads, graphs, changes, and metrics."}
@@ -229,6 +240,8 @@ parameters:
     description: >-
       Return each distinct change, restart and warning of the hosts once, in `effects`. The field `effects` of each
       host then has their indexes, and the new value of a long list is in `afterParts`. Release 0.4 ignores this.
+  port: {type: integer, description: "The TCP port of the target, from 1 to 65535."}
+  check: {type: boolean, description: "Only authorize, resolve and audit the target. The response has no body."}
   wait: {type: integer, description: "How many seconds to wait for a result, at most 60. The default is 0."}
   Last-Event-ID: {description: "The ID of the last event received. It takes precedence over `after`."}
   Roost-Backup-Key:
@@ -891,6 +904,29 @@ operations:
     description: >-
       Opens a WebSocket whose binary messages carry VNC (RFC 6143), as noVNC expects. It needs HTTP/1.1, is audited,
       and closes when the VM stops or migrates.
+  openTunnelToVM:
+    tag: Tunnels
+    summary: Connect to a port of a VM
+    description: >-
+      Connects to a floating IP of the VM, or to its address on a physical network. An address that the guest has
+      reported or leased must be in a network of the active controller. `port` is required.
+  openTunnelToService:
+    tag: Tunnels
+    summary: Connect to a port of a Kubernetes service
+    description: >-
+      Connects to a ready pod that the service selects, unless that pod uses the host's network. Kubernetes must permit
+      the caller `pods/portforward` in the namespace. `port` is required.
+    parameters:
+      namespace: {description: The namespace of the service.}
+      name: {description: The name of the service.}
+  openTunnelToBMC:
+    tag: Tunnels
+    summary: Connect to the BMC of a host
+    description: Connects to the registered address. The default port is that of Redfish, or else 443.
+  openTunnelToOpenStack:
+    tag: Tunnels
+    summary: Connect to an API of OpenStack
+    description: Connects to a port of the catalog, of Horizon or of noVNC. The default is that of Keystone.
   addDiskToVM:
     tag: VMs
     summary: Add a disk to a VM

@@ -52,6 +52,7 @@ func (s *Server) table() []route {
 		s.bind(DataBackupRoutes(nil)),
 		s.bind(QuorumRecoveryRoutes(nil, nil)),
 		s.bind(WorkloadRoutes(nil)),
+		s.bind(TunnelRoutes(nil)),
 		[]route{s.firewallRoute(), s.pollRoute(), s.openAPIRoute()},
 	)
 	for i, r := range routes {
