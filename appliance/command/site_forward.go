@@ -5,21 +5,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
 	"github.com/spf13/cobra"
 
 	"roost/appliance/api"
 	"roost/appliance/cli"
 	"roost/appliance/client"
+	"roost/appliance/command/forward"
 	"roost/appliance/fleet/charter"
 	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
+	"roost/appliance/tunnel"
 )
 
 // siteName returns the value of --site, or else of ROOST_SITE.
@@ -49,68 +50,121 @@ func loadContext(c *cobra.Command, name string) (*client.Context, error) {
 func siteForwardCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "forward TARGET",
-		Short: "Forward a local port to a site through the hub",
-		Long: "Listen on the loopback, and connect each client to a service of the site's active controller, until " +
-			"interrupted. TARGET is api, kubernetes or ssh. The service authenticates the client itself, and the " +
-			"hub sees only encrypted bytes.",
-		Example: "  roost site forward kubernetes --site hub:berlin-1\n  roost site forward ssh --site hub:berlin-1",
-		Args:    cli.Exact(1), ValidArgs: api.CallTargets(),
+		Short: "Forward a local port to a VM, a service, a BMC or an API of a site",
+		Long: "Listen on the loopback, and connect each client to a target at the site, until interrupted. Every " +
+			"user of this computer can connect to that port. The site resolves the target, checks your role, and " +
+			"records the target in its audit log, directly or through the hub:\n\n" +
+			"  vm/NAME:PORT                 a VM; for operators\n" +
+			"  service/NAMESPACE/NAME:PORT  a service's pod; for those who may edit its namespace\n" +
+			"  bmc/HOST[:PORT]              a host's BMC, by default its web interface; for admins\n" +
+			"  openstack                    an HTTPS proxy for the clients of OpenStack; for all roles\n\n" +
+			"A VM needs a floating IP, or a NIC on a physical network. If it gets its address from the LAN's DHCP " +
+			"server, the controllers need an address in that network, and the guest must report its own, by QEMU's " +
+			"guest agent or cloud-init. You can have 100 open connections to a site.\n\n" +
+			"The targets api, kubernetes and ssh are services of the active controller, which authenticate their " +
+			"clients themselves. They are reached only through the hub. The hub sees only encrypted bytes.",
+		Example: "  roost site forward vm/till:3389 --port 3389 --site hub:berlin-1\n" +
+			"  roost site forward service/shop/web:80\n" +
+			"  ssh -o ProxyCommand='roost site forward vm/%h:%p --stdio' debian@web\n" +
+			"  roost site forward kubernetes --site hub:berlin-1\n" +
+			"  roost site forward ssh --site hub:berlin-1",
+		Args: cli.Exact(1), ValidArgs: append(api.CallTargets(), string(tunnel.OpenStack)),
 	}
-	port := c.Flags().Uint16("port", 0,
-		fmt.Sprintf("local port (default: %d for api, 6443 for kubernetes, 2222 for ssh)", api.Port))
+	port := c.Flags().Uint16("port", 0, fmt.Sprintf(
+		"local port (default: %d for api, 6443 for kubernetes, 2222 for ssh, and otherwise a free one)", api.Port))
+	stdio := c.Flags().Bool("stdio", false, "carry one connection on standard input and output, for ssh's ProxyCommand")
 	c.RunE = func(c *cobra.Command, args []string) error {
-		standard, known := map[string]uint16{"api": api.Port, "kubernetes": 6443, "ssh": 2222}[args[0]]
-		if !known {
-			return cli.Usage(c, fmt.Errorf("cannot forward to %q: want %s", args[0], cli.Either(api.CallTargets())))
+		if *stdio && c.Flags().Changed("port") {
+			return cli.Usage(c, errors.New("want --port or --stdio, not both"))
+		}
+		standard, isCall := map[string]uint16{"api": api.Port, "kubernetes": 6443, "ssh": 2222}[args[0]]
+		if !isCall {
+			return forwardTunnel(c, args[0], *port, *stdio)
 		}
 		if !c.Flags().Changed("port") {
 			*port = standard
 		}
-		name, _ := c.Flags().GetString("site")
-		own, err := loadContext(c, "hub:"+strings.TrimPrefix(siteName(name), "hub:"))
-		if err != nil {
-			return err
-		}
-		return forward(c, own, args[0], int(*port), func(port string) error {
-			_, err := fmt.Fprintf(c.OutOrStdout(), "Forwarding localhost:%s to %s of site %s; Ctrl-C ends it.\n",
-				port, args[0], own.Site)
-			return err
-		})
+		return forwardCall(c, args[0], *port, *stdio)
 	}
 	return c
 }
 
-// forward connects a port of the loopback to a target of a site until the command is interrupted. It calls ready with
-// the port.
-func forward(c *cobra.Command, own *client.Context, target string, port int, ready func(port string) error) error {
-	listener, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
+// forwardCall forwards to a service of the active controller, with a call through the hub for each connection.
+func forwardCall(c *cobra.Command, target string, port uint16, stdio bool) error {
+	name, _ := c.Flags().GetString("site")
+	own, err := loadContext(c, "hub:"+strings.TrimPrefix(siteName(name), "hub:"))
 	if err != nil {
-		return fmt.Errorf("cannot forward: %w", err)
-	}
-	defer listener.Close()
-	if err := ready(strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithCancel(c.Context())
-	var calls sync.WaitGroup
-	defer calls.Wait()
-	defer cancel()
-	context.AfterFunc(ctx, func() { listener.Close() })
-	for {
-		local, err := listener.Accept()
-		if ctx.Err() != nil {
-			return nil
-		} else if err != nil {
-			return fmt.Errorf("cannot forward: %w", err)
+	join := func(ctx context.Context, local tunnel.Conn) error {
+		remote, err := own.Call(ctx, target)
+		if err != nil {
+			return errors.New(err.Error()) // as in release 0.4, not even a denial ends the command
 		}
-		calls.Go(func() {
-			remote, err := own.Call(ctx, target)
-			if err != nil {
-				local.Close()
-				fmt.Fprintln(c.ErrOrStderr(), "warning:", cli.Printable(err.Error()))
-				return
-			}
-			link.Join(ctx, local, remote)
-		})
+		link.Join(ctx, local, remote)
+		return nil
 	}
+	if stdio {
+		return join(c.Context(), forward.Stdio(c.InOrStdin(), c.OutOrStdout()))
+	}
+	listener, err := forward.Listen(port)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	_, err = fmt.Fprintf(c.OutOrStdout(), "Forwarding localhost:%d to %s of site %s; Ctrl-C ends it.\n",
+		listener.Addr().(*net.TCPAddr).Port, target, own.Site)
+	if err != nil {
+		return err
+	}
+	return forward.Serve(c.Context(), listener, c.ErrOrStderr(), join)
+}
+
+// forwardTunnel forwards to a target that the site resolves.
+func forwardTunnel(c *cobra.Command, text string, port uint16, stdio bool) error {
+	target, err := tunnel.ParseTarget(text)
+	if errors.Is(err, tunnel.ErrSyntax) {
+		err = fmt.Errorf("%w, or through the hub %s", err, cli.Either(api.CallTargets()))
+	}
+	if err != nil {
+		return cli.Usage(c, fmt.Errorf("cannot forward to %q: %w", text, err))
+	}
+	if target.Kind == tunnel.OpenStack && (stdio || target.Port != 0) {
+		return cli.Usage(c, errors.New("openstack is a proxy for all of its ports; omit the port and --stdio"))
+	}
+	own, site, err := connectWithContext(c)
+	if err != nil {
+		return err
+	}
+	defer site.Close()
+	tunnels := site.Tunnels()
+	defer tunnels.Close()
+	if stdio {
+		return forward.Once(c.Context(), tunnels, target, forward.Stdio(c.InOrStdin(), c.OutOrStdout()))
+	}
+	address, err := tunnels.Check(c.Context(), target)
+	if err != nil {
+		return err
+	}
+	listener, err := forward.Listen(port)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	handler := forward.To(tunnels, target)
+	message := fmt.Sprintf("Forwarding %s to %s of site %s; Ctrl-C ends it.\n", listener.Addr(), target, own.Site)
+	switch target.Kind {
+	case tunnel.BMC:
+		if target.Port == 0 {
+			message += fmt.Sprintf("Open https://%s/\n", listener.Addr())
+		}
+	case tunnel.OpenStack:
+		handler = forward.Proxy(tunnels, address)
+		message += fmt.Sprintf("Run this in the shell of OpenStack's client; the proxy reaches nothing else:\n"+
+			"export https_proxy=http://%s HTTPS_PROXY=http://%[1]s no_proxy= NO_PROXY=\n", listener.Addr())
+	}
+	if _, err := io.WriteString(c.OutOrStdout(), message); err != nil {
+		return err
+	}
+	return forward.Serve(c.Context(), listener, c.ErrOrStderr(), handler)
 }

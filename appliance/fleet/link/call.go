@@ -93,7 +93,7 @@ func (f frameWriter) Write(p []byte) (written int, err error) {
 }
 
 // Join copies bytes between two connections until one of them or ctx ends, and closes both.
-func Join(ctx context.Context, a, b net.Conn) {
+func Join(ctx context.Context, a, b io.ReadWriteCloser) {
 	closeBoth := func() { a.Close(); b.Close() }
 	defer context.AfterFunc(ctx, closeBoth)()
 	var other sync.WaitGroup
