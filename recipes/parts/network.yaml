@@ -42,11 +42,18 @@ files:
     content: |
       [Unit]
       ConditionPathExists=/var/lib/roost/identity/ssh_host_ed25519_key
+  # Forwarding would reach the site's networks and the host's local services without a role or an audit record, which
+  # roost site forward has. Some versions of OpenSSH apply DisableForwarding only to ports, so each kind is listed.
   - path: /etc/ssh/sshd_config.d/50-roost.conf
     content: |
       PasswordAuthentication no
       KbdInteractiveAuthentication no
       PermitRootLogin no
+      AllowTcpForwarding no
+      AllowStreamLocalForwarding no
+      AllowAgentForwarding no
+      X11Forwarding no
+      PermitTunnel no
       HostKey /var/lib/roost/identity/ssh_host_ed25519_key
       AuthorizedKeysFile /etc/ssh/authorized_keys.d/%u
 ports:
