@@ -37,22 +37,33 @@ type Uplink struct {
 // AddSite creates another lab behind a router with NAT. Its machines can reach [PublicAddress] through [Gateway], and
 // nothing can reach in. It has the name of this lab and the number n, and is removed with this lab.
 func (l *Lab) AddSite(ctx context.Context, n int, u Uplink) (*Lab, error) {
+	return l.addLab(ctx, n, func(site *Lab) error { return site.connect(l, fmt.Sprint(sitePrefix, n), u) })
+}
+
+// AddOutside is the reverse of [Lab.AddSite], for a lab that runs already: it puts this lab behind NAT, and returns a
+// new one that has [PublicAddress]. That is removed with this lab.
+func (l *Lab) AddOutside(ctx context.Context) (*Lab, error) {
+	return l.addLab(ctx, 0, func(outside *Lab) error { return l.connect(outside, sitePrefix+"1", Uplink{}) })
+}
+
+// addLab creates a lab that belongs to this one, and connects the two.
+func (l *Lab) addLab(ctx context.Context, n int, connect func(*Lab) error) (*Lab, error) {
 	name := fmt.Sprint(l.name, n)
 	config := Config{Name: name, Dir: filepath.Join(filepath.Dir(l.dir), name), SecureBoot: l.SecureBoot}
 	if exists(config.Dir) {
 		return nil, fmt.Errorf("cannot create lab %s: it exists; remove it with roost lab --name %[1]s down", name)
 	}
-	site, err := Up(ctx, config)
+	other, err := Up(ctx, config)
 	if err != nil {
 		return nil, err
 	}
-	if err = os.Symlink(l.dir, site.Path(upstream)); err == nil {
-		err = site.connect(l, fmt.Sprint(sitePrefix, n), u)
+	if err = os.Symlink(l.dir, other.Path(upstream)); err == nil {
+		err = connect(other)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect lab %s: %w", name, err)
 	}
-	return site, nil
+	return other, nil
 }
 
 // Sites returns the labs that [Lab.AddSite] has created, by name.

@@ -78,6 +78,37 @@ func TestSites(t *testing.T) {
 	}
 }
 
+func TestOutside(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("needs root, for network namespaces")
+	}
+	dir := t.TempDir()
+	l, err := Up(t.Context(), Config{Name: "tout", Dir: filepath.Join(dir, "tout")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Down() })
+	machine := addClient(t, l)
+	outside, err := l.AddOutside(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	listenIn(t, outside.network)
+	listenIn(t, l.network)
+	if !reaches(machine, PublicAddress) || !reaches(l.network, PublicAddress) {
+		t.Error("the lab does not reach the outside")
+	}
+	if reaches(outside.network, sitePrefix+"1") {
+		t.Error("a connection from outside was accepted")
+	}
+	if err := l.Down(); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("%v remains: %v", left, err)
+	}
+}
+
 // addClient returns a network namespace with a cable to the lab, which is its gateway.
 func addClient(t *testing.T, l *Lab) network {
 	const script = `ip netns add $1
