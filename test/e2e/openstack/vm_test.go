@@ -57,6 +57,7 @@ func TestVMs(t *testing.T) {
 	})
 	s.Step("a removed operator loses Ceph and OpenStack", s.removeOperator)
 	s.debianSteps()
+	s.tunnelSteps()
 }
 
 func words(line string) []string { return strings.Fields(line) }

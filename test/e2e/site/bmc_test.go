@@ -23,6 +23,7 @@ func TestBMC(t *testing.T) {
 	s.MakeSite(e2e.Containers("1")[:2])
 	s.InstallPair()
 	s.Step("register both BMCs, and refuse another machine's", s.registerBMCs)
+	s.Step("a tunnel reaches a BMC", s.forwardBMC)
 	s.Step("a failed fan raises an alarm", s.failFan)
 	s.Step("a BMC that has changed switches nothing", s.changeBMC)
 	s.Step("power the worker off and on", s.cycleWorker)
