@@ -186,7 +186,8 @@
              daemon; names below .local; rollback of a wrong address and MTU, and a change after it"}
   - {name: bmc, tier: gate, lane: waits, where: containers, limit: 20m,
      packages: [./test/e2e/site], tests: [TestBMC],
-     shows: "containers with Redfish BMCs: identity, sensors, power, reinstallation, fencing of one of two hosts"}
+     shows: "containers with Redfish BMCs: identity, a tunnel, sensors, power, reinstallation, fencing of one of two
+             hosts"}
 
 - feature: Controllers, failover and recovery
   scenarios:
@@ -414,12 +415,14 @@
     - {name: ceph, limit: 30m, tests: [TestStorage],
        shows: "a container with the recipe openstack-ceph stores images and volumes in Ceph; roost vm image converts
                qcow2, VMDK and VHDX, accepts a hybrid ISO, and refuses unsafe images"}
-    - {name: vms, limit: 60m, needs: [chromium, libnss3-tools, dosfstools, e2fsprogs, gdisk, mmdebstrap, mtools],
+    - {name: vms, limit: 60m,
+       needs: [chromium, libnss3-tools, dosfstools, e2fsprogs, gdisk, mmdebstrap, mtools, nftables, openssh-client],
        tests: [TestVMs],
        shows: "a container: the verbs and pages of VMs; Chromium types at a screen, adds a disk and takes a snapshot;
                an ISO installs; a killed QEMU restarts; a VM is restored from its backup; an OVA and a raw disk are
                imported; a removed operator; one command starts Debian with SSH on the LAN; it is frozen for a backup;
-               its TPM unseals a secret after a stop and a restart of the host"}
+               its TPM unseals a secret after a stop and a restart of the host; behind NAT, OpenSSH reaches it and the
+               openstack client lists it through a hub"}
     - {name: restore, limit: 90m, tests: [TestRestore],
        shows: "a container: VMs of five kinds, a volume and an image equal their entire definitions after a restore
                beside the original, in place, with the destroyed site, and at another site; VMs start only with their
@@ -577,8 +580,8 @@
     - {name: reach, tier: gate, lane: waits, where: containers, limit: 60m, after: kubernetes-build,
        needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
        packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
-       shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs; the browser
-               starts a campaign, whose canary fails"}
+       shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs; a tunnel
+               reaches a service, and SSH forwards nothing; the browser starts a campaign, whose canary fails"}
     - {name: proxy, tier: soak, where: containers, limit: 60m, programs: [servers],
        packages: [./test/e2e/site], tests: [TestHub],
        shows: "a container site behind an HTTP proxy: calls, a campaign, a release that cuts the uplink"}
