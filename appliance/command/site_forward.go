@@ -54,10 +54,10 @@ func siteForwardCommand() *cobra.Command {
 		Long: "Listen on the loopback, and connect each client to a target at the site, until interrupted. Every " +
 			"user of this computer can connect to that port. The site resolves the target, checks your role, and " +
 			"records the target in its audit log, directly or through the hub:\n\n" +
-			"  vm/NAME:PORT                 a VM; for operators\n" +
-			"  service/NAMESPACE/NAME:PORT  a service's pod; for those who may edit its namespace\n" +
-			"  bmc/HOST[:PORT]              a host's BMC, by default its web interface; for admins\n" +
-			"  openstack                    an HTTPS proxy for the clients of OpenStack; for all roles\n\n" +
+			"  vm/NAME:PORT                 a VM, for operators\n" +
+			"  service/NAMESPACE/NAME:PORT  a service's pod, for editors of its namespace\n" +
+			"  bmc/HOST[:PORT]              a BMC (default: its web interface), for admins\n" +
+			"  openstack                    a proxy for OpenStack's clients, for all roles\n\n" +
 			"A VM needs a floating IP, or a NIC on a physical network. If it gets its address from the LAN's DHCP " +
 			"server, the controllers need an address in that network, and the guest must report its own, by QEMU's " +
 			"guest agent or cloud-init. You can have 100 open connections to a site.\n\n" +
