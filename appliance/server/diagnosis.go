@@ -19,7 +19,7 @@ func (s *Server) diagnosisRoutes() []route {
 	capture.In = reflect.TypeFor[api.CaptureRequest]()
 	capture.auditsErrors = true
 	shell := onStream(post, "/v1/hosts/{host}/shell", admin, "openShell", s.shell).
-		audited("open root shell on host").consuming(rest.JSONLines).producing(rest.JSONLines)
+		audited("open root shell on host").withoutBrowsers().consuming(rest.JSONLines).producing(rest.JSONLines)
 	shell.Out = reflect.TypeFor[api.Output]()
 	shell.auditsErrors = true
 	return []route{
@@ -70,9 +70,6 @@ func (s *Server) capture(c *call, w http.ResponseWriter) error {
 
 // shell relays a root shell in the bodies of a request and its response.
 func (s *Server) shell(c *call, w http.ResponseWriter) error {
-	if c.session != nil {
-		return errCertificate
-	}
 	if c.request.ProtoMajor < 2 {
 		return api.Invalid.Errorf("cannot open a shell: it needs HTTP/2; run roost host shell")
 	}

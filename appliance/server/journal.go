@@ -20,7 +20,7 @@ func (s *Server) journalRoutes() []route {
 		onStream(post, "/v1/hosts/{host}/journal", operator, "readJournalOfHost", s.readJournal).
 			audited("read journal of host").anySession().allowStale(),
 		onStream(post, "/v1/hosts/{host}/shell/recordings", admin, "readShellRecordings", s.readRecordings).
-			audited("read shell recordings of host"),
+			audited("read shell recordings of host").withoutBrowsers(),
 	}
 	for i, r := range routes {
 		r.In = reflect.TypeFor[api.JournalQuery]()
@@ -35,9 +35,6 @@ func (s *Server) readJournal(c *call, w http.ResponseWriter) error {
 }
 
 func (s *Server) readRecordings(c *call, w http.ResponseWriter) error {
-	if c.session != nil {
-		return errCertificate
-	}
 	return streamJournal(c, w, journal.Manager{Broker: s.config.Remote, Recordings: true})
 }
 
