@@ -140,26 +140,45 @@ func (w *Builder) ReadLock(r *recipe.Recipe) (*lock.Lock, error) {
 	return l, nil
 }
 
-// LoadLocked reads a recipe and its lock. If the lock predates the recipe's optional includes, it omits them and warns.
+// LoadLocked reads a recipe and its lock. If the lock predates optional includes, it omits them and warns.
 func (w *Builder) LoadLocked(name string) (*recipe.Recipe, *lock.Lock, error) {
 	r, err := w.Load(name)
 	if err != nil {
 		return nil, nil, err
 	}
 	l, stale := w.ReadLock(r)
-	if stale == nil || len(r.OptionalIncludes()) == 0 {
-		return r, l, stale
+	if stale == nil {
+		return r, l, nil
 	}
-	former, err := recipe.Loader{Shipped: w.Shipped, SkipOptional: true}.Load(name)
-	if err == nil {
-		l, err = w.ReadLock(former)
+	for _, omitted := range omissions(r.OptionalIncludes()) {
+		skip := func(file string) bool { return slices.Contains(omitted, file) }
+		former, err := recipe.Loader{Shipped: w.Shipped, SkipOptional: skip}.Load(name)
+		if err == nil {
+			l, err = w.ReadLock(former)
+		}
+		if err == nil {
+			w.log().Warn("the image omits files that are newer than its lock: run \"roost lock "+r.Source()+
+				"\" to add them", "files", strings.Join(omitted, " "))
+			return former, l, nil
+		}
 	}
-	if err != nil {
-		return nil, nil, stale
+	return nil, nil, stale
+}
+
+// omissions returns the sets of optional includes that a lock may predate: each subset of a few, or else all of them.
+func omissions(files []string) (sets [][]string) {
+	const few = 6
+	files = slices.Compact(slices.Sorted(slices.Values(files)))
+	if len(files) > few {
+		return [][]string{files}
 	}
-	w.log().Warn("the image omits files that are newer than its lock: run \"roost lock "+r.Source()+"\" to add them",
-		"files", strings.Join(r.OptionalIncludes(), " "))
-	return former, l, nil
+	for _, file := range files {
+		for _, set := range sets {
+			sets = append(sets, append(slices.Clip(set), file))
+		}
+		sets = append(sets, []string{file})
+	}
+	return sets
 }
 
 // maxLock is the size limit of a lock in bytes. One with all of Debian's packages would fit.

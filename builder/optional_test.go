@@ -55,4 +55,9 @@ func TestOptionalIncludes(t *testing.T) {
 	if !hasPart() || warned != "" {
 		t.Errorf("with a new lock the part is missing, or there is the warning %q", warned)
 	}
+	write(filepath.Join(w.dir, "later.yaml"), "provided: [newest]\n")
+	write(w.recipe(), worldRecipe+"optionalIncludes: [later.yaml, part.yaml]\n")
+	if !hasPart() || !strings.Contains(warned, "later.yaml") || strings.Contains(warned, "part.yaml") {
+		t.Errorf("with a further include the locked one is missing, or the warning is %q", warned)
+	}
 }

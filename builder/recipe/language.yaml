@@ -69,8 +69,8 @@ keys:
     type: string
     list: true
     doc: >-
-      Recipe files to merge on top of this one. `roost lock` always reads them. A lock that was written without any of
-      them still builds, without them and with a warning. A shipped part can thus gain programs without invalidating
+      Recipe files to merge on top of this one. `roost lock` always reads them. A lock that was written without some of
+      them still builds, without those and with a warning. A shipped part can thus gain programs without invalidating
       the locks of the recipes that include it.
     example: |
       optionalIncludes: ["roost:parts/8021x.yaml"]

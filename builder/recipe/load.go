@@ -34,7 +34,9 @@ type Loader struct {
 	FS      fs.FS // resolves recipe names; nil means the host's file system
 	Shipped fs.FS // resolves names with the prefix "roost:"; may be nil
 
-	SkipOptional bool // ignore optionalIncludes, as a lock does that was written before they were listed
+	// SkipOptional selects the optionalIncludes to ignore, as a lock does that was written before they were listed. It
+	// may be nil.
+	SkipOptional func(file string) bool
 }
 
 // Load reads the recipe in the file name and everything it includes. Errors in them are returned as an [ErrorList]. A
@@ -136,7 +138,7 @@ func (w *walk) file(name string, from Position, chain []string) {
 	w.checkPlatform(d, &p, platformPart{name, from, chain})
 	w.recipe.merge(&p, w.relative(name))
 	for _, inc := range p.optionalIncludes {
-		if file := resolvePath(name, inc.name); !w.loader.SkipOptional {
+		if file := resolvePath(name, inc.name); w.loader.SkipOptional == nil || !w.loader.SkipOptional(file) {
 			w.recipe.optional = append(w.recipe.optional, file)
 			w.file(file, inc.at, append(slices.Clip(chain), name))
 		}

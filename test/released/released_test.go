@@ -413,7 +413,8 @@ func TestKubernetesLocks(t *testing.T) {
 		"kubernetes-ceph": "sha256:870e53316926c434706b147cfd201feae1ea6409d1e8e0feb8208c3554297b33",
 		"all-in-one":      "sha256:619e541fe7b0bb0fbe2113b52c6b1150a36c919567b61ab7bc983bee138ccff9",
 	} {
-		r, err := recipe.Loader{Shipped: recipes.FS(), SkipOptional: true}.Load(recipe.Shipped + name)
+		all := func(string) bool { return true }
+		r, err := recipe.Loader{Shipped: recipes.FS(), SkipOptional: all}.Load(recipe.Shipped + name)
 		if err != nil {
 			t.Fatal(err)
 		}
