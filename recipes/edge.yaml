@@ -5,6 +5,7 @@ include:
   - parts/network.yaml
   - parts/roostd.yaml
   - parts/slim.yaml
+optionalIncludes: [parts/ups.yaml]
 name: edge
 version: 0.1.0
 description: kernel, systemd, network, ssh and roostd

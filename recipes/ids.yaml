@@ -26,6 +26,7 @@ users:
   - {name: ntpsec, uid: 219}
   - {name: haproxy, uid: 220, home: /var/lib/haproxy}
   - {name: keepalived_script, uid: 221, home: /var/lib/keepalived}
+  - {name: nut, uid: 222, home: /var/lib/nut}
   # roost
   - {name: roost, uid: 300, home: /var/lib/roost}
   # Kubernetes

@@ -154,6 +154,7 @@ kernel:
     - keep: ftdi_sio
     - keep: pl2303
     - keep: cp210x
+    - keep: ch341                    # in the serial cables of many UPSes; those with USB need no module
   initrdModules:
     # Modules that open the root image.
     - keep: dm_mod
