@@ -21,6 +21,7 @@ type SiteStatus struct {
 
 	SiteServices
 	Fencing []HostFencing `json:"fencing,omitempty"` // how each host would be fenced
+	UPS     *UPSStatus    `json:"ups,omitempty"`     // state of the UPS; absent without the setting ups
 
 	// The responding controller has no quorum, so the status may be out of date.
 	Stale bool `json:"stale,omitempty"`

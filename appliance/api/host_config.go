@@ -15,6 +15,9 @@ func (p Personality) ConfigFor(c *spec.Config) *spec.Config {
 	if c.OpenStack != nil && !p.RunsControlPlane() { // controllers fetch the images
 		out.OpenStack = withoutImageCredentials(*c.OpenStack)
 	}
+	if !p.RunsControlPlane() { // controllers read the UPS
+		out.UPS = c.UPS.WithoutPassword()
+	}
 	if p == "witness" && c.Kubernetes.UsesSiteRegistry() { // the site signs in for its pulls
 		out.Kubernetes = withoutRegistryCredentials(*c.Kubernetes)
 	}

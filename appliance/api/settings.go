@@ -4,4 +4,5 @@ package api
 const (
 	TimeZones     = "time-zones" // the release has tzdata
 	PrecisionTime = "ptp"        // the release has linuxptp
+	UPSDrivers    = "ups"        // the release has NUT
 )

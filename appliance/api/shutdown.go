@@ -72,4 +72,6 @@ type ShutdownOrder struct {
 	// Current stage.
 	Stage       ShutdownStage `json:"stage" enum:"stop-workloads,power-off-workers,power-off-all"`
 	SecondsLeft int           `json:"secondsLeft"` // seconds until the host powers off without a further order
+	// The battery of the UPS is low, so the host must start again by itself when the mains return.
+	Outage bool `json:"outage,omitempty"`
 }

@@ -47,6 +47,7 @@ func (c *Control) remainingSecrets(tx *store.Tx) (list []api.RemainingSecret) {
 	const edit = "change that at its server, and then with roost site config --edit"
 	for _, config := range store.Configs().Scan(tx) {
 		add(config.Proxy != nil && config.Proxy.Password != "", "the password of the HTTP proxy", edit)
+		add(config.UPS.HasAccount(), "the password of the UPS", edit)
 		add(len(config.Network.Auths()) > 0, "the password or key for 802.1X", edit+" or roost host config")
 		for _, r := range cmp.Or(config.Kubernetes, &spec.Kubernetes{}).Registries {
 			add(r.Password != "", "the password of the registry "+r.Name, edit)

@@ -41,6 +41,7 @@ const siteWithSecrets = `{
 	"network": {"ethernets": {"lan": {"auth": {"password": "~network.auth.password~",
 		"client-key": "~network.auth.client-key~", "client-key-password": "~network.auth.client-key-password~"}}}},
 	"proxy": {"url": "http://proxy.example", "username": "a", "password": "~proxy.password~"},
+	"ups": {"driver": "snmp-ups", "port": "192.0.2.9", "password": "~ups.password~"},
 	"ceph": {"files": true, "objects": true, "pools": ["rbd", "roost-services"]},
 	"kubernetes": {"registries": [{"name": "a.example", "username": "a", "password": "~kubernetes.registries.password~"}]},
 	"openstack": {"images": {"a": {"url": "https://a:~openstack.images.url.password~@a.example/a?~openstack.images.url.query~"}}}

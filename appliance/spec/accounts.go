@@ -8,6 +8,9 @@ func (c *Config) WithoutAccounts() *Config {
 		out.Proxy = new(*out.Proxy)
 		out.Proxy.Username = ""
 	}
+	if out.UPS.HasAccount() {
+		out.UPS = nil
+	}
 	if out.Kubernetes != nil { // Public has copied the registries
 		for i := range out.Kubernetes.Registries {
 			out.Kubernetes.Registries[i].Username = ""

@@ -114,6 +114,7 @@ func (c *Config) Public() *Config {
 	out := *c.Known()
 	out.OpenStack = out.OpenStack.public()
 	out.Proxy = c.Proxy.public()
+	out.UPS = c.UPS.WithoutPassword()
 	out.Network = c.Network.public()
 	if c.Kubernetes == nil {
 		return &out
@@ -136,6 +137,10 @@ func (c *Config) KeepPasswords(have *Config) (*Config, error) {
 	}
 	out := *c
 	out.OpenStack, err = c.OpenStack.keepURLs(have.OpenStack)
+	if err != nil {
+		return nil, err
+	}
+	out.UPS, err = c.UPS.keepPassword(have.UPS)
 	if err != nil {
 		return nil, err
 	}

@@ -36,6 +36,10 @@ func (s *Shared) serverNames() []string {
 	if s.Syslog != nil {
 		names = append(names, s.Syslog.Server)
 	}
+	if s.UPS != nil {
+		_, server := s.UPS.Remote()
+		names = append(names, server, s.UPS.Port)
+	}
 	if k := s.Kubernetes; k != nil {
 		for _, r := range k.Registries {
 			names = append(append(names, r.Name), r.Mirrors...)

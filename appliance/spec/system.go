@@ -32,6 +32,9 @@ type System struct {
 	PTP *PTP `json:"ptp,omitempty" title:"Precision time"`
 	// Syslog sends each host's journal to a syslog server over TLS. Only an admin can change it.
 	Syslog *Syslog `json:"syslog,omitempty" title:"Log server"`
+	// UPS lets the site shut down before the battery of its UPS is empty. Only an admin can change it, and no host can
+	// override it.
+	UPS *UPS `json:"ups,omitempty" title:"UPS"`
 }
 
 // Module is a kernel module of the release.
@@ -98,6 +101,7 @@ func (s *System) ChangedSettings(next *System) (names []string) {
 	}))
 	add("ptp", reflect.DeepEqual(s.PTP, next.PTP))
 	add("syslog", reflect.DeepEqual(s.Syslog, next.Syslog))
+	add("ups", reflect.DeepEqual(s.UPS, next.UPS))
 	return names
 }
 
@@ -128,7 +132,7 @@ func (s *System) validateSystem() error {
 		return fmt.Errorf("cannot use time zone %q (timeZone): want a name such as Europe/Berlin", s.TimeZone)
 	}
 	return cmp.Or(s.Proxy.validate(), validateSysctl(s.Sysctl), validateModules(s.Modules), s.PTP.validate(),
-		s.Syslog.validate())
+		s.Syslog.validate(), s.UPS.validate())
 }
 
 // TrustedCertificates returns the certificates in CertificateAuthorities.

@@ -223,6 +223,10 @@ func (f *SiteFile) validate() error {
 		return fmt.Errorf("cannot use site file of %s: it is public; set the proxy's username %q and its password "+
 			"with roost site config, once the first controller runs", f.Name, p.Username)
 	}
+	if f.Config.UPS.HasAccount() {
+		return fmt.Errorf("cannot use site file of %s: it is public; set ups and its password with roost site config, "+
+			"once the first controller runs", f.Name)
+	}
 	if len(f.Config.Network.Auths()) > 0 {
 		return fmt.Errorf("cannot use site file of %s: it is public; set auth of a NIC with roost host config, "+
 			"once the first controller runs", f.Name)

@@ -12,12 +12,17 @@ import (
 
 // HostProblems lists the servers in a host's settings to which it would refuse to connect, one sentence each. It
 // resolves no names, so only the dialer finds the others.
-func (g Guard) HostProblems(s *spec.System) []string {
-	if s.Syslog == nil {
-		return nil
+func (g Guard) HostProblems(s *spec.System) (problems []string) {
+	if s.Syslog != nil {
+		host, _, _ := net.SplitHostPort(s.Syslog.Address()) // validation reports a malformed one
+		problems = g.problems("syslog", host, nil)
 	}
-	host, _, _ := net.SplitHostPort(s.Syslog.Address()) // validation reports a malformed one
-	return g.problems("syslog", host, nil)
+	if s.UPS != nil && s.UPS.Server != "" {
+		_, address := s.UPS.Remote()
+		host, _, _ := net.SplitHostPort(address)
+		problems = append(problems, g.problems("ups", host, nil)...)
+	}
+	return problems
 }
 
 // SiteProblems is [Guard.HostProblems] for a site, given the addresses of its controllers. Each may become the one that

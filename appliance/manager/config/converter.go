@@ -205,6 +205,7 @@ func (v *converter) derive(site *spec.SiteConfig, patch document, controller boo
 	if out.Firewall != nil && out.Firewall.IsEmpty() && !site.Firewall.IsEmpty() { // overrides remove only its fields
 		out.Firewall = out.Firewall.WithMode(spec.FirewallEnforce)
 	}
+	out.UPS = site.UPS // all hosts must decide alike
 	if controller {
 		out.SiteAddresses = site.Addresses
 	}

@@ -110,6 +110,10 @@ func replacing(want *spec.Config) hostSource {
 			return nil, api.Invalid.Errorf(
 				"cannot configure host %s: it cannot be renamed to %q", h.Name, kept.Hostname)
 		}
+		if !reflect.DeepEqual(kept.UPS, have.UPS) {
+			return nil, api.Invalid.Errorf("cannot configure host %s: ups belongs to the site; "+
+				"change it with 'roost site config --edit'", h.Name)
+		}
 		if !slices.Equal(kept.SiteAddresses, have.SiteAddresses) {
 			return nil, api.Invalid.Errorf("cannot configure host %s: siteAddresses belong to the site; "+
 				"change its addresses with 'roost site config --edit'", h.Name)

@@ -53,7 +53,8 @@ func planSystem(plan *api.HostConfigPlan, h *api.Host, machine func() *api.Inven
 // supports reports whether a host's release has the packages for a setting. A host that is still being installed is
 // assumed to.
 func supports(h *api.Host, setting string) bool {
-	feature, optional := map[string]string{"timeZone": api.TimeZones, "ptp": api.PrecisionTime}[setting]
+	features := map[string]string{"timeZone": api.TimeZones, "ptp": api.PrecisionTime, "ups": api.UPSDrivers}
+	feature, optional := features[setting]
 	return !optional || h.Phase != api.InService || slices.Contains(h.Supports, feature)
 }
 

@@ -43,7 +43,7 @@ func (m *Manager) checkSystem(tx *store.Tx, h *api.Host, have, next *spec.Config
 		}
 	}
 	if self := store.Hosts().Peek(tx, m.config.Host); self != nil && sameRelease(self, h) {
-		errs = append(errs, checkModules(root, have.Modules, next.Modules))
+		errs = append(errs, checkModules(root, have.Modules, next.Modules), checkUPSDriver(root, have.UPS, next.UPS))
 	}
 	return api.Invalid.Wrap(errors.Join(errs...))
 }
@@ -135,6 +135,19 @@ func checkModules(root string, have, next []spec.Module) error {
 		}
 	}
 	return nil
+}
+
+// checkUPSDriver refuses a new driver that the release's NUT does not have.
+func checkUPSDriver(root string, have, next *spec.UPS) error {
+	if next == nil || next.Driver == "" || have != nil && have.Driver == next.Driver {
+		return nil
+	}
+	drivers := linux.UPSDrivers(root)
+	if len(drivers) == 0 || slices.Contains(drivers, next.Driver) {
+		return nil
+	}
+	return fmt.Errorf("cannot use %q as ups.driver: the release does not have it; %s", next.Driver,
+		suggest(next.Driver, drivers, "NUT's hardware compatibility list names the driver of each model"))
 }
 
 // releaseModules returns the names of the loadable and the built-in modules.
