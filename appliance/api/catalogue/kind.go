@@ -100,6 +100,8 @@ type Kind struct {
 	HoldsFrom Severity `json:"holdsFrom,omitempty" yaml:"holdsFrom"`
 	// Limits the hold "all" to "controllers", or to the hosts that run the named component.
 	Among string `json:"among,omitempty" yaml:"among"`
+	// The hold also applies to a host on which no other depends, because no release can fix the fault.
+	HoldsOnlyHost bool `json:"-" yaml:"holdsOnlyHost"`
 
 	// Causes lists the kinds that can cause this one. An alarm of such a kind suppresses it if both refer to the same
 	// host, disk and so on, wherever both name one. A cause never suppresses a more severe alarm.

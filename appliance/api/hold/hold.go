@@ -3,7 +3,7 @@
 // The catalogue defines the scope that each kind blocks. Three rules ensure that a site can always get a release that
 // might fix it: an alarm blocks a host only while its condition is present; an alarm that blocks all hosts does so
 // only if another host depends on the one to be restarted; and such an alarm never blocks the host that it is about. A
-// single-host site can therefore always be updated, as long as the host can install a release at all.
+// single-host site can therefore always be updated, as long as the host can install a release at all, and has stable power.
 //
 // The host and software managers use this package, as do the commands that preview an update.
 package hold
@@ -30,7 +30,8 @@ type Hold struct {
 	Scope catalogue.Hold
 	Where string // the alarm's entity, with the host's name instead of its ID
 
-	among string
+	among    string
+	onlyHost bool // it also applies to a host on which no other depends
 }
 
 // Of returns the holds for a site's alarms and hosts, ignoring the kinds in despite. Acknowledged and shelved alarms
@@ -59,9 +60,9 @@ func Of(alarms []*api.Alarm, hosts []*api.Host, despite []string) *Holds {
 		}
 		switch {
 		case scope.SiteWide():
-			out.siteWide = append(out.siteWide, Hold{a, scope, where(), kind.Among})
+			out.siteWide = append(out.siteWide, Hold{a, scope, where(), kind.Among, kind.HoldsOnlyHost})
 		case scope != "" && a.State == api.Active && out.own[root].isWeakerThan(scope):
-			out.own[root] = &Hold{a, scope, where(), kind.Among}
+			out.own[root] = &Hold{a, scope, where(), kind.Among, false}
 		}
 	}
 	return out
@@ -83,7 +84,7 @@ func (l *Holds) On(h *api.Host) (strongest *Hold) {
 		if _, known := needed[next.among]; !known {
 			needed[next.among] = l.isNeeded(h, next.among)
 		}
-		if needed[next.among] {
+		if needed[next.among] || next.onlyHost {
 			strongest = next
 		}
 	}
