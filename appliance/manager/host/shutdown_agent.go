@@ -23,11 +23,15 @@ const silenceLimit = 20
 type shutdownRecord struct {
 	api.ShutdownOrder
 	Boot string `json:"boot"` // ID of the boot to end; a later one ignores the record
+
+	Alone bool `json:"alone,omitempty"` // the host began the shutdown itself, without an order
 }
 
 // SiteShutdowns is the [Part] that stops this host's workloads for a shutdown of the site. They do not start again in
 // this boot: the host powers off on the site's order or at the deadline, and restarts if the site has started again
 // without it.
+//
+// A host whose battery is low, and that gets no order, begins the same shutdown with [SiteShutdowns.BeginAlone].
 //
 // It counts seconds instead of reading a clock. A host that was hung thus asks the site before it powers off.
 type SiteShutdowns struct {
@@ -74,12 +78,45 @@ func (s *SiteShutdowns) Apply(_ context.Context, orders *api.Orders) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	order := orders.SiteShutdown
-	before := s.record
-	if order == nil {
-		return s.endLocked(false)
+	switch {
+	case order != nil:
+		record := shutdownRecord{ShutdownOrder: *order, Boot: s.Boot}
+		record.Outage = record.Outage || s.record.Outage
+		return s.storeLocked(record)
+	case s.record.Alone:
+		return nil
 	}
-	s.adoptLocked(shutdownRecord{*order, s.Boot}) // even if the disk fails
-	if order.ID == before.ID && order.Stage == before.Stage {
+	return s.endLocked(false)
+}
+
+// BeginAlone begins a shutdown for an outage, unless one is in progress. The host cannot learn when the others have
+// stopped their workloads, which may need its disks, so it powers off only at the deadline.
+func (s *SiteShutdowns) BeginAlone(timeout time.Duration) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.record.ID != "" {
+		return nil
+	}
+	order := api.ShutdownOrder{
+		ID: "outage-" + s.Boot, Stage: api.StopWorkloads, SecondsLeft: int(timeout.Seconds()), Outage: true,
+	}
+	return s.storeLocked(shutdownRecord{ShutdownOrder: order, Boot: s.Boot, Alone: true})
+}
+
+// Current returns the shutdown in progress with the time that is left now, or an order without an ID. alone reports
+// whether this host follows no order of the site.
+func (s *SiteShutdowns) Current() (order api.ShutdownOrder, alone bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	order = s.record.ShutdownOrder
+	order.SecondsLeft -= s.silence
+	return order, s.record.Alone || s.silence > silenceLimit
+}
+
+func (s *SiteShutdowns) storeLocked(record shutdownRecord) error {
+	before := s.record
+	s.adoptLocked(record) // even if the disk fails
+	if record.ID == before.ID && record.Stage == before.Stage {
 		return nil
 	}
 	b, err := json.Marshal(s.record)

@@ -131,5 +131,7 @@ func orderShutdown(out *api.Orders, s *api.SiteShutdown, h *api.Host, now time.T
 	}
 	out.HeartbeatMillis = min(out.HeartbeatMillis, int(shutdownHeartbeat/time.Millisecond))
 	left := min(max(s.Deadline.Sub(now), 0), api.MaxShutdownTimeout)
-	out.SiteShutdown = &api.ShutdownOrder{ID: s.ID, Stage: s.Stage, SecondsLeft: int(left / time.Second)}
+	out.SiteShutdown = &api.ShutdownOrder{
+		ID: s.ID, Stage: s.Stage, SecondsLeft: int(left / time.Second), Outage: s.By == api.UPSActor,
+	}
 }

@@ -10,7 +10,7 @@ import (
 	"roost/appliance/manager/host"
 )
 
-// sitePowerOffLimit is within the two minutes that the manual's script for a UPS allows. Unlike the deadline of
+// sitePowerOffLimit lets two stages power off before a UPS cuts its output; see package ups. Unlike the deadline of
 // poweroff.target, it includes logind's wait for the kubelet.
 const sitePowerOffLimit = 110 * time.Second
 
@@ -27,7 +27,11 @@ func PowerOffAfter(ctx context.Context, duration string) error {
 func (d *daemon) siteShutdowns(components *component.Agent, restarts *host.Restarts) *host.SiteShutdowns {
 	s := &host.SiteShutdowns{Restarts: restarts, Files: d.state, Boot: d.bootID, Log: d.log}
 	s.Stop = func(ctx context.Context) []string {
-		if left := append(components.Halt(ctx), d.groups.Remaining()...); len(left) > 0 { // the site stops groups
+		left := components.Halt(ctx)
+		if _, alone := s.Current(); alone { // otherwise the site stops the groups
+			d.groups.Halt()
+		}
+		if left = append(left, d.groups.Remaining()...); len(left) > 0 {
 			return left
 		}
 		if err := d.machine.StopUnit(ctx, "volumes.service"); err != nil { // this releases the volumes on Ceph

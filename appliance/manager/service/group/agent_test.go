@@ -33,6 +33,7 @@ type bench struct {
 	*testing.T
 	root  string
 	polls *poll.Server[hostStatus, hostOrders]
+	agent *Agent
 	exit  func()
 
 	mu      sync.Mutex // guards the fields below
@@ -113,6 +114,7 @@ func (b *bench) run(site siteFunc) {
 		}},
 	})
 	b.must(err)
+	b.agent = agent
 	b.exit = b.background(agent.Run)
 }
 
@@ -187,6 +189,13 @@ func TestLifeOfAnInstance(t *testing.T) {
 		b.expect(api.InstanceStopped, "")
 		b.order(order{Instance: instance(6)})
 		b.expect(api.InstanceStopped, "")
+	})
+}
+
+func TestHaltWithoutAnOrder(t *testing.T) {
+	withInstance(t, func(b *bench) {
+		b.agent.Halt()
+		b.expect(api.InstanceStopped, stopJobs)
 	})
 }
 
