@@ -21,8 +21,8 @@ func siteStatusCommand() *cobra.Command {
 		Use:   "status",
 		Short: "Show the site's backups, controllers, services and fault tolerance",
 		Long: "Show the age of the newest local backup and of the newest off-site backup; only the latter survives " +
-			"the loss of the controller. Warn if no alarm receiver or heartbeat monitor is configured. Then list " +
-			"the controllers and the impact of the next failure. LAST SEEN is set only for unreachable " +
+			"the loss of the controller. Warn if no alarm receiver or heartbeat monitor is configured. Then show " +
+			"the UPS, the controllers and the impact of the next failure. LAST SEEN is set only for unreachable " +
 			"controllers.\n\nOn a site with components, also show the hosts of each role, the state of each service, " +
 			"the hosts whose loss would stop it or lose data, the operations in progress, and the next steps. " +
 			"Hosts that are offline or about to restart count as lost already.",
@@ -55,6 +55,9 @@ func siteStatusCommand() *cobra.Command {
 		printDataBackup(c.OutOrStdout(), status)
 		printKitStatus(c.OutOrStdout(), &status.Backup)
 		printCloudStatus(c.OutOrStdout(), status)
+		if status.UPS != nil {
+			fmt.Fprintf(c.OutOrStdout(), "\nUPS: %s.\n", status.UPS)
+		}
 		printReceivers(c.OutOrStdout(), status)
 		if err := printControllers(c.OutOrStdout(), status); err != nil {
 			return err

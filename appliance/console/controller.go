@@ -22,6 +22,7 @@ type quorum struct {
 	Detail       string
 	Members      []memberView
 	SinglePoints []string
+	UPS          *api.UPSStatus
 }
 
 // memberView is a member of the store.
@@ -38,7 +39,7 @@ func (p *page) Quorum() (*quorum, error) {
 		return nil, err
 	}
 	store := cmp.Or(status.Store, &api.StoreStatus{})
-	out := &quorum{}
+	out := &quorum{UPS: status.UPS}
 	voters := 0
 	reachable := 0
 	for _, m := range store.Members {

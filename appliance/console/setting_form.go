@@ -50,6 +50,14 @@ func settingForms() map[string][]formField {
 			{"firewall.mode", "Mode", ""}, {"firewall.management", "Management sources, one on each line", ""},
 			{"firewall.storage", "Ceph clients, one on each line", ""}, {"firewall.rules", "Rules, as YAML", ""},
 		},
+		"ups": {
+			{"ups.driver", "NUT driver", "Such as usbhid-ups or snmp-ups. To remove the UPS, empty all fields."},
+			{"ups.port", "Network card or serial device", ""}, {"ups.options", "Options of the driver, as YAML", ""},
+			{"ups.server", "Another NUT server, instead of a driver", ""}, {"ups.username", "User name", ""},
+			{"ups.password", "Password or SNMP community", keeps},
+			{"ups.reserve", "Runtime at which the site shuts down", ""},
+			{"ups.recharge", "Longest wait for the battery after an outage", ""},
+		},
 		"fencing": {
 			{"fencing.lease", "By lease", ""}, {"fencing.power", "By BMC", ""},
 			{"fencing.partial", "After partial failures", ""}, {"fencing.silence", "Tolerated silence", ""},

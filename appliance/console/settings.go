@@ -83,7 +83,7 @@ func settings(c *spec.SiteConfig) (groups []settingGroup) {
 		name string
 		ids  []string
 	}{
-		{"Time and maintenance", []string{"timeZone", "ntp", "ptp", "updates", "backup", "fencing"}},
+		{"Time and maintenance", []string{"timeZone", "ntp", "ptp", "updates", "backup", "fencing", "ups"}},
 		{"Networking", []string{"dns", "searchDomains", "hosts", "proxy", "addresses", "network", "firewall"}},
 		{"Access and monitoring", []string{"authorizedKeys", "certificateAuthorities", "syslog", "alarms"}},
 		{"Services", []string{"kubernetes", "ceph", "openstack", "services"}},

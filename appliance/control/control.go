@@ -37,6 +37,7 @@ import (
 	"roost/appliance/linux"
 	"roost/appliance/linux/egress"
 	"roost/appliance/manager/host/enroll"
+	"roost/appliance/manager/host/ups"
 	"roost/appliance/manager/service"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/quorum"
@@ -128,6 +129,7 @@ type Control struct {
 	images   *registry.Registry
 	data     *data.Manager
 	recovery *recovery.Manager
+	ups      *ups.Manager
 	hub      hubLink
 
 	provisioner     *provisioner // nil without a Unit
@@ -227,7 +229,7 @@ func (c *Control) assemble(ctx context.Context) error {
 	serving := c.serverConfig(c.mirror)
 	serving.Controller = &server.Controller{
 		Backups: c.backups, Quorum: c.quorum, Fences: c.fences, Images: c.images, Calls: c.hub.calls,
-		Operations: c.operations, Activate: c.handover, Restored: c.restored,
+		Operations: c.operations, Activate: c.handover, Restored: c.restored, UPS: c.ups,
 		Checklist: server.ChecklistSources{
 			Verification: c.verifier.Show, DataBackups: c.data.Status, Membership: c.hub.manager.Membership,
 		},

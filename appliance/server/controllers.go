@@ -50,6 +50,7 @@ func (s *Server) siteStatus(c *call, _ *nothing) (*api.SiteStatus, error) {
 			}
 		}
 		out.Fencing = s.config.Controller.Fences.List(tx)
+		out.UPS = s.config.Controller.UPS.Status(tx)
 		model := modelOf(tx, out.Store)
 		out.SiteServices = s.servicesOf(tx, model)
 		out.Unreplicated = unreplicated(store.Releases().List(tx), controllers)

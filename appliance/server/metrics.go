@@ -66,6 +66,7 @@ func siteMetrics() []metric {
 			"Whether this controller has no quorum and responds from its local copy of the store."},
 		{"roost_updates", "state", "Whether an update is running or paused."},
 	}
+	all = append(all, upsMetrics()...)
 	all = slices.AppendSeq(all, maps.Values(usageMetrics()))
 	slices.SortFunc(all, func(a, b metric) int { return strings.Compare(a.name, b.name) })
 	return all
@@ -103,6 +104,7 @@ func (s *Server) metrics(c *call, w http.ResponseWriter) error {
 		s.collectBMCs(g, tx)
 		s.collectRecords(g, tx)
 		s.collectFirewalls(g, tx)
+		s.collectUPS(g, tx)
 		collectGroups(g, tx)
 		return nil
 	})

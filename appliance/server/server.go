@@ -56,6 +56,7 @@ import (
 	"roost/appliance/manager/host"
 	"roost/appliance/manager/host/bmc"
 	"roost/appliance/manager/host/enroll"
+	"roost/appliance/manager/host/ups"
 	"roost/appliance/manager/service/fence"
 	"roost/appliance/manager/service/quorum"
 	"roost/appliance/manager/software"
@@ -109,6 +110,7 @@ type Controller struct {
 	Backups *backup.Manager
 	Quorum  *quorum.Manager
 	Fences  *fence.Manager
+	UPS     *ups.Manager
 	Images  *registry.Registry
 	Calls   net.Listener // connections that arrive through the hub
 	// Operations returns the changes of components that are in progress.
