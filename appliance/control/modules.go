@@ -39,6 +39,7 @@ func (c *Control) controllerModules() []module {
 		{run: c.logFailover},
 		c.rerouteModule(),
 		c.bmcModule(),
+		c.upsModule(),
 		c.kitModule(),
 		{localLoops: []loop{c.watchStore(), c.watchRevocations()}},
 		c.backupModule(),

@@ -1396,6 +1396,10 @@ operations:
     tag: Node
     summary: Report which controllers respond
     description: A controller without quorum records the result of the host's probes, and returns what to probe.
+  readUPS:
+    tag: Node
+    summary: Read the UPS
+    description: Returns this controller's own reading of the UPS. Every controller responds, also without quorum.
   sendJournal:
     tag: Node
     summary: Send journal entries

@@ -31,6 +31,7 @@ func (s *Server) table() []route {
 		s.bind(EncryptionRoutes(nil, nil, nil)),
 		s.bind(FenceRoutes(nil)),
 		s.bmcRoutes(),
+		s.upsRoutes(),
 		s.journalRoutes(),
 		s.alarmRoutes(),
 		s.receiverRoutes(),

@@ -383,6 +383,10 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	journals := &journal.Agent{Site: journalClient, Log: d.log}
 	settings, logs := d.settings(id.Assignment.Host)
 	devices, devicePlugin := d.devices(id.Assignment.Host)
+	power, err := d.ups(id, restarts)
+	if err != nil {
+		return err
+	}
 	probes := d.probes(id.Assignment.Host)
 	gauges := &usage.Agent{Root: d.root, Hardware: d.inventory}
 	agent := &host.Agent{
@@ -412,6 +416,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 			host.Facts(gauges.Report),
 			restarts,
 			d.shutdowns,
+			host.Facts(power.Report),
 			d.locks,
 			d.faults,
 			probes,
@@ -428,6 +433,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		func(ctx context.Context) error { return d.verify(ctx, id, p.site, components) },
 		restarts.Run,
 		d.shutdowns.Run,
+		power.Run,
 		d.locks.Run,
 		func(ctx context.Context) error { return d.stopIfReplaced(ctx, components) },
 		d.faults.Run,
@@ -447,8 +453,8 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 		agent.Run,
 		p.engine.Run,
 		p.updates.Stage.Run, p.updates.Keys.Run,
-		components.Run,
-		d.groups.Run,
+		power.AfterRecovery(components.Run),
+		power.AfterRecovery(d.groups.Run),
 		journals.Run,
 		addons.Run, d.bootLoader(id.Assignment, p, agent, restarts, addons),
 		func(ctx context.Context) error { return d.liftLimit(ctx, p.engine, addons) },
