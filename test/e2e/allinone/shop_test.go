@@ -29,8 +29,13 @@ type shop struct {
 // TestShop destroys a shop with Ceph.
 func TestShop(t *testing.T) { openShop(t, "openstack/shop", true).restoreTwice() }
 
-// TestShopWithoutCeph destroys a shop with local disks and volumes.
-func TestShopWithoutCeph(t *testing.T) { openShop(t, "openstack/shop-local", false).restoreTwice() }
+// TestShopWithoutCeph cuts the mains of a shop with local disks and volumes, and then destroys it.
+func TestShopWithoutCeph(t *testing.T) {
+	s := openShop(t, "openstack/shop-local", false)
+	s.surviveOutages()
+	s.backUp()
+	s.restoreTwice()
+}
 
 // restoreTwice uses both ways of the manual. The second one restores a backup that the first spare has made.
 func (s *shop) restoreTwice() {
@@ -87,13 +92,15 @@ func (s *shop) fillSafe(ctx context.Context) error {
 }
 
 func (s *shop) backUp() {
-	s.Step("the guest and the application store data", func(ctx context.Context) error {
-		if err := s.till.write(ctx); err != nil {
-			return err
-		}
-		return s.feeds.write(ctx)
-	})
+	s.Step("the guest and the application store data", s.store)
 	s.Step("back them up", s.BackUpData)
+}
+
+func (s *shop) store(ctx context.Context) error {
+	if err := s.till.write(ctx); err != nil {
+		return err
+	}
+	return s.feeds.write(ctx)
 }
 
 func (s *shop) destroy() error {

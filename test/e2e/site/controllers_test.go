@@ -20,6 +20,7 @@ func TestControllers(t *testing.T) {
 	s := start(t, "controllers")
 	s.BuildEdge("2")
 	s.installThree()
+	s.outageSteps()
 	graphsExist, graphsContinue := s.keepGraphs()
 	s.Step("the worker's usage is in the graphs", graphsExist)
 	s.Step("the active controller loses its power: another takes over", s.loseActive)
