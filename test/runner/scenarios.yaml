@@ -26,7 +26,7 @@
   scenarios:
   - {name: packages, tier: test, where: process, limit: 40m,
      needs: &tools [chromium-headless-shell, fonts-dejavu-core, libnss3-tools, openssh-client, perl, python3],
-     programs: [8021x, bmc, monitoring, postgresql, proxies, registry, samba, smartmontools, softhsm, sshd],
+     programs: [8021x, bmc, monitoring, nut, postgresql, proxies, registry, samba, smartmontools, softhsm, sshd],
      packages: [./test/site, ./test/quorum, ./...], # the slowest first
      shows: "the tests of all packages, among them those of Redfish and IPMI, notifications and SNMP, certificates,
              backups, the audit log and SBOMs; the power-cut model"}
@@ -192,7 +192,7 @@
   scenarios:
   - {name: controllers, tier: gate, lane: waits, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestControllers],
-     shows: "three controllers: quorum loss, handover, update, replacement; site verify and its drills"}
+     shows: "three controllers: outages with a UPS, quorum loss, handover, update, replacement; site verify and its drills"}
   - {name: witness, tier: gate, lane: waits, where: containers, limit: 40m, needs: *browser,
      packages: [./test/e2e/site], tests: [TestWitness],
      shows: "two controllers and a witness, also in a storm of alarms; an open page during a failover, and the pages
@@ -438,7 +438,7 @@
     - {name: shop-local, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShopWithoutCeph],
        follows: [docs/operate/backups.md, docs/examples],
-       shows: "the same without Ceph"}
+       shows: "the same without Ceph, after three outages with a UPS"}
     - {name: tempest, tier: qualify, group: upstream, limit: 45m, needs: &tempest [fdisk, syslinux],
        tests: [TestTempest],
        shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}
