@@ -9,7 +9,7 @@ glewlwyd: # its pages link to the files of the libjs and font packages
   packages: [glewlwyd, glewlwyd-common, libjs-jquery, libjs-bootstrap4, libjs-popper.js, fonts-fork-awesome,
              dbconfig-no-thanks]
 monitoring: {packages: [prometheus, prometheus-alertmanager, snmp, snmptrapd], remove: [usr/bin/prometheus]}
-nut: {packages: [nut-server]}
+nut: {packages: [nut-server, nut-snmp, snmpd]}
 openvswitch: {packages: [openvswitch-switch, openvswitch-common]}
 postgresql:
   packages: [postgresql]

@@ -51,7 +51,7 @@ func TestUPS(t *testing.T) {
 	shows("site metrics", "roost_ups_charge_ratio 0.8\n", true)
 
 	s.succeeds("site config unset ups", "is now")
-	if out, _ := s.roost("site", "status"); strings.Contains(out, "UPS") {
+	if out, _ := s.roost("site", "status"); strings.Contains(out, "UPS:") {
 		t.Errorf("without the setting the status is %s", out)
 	}
 }

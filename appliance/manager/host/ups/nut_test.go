@@ -63,6 +63,7 @@ func (b *bench) run(name string, command ...string) {
 	cmd := exec.Command(b.nut.path(command[0]), append(command[1:], "-u", self.Username)...)
 	cmd.Env = []string{
 		"NUT_CONFPATH=" + b.nut.path(configDir), "NUT_STATEPATH=" + b.nut.Root, "NUT_ALTPIDPATH=" + b.nut.Root,
+		"SNMP_PERSISTENT_DIR=" + b.nut.path("snmp"), "MIBS=",
 		"LD_LIBRARY_PATH=" + strings.Join(append(libraries, more...), ":"),
 	}
 	cmd.Stdout = b.t.Output()
@@ -248,5 +249,42 @@ func TestSecretsAreOnlyInPrivateFiles(t *testing.T) {
 		if !strings.Contains(all, line+"\n") {
 			t.Errorf("the files do not have %s:\n%s", line, all)
 		}
+	}
+}
+
+// TestNetworkCard reads the UPS-MIB (RFC 1628) of a real SNMP agent.
+func TestNetworkCard(t *testing.T) {
+	const password = "Winter#2027"
+	const mib = `override .1.3.6.1.2.1.1.2.0 object_id .1.3.6.1.2.1.33
+override .1.3.6.1.2.1.33.1.1.1.0 octet_str "Acme"
+override .1.3.6.1.2.1.33.1.1.2.0 octet_str "Card"
+override .1.3.6.1.2.1.33.1.2.1.0 integer 3
+override .1.3.6.1.2.1.33.1.2.3.0 integer 4
+override .1.3.6.1.2.1.33.1.2.4.0 integer 20
+override .1.3.6.1.2.1.33.1.4.1.0 integer 5
+`
+	for username, access := range map[string]string{
+		"":      fmt.Sprintf("rocommunity %q 127.0.0.1\n", password),
+		"roost": fmt.Sprintf("createUser roost SHA %q AES\nrouser roost priv\n", password),
+	} {
+		t.Run("user "+username, func(t *testing.T) {
+			b := newBench(t)
+			socket, err := net.ListenPacket("udp", "127.0.0.1:0")
+			must(t, err)
+			socket.Close()
+			c := &spec.UPS{Driver: spec.SNMPDriver, Port: socket.LocalAddr().String(), Username: username}
+			c.Password = password
+			must(t, os.WriteFile(b.nut.path("snmpd.conf"), []byte("agentaddress "+c.Port+"\n"+access+mib), 0o600))
+			must(t, os.Symlink(b.programs+"/usr/sbin/snmpd", b.nut.path("snmpd")))
+			ready := b.nut.path("snmpd.pid") // written when it listens
+			b.run("snmpd", "snmpd", "-f", "-C", "-c", b.nut.path("snmpd.conf"), "-Le", "-I", "-smux", "-p", ready)
+			for end := time.Now().Add(scenario.Stretch(time.Minute)); !linux.Exists(ready) && time.Now().Before(end); {
+				sleep.For(t.Context(), 20*time.Millisecond)
+			}
+			must(t, b.nut.Reconcile(t.Context(), c, false))
+			if u := b.await(c, "on battery, 20 % charged, runtime 4m0s, battery low"); u.Model != "Acme Card" {
+				t.Errorf("the card is %+v", u)
+			}
+		})
 	}
 }
