@@ -42,7 +42,7 @@ func TestAdminSettings(t *testing.T) {
 	}
 	slices.Sort(unlisted)
 	want := "auth authorizedKeys backup certificateAuthorities diskEncryption firewall modules oidc podSecurity " +
-		"proxy sysctl syslog"
+		"proxy sysctl syslog ups"
 	if got := strings.Join(unlisted, " "); got != want {
 		t.Errorf("an admin is needed for %s, want %s", got, want)
 	}

@@ -38,7 +38,7 @@ func TestPlainWords(t *testing.T) {
 	abbreviation := regexp.MustCompile(`\b[A-Z][A-Z0-9]+\b`)
 	known := []string{
 		"API", "BMC", "CA", "CPU", "CRC", "DHCP", "DNS", "ECC", "IP", "MAC", "NIC", "OOM", "OSD", "RAID", "RTC", "S3",
-		"SD", "SSH", "UDP", "USB", "VLAN", "VM", "NTP", "PTP", "LACP", "MTU", "URL", "TPM",
+		"SD", "SSH", "UDP", "USB", "VLAN", "VM", "NTP", "PTP", "LACP", "MTU", "URL", "TPM", "UPS",
 	}
 	for _, k := range All() {
 		texts := []string{k.Title, k.Means, k.Effect, k.Ends}

@@ -33,6 +33,7 @@ func alarm(kind, entity string, severity api.Severity) *api.Alarm {
 func TestSingleHost(t *testing.T) {
 	cannot := []string{
 		"host-offline", "host-restart-late", "filesystem-read-only", "boot-entry-lost", "boot-measurement-changed",
+		"ups-on-battery", "ups-recovering",
 	}
 	for _, kind := range catalogue.All() {
 		for _, hosts := range [][]*api.Host{{host("a", "ceph")}, {host("a", "ceph"), host("b", "ceph")}} {
