@@ -1,7 +1,6 @@
 # Network UPS Tools, for the setting ups. Without it nothing runs; with it, roostd runs a driver and upsd on controllers.
-packages:
-  - nut-server
-  - nut-snmp
+packages: [nut-server]
+recommends: [nut-snmp]    # two thirds of the part's size; a recipe without network cards can exclude it
 units:
   mask:
     # roostd writes its own units, and takes the place of upsmon.
