@@ -18,4 +18,4 @@ remove:
   - /usr/share/perl/*/unicore/TestNorm.pl
   - /usr/share/perl/**/*.pod
 ports:
-  - {port: 3493, unit: roost-ups-server.service, local: true}
+  - {port: 3493, unit: roost-ups-server.service, local: true}    # NUT's upsd, on controllers with the setting ups.driver

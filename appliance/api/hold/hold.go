@@ -3,7 +3,7 @@
 // The catalogue defines the scope that each kind blocks. Three rules ensure that a site can always get a release that
 // might fix it: an alarm blocks a host only while its condition is present; an alarm that blocks all hosts does so
 // only if another host depends on the one to be restarted; and such an alarm never blocks the host that it is about. A
-// single-host site can therefore always be updated, as long as the host can install a release at all, and has stable power.
+// single-host site can therefore always be updated, as long as it has stable power and can install a release at all.
 //
 // The host and software managers use this package, as do the commands that preview an update.
 package hold

@@ -31,7 +31,8 @@ func (d *daemon) siteShutdowns(components *component.Agent, restarts *host.Resta
 		if _, alone := s.Current(); alone { // otherwise the site stops the groups
 			d.groups.Halt()
 		}
-		if left = append(left, d.groups.Remaining()...); len(left) > 0 {
+		left = append(left, d.groups.Remaining()...)
+		if len(left) > 0 {
 			return left
 		}
 		if err := d.machine.StopUnit(ctx, "volumes.service"); err != nil { // this releases the volumes on Ceph

@@ -43,7 +43,7 @@ func (s *site) outageSteps() {
 		}
 		return s.Roost(ctx, "site", "status")
 	})
-	s.Step("the battery is low, and the UPS cannot cycle: all hosts restart, and wait", func(ctx context.Context) error {
+	s.Step("the battery is low, and the UPS cannot cycle: hosts restart and wait", func(ctx context.Context) error {
 		if err := ups.Set(ctx, "OB LB", time.Minute); err != nil {
 			return err
 		}

@@ -50,7 +50,8 @@ func TestManager(t *testing.T) {
 				got = append(got, a.Kind+" "+string(a.Severity))
 			}
 		}
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Fatalf("for %+v the alarms are %q, want %q", v, got, want)
 		}
 	}
@@ -77,7 +78,8 @@ func TestManager(t *testing.T) {
 	if shutdown != nil {
 		t.Fatal("the site shuts down for an outdated view")
 	}
-	_, err = hosts.ShutDownSite(ctx, store.Actor{Name: "ann"}, &api.SiteShutdownRequest{TimeoutSeconds: 3600, Force: true})
+	slow := &api.SiteShutdownRequest{TimeoutSeconds: 3600, Force: true}
+	_, err = hosts.ShutDownSite(ctx, store.Actor{Name: "ann"}, slow)
 	must(t, err)
 	expect(due, 0, "ups-on-battery critical")
 	if shutdown.By != "ann" || time.Until(shutdown.Deadline) > 3*time.Minute {

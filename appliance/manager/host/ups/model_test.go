@@ -31,7 +31,7 @@ func within(spans []span, now int) bool {
 type upsKind int
 
 const (
-	obeys upsKind = iota
+	cycles upsKind = iota
 	lacks
 	refuses
 	ignores // it accepts the command, and does nothing
@@ -275,7 +275,7 @@ func (m *model) read(h *modelHost, u api.UPSStatus) {
 	if h.reads && u.Source == api.OnBattery && h.state.shouldCycle(h.order) && m.kind != refuses {
 		h.cycled = true
 		h.state = h.state.cycled()
-		if m.kind == obeys {
+		if m.kind == cycles {
 			m.cutAt = m.now + int(offDelay.Seconds())
 		}
 		m.cause = m.now
@@ -328,7 +328,8 @@ func (m *model) stepHost(h *modelHost, u api.UPSStatus, orders bool) {
 		h.record = new(h.state.nextBoot())
 	}
 	h.work = max(h.work-1, 0)
-	turn := h.order.Stage == api.PowerOffAll || h.order.Stage == api.PowerOffWorkers && (!h.controller || h.silence > 20)
+	early := !h.controller || h.silence > 20
+	turn := h.order.Stage == api.PowerOffAll || h.order.Stage == api.PowerOffWorkers && early
 	switch {
 	case withdrawn && h.finished == 0:
 		m.end(h, true)

@@ -33,7 +33,9 @@ type bench struct {
 
 func newBench(t *testing.T) *bench {
 	t.Parallel()
-	b := &bench{t: t, programs: scenario.Programs(t, "nut"), stops: map[string]func(){}, started: map[string]time.Time{}}
+	b := &bench{
+		t: t, programs: scenario.Programs(t, "nut"), stops: map[string]func(){}, started: map[string]time.Time{},
+	}
 	root, err := os.MkdirTemp("", "nut") // the path of a socket must be short
 	must(t, err)
 	t.Cleanup(func() { os.RemoveAll(root) })
