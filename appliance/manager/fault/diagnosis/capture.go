@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os/exec"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,6 +35,12 @@ func (a *Agent) capture(ctx context.Context, request api.CaptureRequest, lines *
 	request = request.WithDefaults()
 	if err := checkInterface(request.Interface); err != nil {
 		return "", err
+	}
+	if _, err := exec.LookPath("tcpdump"); err != nil {
+		return "", &api.Problem{
+			Kind: api.Conflict, Detail: "its release has no tcpdump",
+			Hint: "include roost:parts/capture.yaml in the recipe, run roost lock, and update the host",
+		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -1,0 +1,2 @@
+# tcpdump, for roost host capture.
+packages: [tcpdump]
