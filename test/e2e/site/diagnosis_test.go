@@ -27,6 +27,7 @@ func (s *site) diagnosisSteps() {
 	s.Step("an admin works in a root shell, which is recorded and raises an alarm", s.useShell)
 	s.Step("a shell ends with its time limit, and so do its processes", s.outstayShell)
 	s.Step("a host whose disk is full can be diagnosed and repaired", s.repairFullDisk)
+	s.Step("a restart ends the shell's alarm, and keeps its recording", s.restartAfterShell)
 }
 
 // prints runs roost, and checks that its output has each text.
@@ -53,13 +54,15 @@ func (s *site) pingFromHost(ctx context.Context) error {
 	}
 	defer listener.Close()
 	ping := func(args ...string) []string { return append([]string{"host", "ping", "worker-0"}, args...) }
-	_, port, _ := net.SplitHostPort(listener.Addr().String())
 	began := time.Now()
-	_, err = s.prints(ctx, ping("_gateway:"+port, "--mtu", "1500"), lab.Gateway+" in", "4 of 4", "connected")
+	_, err = s.prints(ctx, ping(listener.Addr().String(), "--mtu", "1500"), "on eth0", "4 of 4", "connected")
 	if err != nil {
 		return err
 	}
-	s.Figure("roost host ping, with lookup and connection", e2e.Since(began))
+	s.Figure("roost host ping, with a connection", e2e.Since(began))
+	if _, err := s.prints(ctx, ping("worker-0:22"), "lookup  ok", "an address of this host"); err != nil {
+		return err
+	}
 	listener.Close()
 	return errors.Join(
 		s.Refused(ctx, []string{"cannot reach"}, ping(listener.Addr().String())...),
@@ -71,7 +74,7 @@ func (s *site) pingFromHost(ctx context.Context) error {
 
 // capturePings captures the pings that the worker sends, and checks the user of tcpdump meanwhile.
 func (s *site) capturePings(ctx context.Context) error {
-	command := s.Command(ctx, "host", "capture", "worker-0", "--packets", "4", "icmp", "and", "host", "_gateway")
+	command := s.Command(ctx, "host", "capture", "worker-0", "--packets", "4", "icmp", "and", "host", lab.Gateway)
 	var packets strings.Builder
 	command.Stdout = io.MultiWriter(&packets, s.Output())
 	messages, err := command.StderrPipe()
@@ -194,7 +197,10 @@ func (s *site) repairFullDisk(ctx context.Context) error {
 	return s.checkRecording(ctx, "rm -r /var/lib/till")
 }
 
-func (s *site) checkShellAfterBoot(ctx context.Context) error {
+func (s *site) restartAfterShell(ctx context.Context) error {
+	if err := s.Roost(ctx, "host", "restart", "worker-0", "--wait"); err != nil {
+		return err
+	}
 	if err := s.AwaitAlarms(ctx, func(alarms []api.Alarm) bool { return !hasShellAlarm(alarms) }); err != nil {
 		return err
 	}
