@@ -22,6 +22,7 @@ const (
 	CodeControllerRetired Code = "controller-retired" // the hub refuses a controller that was retired from its site
 	CodeTooManyCalls      Code = "too-many-calls"     // the site can take the hub's call only later
 	CodeScreenCodeNeeded  Code = "screen-code-needed" // a waiting machine demands the code on its screen
+	CodeAccessEnded       Code = "access-ended"       // the end date of the caller's access has passed
 )
 
 // The codes of the states of a host and its parts.

@@ -58,25 +58,58 @@ type Succession struct {
 
 // Person is a user of a fleet, identified by a public key.
 type Person struct {
-	Name   string   `json:"name"`                              // unique name
-	Key    string   `json:"key,omitempty"`                     // public key, as printed by roost operator key
-	Role   string   `json:"role" enum:"reader,operator,admin"` // role in the groups
-	Groups []string `json:"groups,omitempty"`                  // groups of sites; the default is all
+	Name string `json:"name"`          // unique name
+	Key  string `json:"key,omitempty"` // public key, as printed by roost operator key
+	// Role in the groups.
+	Role   string   `json:"role" enum:"reader,operator,admin,vm-operator"`
+	Groups []string `json:"groups,omitempty"` // groups of sites; the default is all
+
+	VMs   []FleetVM `json:"vms,omitempty"`  // the only VMs that the role vm-operator may use; it has no groups
+	Until time.Time `json:"until,omitzero"` // end of their access; an admin has none
 }
 
-// RoleRank orders roles from 1 (reader) to 3 (admin). It returns 0 for an unknown one.
+// FleetVM is a VM of a site that a person with the role vm-operator may use.
+type FleetVM struct {
+	Site     string `json:"site"`     // site ID, which alone identifies the site
+	SiteName string `json:"siteName"` // name of the site at the time of the grant
+	GrantedVM
+}
+
+// Rights returns the person's role with its limits, and with the VMs of all sites.
+func (p *Person) Rights() Rights {
+	out := Rights{Role: p.Role, Until: p.Until}
+	for _, vm := range p.VMs {
+		out.VMs = append(out.VMs, vm.GrantedVM)
+	}
+	return out
+}
+
+// Reaches reports whether the person has their role or a VM at the site with an ID and a group.
+func (p *Person) Reaches(site, group string) bool {
+	return p.Covers(group) || slices.ContainsFunc(p.VMs, func(vm FleetVM) bool { return vm.Site == site })
+}
+
+// VMNames returns the person's VMs in the form SITE/VM.
+func (p *Person) VMNames() (names []string) {
+	for _, vm := range p.VMs {
+		names = append(names, vm.SiteName+"/"+vm.Name)
+	}
+	return names
+}
+
+// RoleRank orders roles from 1 (reader) to 3 (admin). It returns 0 for vm-operator, and for an unknown one.
 func RoleRank(role string) int {
 	return slices.Index([]string{"reader", "operator", "admin"}, role) + 1
 }
 
-// Covers reports whether the person has their role in a group.
+// Covers reports whether the person has their role in a group. An operator of single VMs has it in none.
 func (p *Person) Covers(group string) bool {
-	return len(p.Groups) == 0 || slices.Contains(p.Groups, group)
+	return p.Role != RoleVMOperator && (len(p.Groups) == 0 || slices.Contains(p.Groups, group))
 }
 
 // CoversAll is like Covers for several groups. The empty list means all groups.
 func (p *Person) CoversAll(groups []string) bool {
-	return len(p.Groups) == 0 ||
+	return p.Role != RoleVMOperator && len(p.Groups) == 0 ||
 		len(groups) > 0 && !slices.ContainsFunc(groups, func(group string) bool { return !p.Covers(group) })
 }
 
@@ -85,6 +118,8 @@ type People struct {
 	DocumentHeader
 	Replaces DocumentVersion `json:"replaces"` // version that the signer edited
 	People   []Person        `json:"people"`   // users
+	// Users with single VMs or an end date. Release 0.4 ignores them here; in people, it would ignore their limits.
+	Limited []Person `json:"limited,omitempty"`
 	// The last change of each key, including the keys that were removed.
 	Changes KeyChanges `json:"changes,omitempty"`
 }
@@ -246,7 +281,7 @@ func OperatorEntry(name, role string) string {
 	return name + " " + role
 }
 
-// ParseOperatorEntry is the inverse of [OperatorEntry].
+// ParseOperatorEntry is the inverse of [OperatorEntry]. The role includes its limits; see [DecodeRights].
 func ParseOperatorEntry(entry string) (name, role string, ok bool) {
 	i := strings.LastIndex(entry, " ") // a name may contain spaces
 	if i < 0 {

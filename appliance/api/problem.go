@@ -33,7 +33,7 @@ type Problem struct {
 	Hint   string `json:"hint,omitempty"` // suggested next step
 	Kind   Kind   `json:"kind,omitempty"` // kind of error; absent for an internal error
 	// Cause of the error, if programs can act on it. Programs decide by the kind and the code, never by the detail.
-	Code Code `json:"code,omitempty" enum:"no-route,unknown-field,canceled,interrupted,not-cancelable,no-disk-space,workload-started,hidden-backups,controller-retired,too-many-calls,screen-code-needed"`
+	Code Code `json:"code,omitempty" enum:"no-route,unknown-field,canceled,interrupted,not-cancelable,no-disk-space,workload-started,hidden-backups,controller-retired,too-many-calls,screen-code-needed,access-ended"`
 
 	// URL of the active controller if the kind is misdirected; absent while no controller is active.
 	Controller string `json:"controller,omitempty"`

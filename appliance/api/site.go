@@ -18,7 +18,8 @@ type Site struct {
 	Controllers []string      `json:"controllers"`       // API base URLs of the controllers
 	Root        string        `json:"root"`              // root CA certificate, PEM
 	Current     images.Digest `json:"current,omitempty"` // digest of the release that new machines install
-	// "NAME ROLE" of each operator, by the fingerprint of their public key.
+	// "NAME ROLE" of each operator, by the fingerprint of their public key. An end date and single VMs follow the role
+	// after a question mark.
 	Operators map[images.Digest]string `json:"operators,omitempty"`
 }
 
@@ -43,7 +44,12 @@ type Operator struct {
 	Fingerprint images.Digest `json:"fingerprint"` // fingerprint of the public key
 	Name        string        `json:"name"`        // unique name
 	// Role, which determines the allowed operations.
-	Role string `json:"role" enum:"reader,operator,admin"`
+	Role string `json:"role" enum:"reader,operator,admin,vm-operator"`
+	// The only VMs that the role vm-operator may use.
+	VMs []GrantedVM `json:"vms,omitempty"`
+	// End of their access; an admin has none. A request without it keeps the end date that this name has.
+	Until time.Time `json:"until,omitzero"`
+	Ended bool      `json:"ended,omitempty"` // the end date has passed; computed on read
 
 	// Time at which they were added; absent for the initial operators.
 	Added time.Time `json:"added,omitzero"`
@@ -61,6 +67,8 @@ type Operator struct {
 	Key string `json:"key,omitempty"`
 	// Revoke any other key with this name; read when adding an operator.
 	Replace bool `json:"replace,omitempty"`
+	// Remove the end date; read when changing an operator.
+	Permanent bool `json:"permanent,omitempty"`
 	// Certificate chain for the key, PEM; only in the response to a request with a key.
 	Certificate string `json:"certificate,omitempty"`
 }

@@ -34,13 +34,15 @@ type Session struct {
 	Schema int           `json:"schema"` // format version, always 1
 	Key    images.Digest `json:"key"`    // fingerprint of the operator's key
 	// Highest role of the session; if it is absent, the operator's role applies.
-	Role    string    `json:"role,omitempty" enum:"reader,operator,admin"`
+	Role    string    `json:"role,omitempty" enum:"reader,operator,admin,vm-operator"`
 	Source  string    `json:"source"`          // IP address of the browser
 	Agent   string    `json:"agent,omitempty"` // User-Agent of the browser
 	Begun   time.Time `json:"begun"`           // time of the last sign-in with a link
 	Expires time.Time `json:"expires"`         // expiry of the session
 
 	Operator string `json:"operator,omitempty"` // name of the operator; computed on read
+	// End of the operator's access, if it has one; computed on read.
+	Until time.Time `json:"until,omitzero"`
 
 	ID     string    `json:"id,omitempty"`     // ID of the session; computed on read
 	Device bool      `json:"device,omitempty"` // the browser stays signed in for 90 days
@@ -67,7 +69,15 @@ func (s *Session) MaxExpiry() time.Time {
 	if s.Device {
 		return s.Expires
 	}
-	return s.Begun.Add(maxSessionLifetime)
+	return s.Limit(s.Begun.Add(maxSessionLifetime))
+}
+
+// Limit returns an expiry, or the end of the operator's access if that is earlier.
+func (s *Session) Limit(expiry time.Time) time.Time {
+	if !s.Until.IsZero() && s.Until.Before(expiry) {
+		return s.Until
+	}
+	return expiry
 }
 
 // Browser returns the names of the browser and the device, according to the User-Agent header.

@@ -15,8 +15,8 @@ func (c *Client) Operators(ctx context.Context) ([]api.Operator, error) {
 	return items, err
 }
 
-// SetOperator adds an operator, or changes the name or role of an existing one. Only Fingerprint, Name, Role, Key and
-// Replace are used.
+// SetOperator adds an operator, or changes the name or rights of an existing one. Only Fingerprint, Name, Role, VMs,
+// Until, Permanent, Key and Replace are used.
 func (c *Client) SetOperator(ctx context.Context, operator api.Operator) (*api.Operator, error) {
 	out := &api.Operator{}
 	_, err := c.call(ctx, http.MethodPut, operatorPath(operator.Fingerprint), operator, out)

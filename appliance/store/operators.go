@@ -19,7 +19,11 @@ func Operator(tx *Tx, site *api.Site, key images.Digest) *api.Operator {
 		out = &api.Operator{Schema: 1, Fingerprint: key}
 	}
 	out.Name = name
-	out.Role = role
+	rights := api.DecodeRights(role)
+	out.Role = rights.Role
+	out.VMs = rights.VMs
+	out.Until = rights.Until
+	out.Ended = rights.EndedAt(tx.Now())
 	return out
 }
 
