@@ -65,8 +65,10 @@ func (c backupSetup) siteFile(tx *store.Tx) (*trust.SiteFile, error) {
 	}
 	file.Config.Revision = 0
 	for _, key := range slices.Sorted(maps.Keys(site.Operators)) {
-		name, role, _ := api.ParseOperatorEntry(site.Operators[key])
-		file.Operators = append(file.Operators, trust.Operator{Name: name, Key: key, Role: role})
+		name, rights, _ := trust.OperatorOf(site, key)
+		if !rights.IsLimited() { // a site file has no limits; the backup has these operators
+			file.Operators = append(file.Operators, trust.Operator{Name: name, Key: key, Role: rights.Role})
+		}
 	}
 	return file, nil
 }

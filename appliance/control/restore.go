@@ -125,7 +125,8 @@ func (c *Config) reportReturned(
 		}
 		site := store.Sites().Get(tx, "site")
 		for key := range site.Operators {
-			name, role, _ := trust.OperatorOf(site, key)
+			name, rights, _ := trust.OperatorOf(site, key)
+			role := rights.String()
 			detail := "role " + role + ", key " + trust.Show(key)
 			note("operator", name, detail)
 			tx.Audit(by, "restore operator", "operator/"+name, detail)

@@ -64,7 +64,7 @@ func LinkedSite(chain []*x509.Certificate) string {
 }
 
 // SetFleetOperators replaces the operators who come from the fleet's documents. The site's own operators do not change,
-// and keep their role if the fleet has their key, too.
+// and keep their role if the fleet has their key, too. The people must have only the VMs of this site.
 func (m *Manager) SetFleetOperators(tx *store.Tx, by store.Actor, people []api.Person) {
 	if setFleetOperators(tx, by, people) {
 		retireShared(tx, by, "a removal or demotion in the fleet")
@@ -85,7 +85,7 @@ func setFleetOperators(tx *store.Tx, by store.Actor, people []api.Person) (reduc
 	maps.DeleteFunc(next, func(_ images.Digest, entry string) bool { return isFromFleet(entry) })
 	for _, p := range people {
 		if key, err := ReadKey(p.Key); err == nil && next[Fingerprint(key)] == "" {
-			next[Fingerprint(key)] = api.OperatorEntry(api.FleetOperatorPrefix+p.Name, p.Role)
+			next[Fingerprint(key)] = api.OperatorEntry(api.FleetOperatorPrefix+p.Name, p.Rights().Encode())
 		}
 	}
 	if maps.Equal(next, site.Operators) {
@@ -96,18 +96,29 @@ func setFleetOperators(tx *store.Tx, by store.Actor, people []api.Person) (reduc
 		if next[key] == "" {
 			store.Operators().Delete(tx, key.Hex())
 			endSessions(tx, key)
-			changes = append(changes, "removed "+entry)
+			changes = append(changes, "removed "+describeEntry(entry))
+			continue
+		}
+		_, former, _ := parseEntry(entry)
+		if _, rights, _ := parseEntry(next[key]); endsSessions(former, rights, tx.Now()) {
+			endSessions(tx, key)
 		}
 	}
 	for key, entry := range next {
 		if site.Operators[key] != entry {
-			changes = append(changes, entry)
+			changes = append(changes, describeEntry(entry))
 		}
 	}
 	slices.Sort(changes)
 	store.SetOperators(tx, next)
 	tx.Audit(by, "change operators of fleet", "site", api.Sanitize(strings.Join(changes, ", "), 1000))
 	return reducesAccess(site.Operators, next)
+}
+
+// describeEntry returns the entry of an operator from the fleet for the audit log.
+func describeEntry(entry string) string {
+	name, rights, _ := parseEntry(entry)
+	return api.OperatorEntry(name, rights.String())
 }
 
 func isFromFleet(name string) bool { return strings.HasPrefix(name, api.FleetOperatorPrefix) }

@@ -26,7 +26,8 @@ func TestFleetOperatorAfterRollback(t *testing.T) {
 			site = store.Sites().Get(tx, "site")
 			return nil
 		})
-		name, role, _ := trust.OperatorOf(site, bob.Fingerprint)
+		name, rights, _ := trust.OperatorOf(site, bob.Fingerprint)
+		role := rights.Role
 		if err != nil || name != "fleet:bob" || role != "admin" {
 			t.Fatalf("got %q with the role %q: %v", name, role, err)
 		}

@@ -1,6 +1,7 @@
 package trust
 
 import (
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -45,43 +46,40 @@ func Merge(tx, current *store.Tx, by store.Actor) (changes []api.RestoreChange) 
 	return changes
 }
 
-// mergeOperators returns the current operators that the backup has, too, each with the lower of their two roles. An
-// operator whose key was replaced is matched by name.
+// mergeOperators returns the current operators that the backup has, too, each with the rights in the backup if
+// their current ones include those. An operator whose key was replaced is matched by name.
 func mergeOperators(backup, now *api.Site, by store.Actor) (out map[images.Digest]string, changes []api.RestoreChange) {
 	note := func(name, action, detail string) {
 		changes = append(changes, api.RestoreChange{Kind: "operator", Name: name, Action: action, Detail: detail})
 	}
-	revoked := map[string]string{} // roles in the backup, by name
+	revoked := map[string]api.Rights{} // rights in the backup, by name
 	for _, key := range slices.Sorted(maps.Keys(backup.Operators)) {
-		if name, role, _ := OperatorOf(backup, key); now.Operators[key] == "" {
-			revoked[name] = role
+		if name, rights, _ := OperatorOf(backup, key); now.Operators[key] == "" {
+			revoked[name] = rights
 			note(name, api.RestoreOmits, "key "+Show(key))
 		}
 	}
 	out = map[images.Digest]string{}
 	for _, key := range slices.Sorted(maps.Keys(now.Operators)) {
-		name, role, _ := OperatorOf(now, key)
+		name, rights, _ := OperatorOf(now, key)
 		_, former, known := OperatorOf(backup, key)
 		if !known {
 			former, known = revoked[name]
 		}
 		switch {
-		case known && former == role:
+		case known && former.Encode() == rights.Encode():
 		case by.Name == "operator/"+name:
-			note(name, api.RestoreKeeps, "role "+role+", because they restore the site")
+			note(name, api.RestoreKeeps, "role "+rights.String()+", because they restore the site")
 		case !known:
 			note(name, api.RestoreRemoves, "added after the backup")
 			continue
-		case rank(former) < rank(role):
-			note(name, api.RestoreChanges, "role "+former+" instead of "+role)
-			role = former
+		case rights.Includes(former):
+			note(name, api.RestoreChanges, fmt.Sprintf("role %s instead of %s", former, rights))
+			rights = former
 		default:
-			note(name, api.RestoreKeeps, "role "+role+"; the backup has "+former)
+			note(name, api.RestoreKeeps, fmt.Sprintf("role %s; the backup has %s", rights, former))
 		}
-		out[key] = api.OperatorEntry(name, role)
+		out[key] = api.OperatorEntry(name, rights.Encode())
 	}
 	return out, changes
 }
-
-// rank orders the roles of operators by what they permit.
-func rank(role string) int { return slices.Index([]string{"reader", "operator", "admin"}, role) }

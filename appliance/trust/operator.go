@@ -50,12 +50,17 @@ func ReadKey(text string) (*ecdsa.PublicKey, error) {
 	return ecdsa.ParseUncompressedPublicKey(elliptic.P256(), append(uncompressed, y.FillBytes(make([]byte, 32))...))
 }
 
-// OperatorOf returns the name and role of the operator with a key, or false if the site record has none.
-func OperatorOf(site *api.Site, key images.Digest) (name, role string, ok bool) {
+// OperatorOf returns the name and rights of the operator with a key, or false if the site record has none.
+func OperatorOf(site *api.Site, key images.Digest) (name string, rights api.Rights, ok bool) {
 	if site == nil {
-		return "", "", false
+		return "", api.Rights{}, false
 	}
-	return api.ParseOperatorEntry(site.Operators[key])
+	return parseEntry(site.Operators[key])
+}
+
+func parseEntry(entry string) (name string, rights api.Rights, ok bool) {
+	name, role, ok := api.ParseOperatorEntry(entry)
+	return name, api.DecodeRights(role), ok
 }
 
 // Operators lists the operators, sorted by name.
@@ -69,7 +74,7 @@ func (m *Manager) Operators(ctx context.Context) (*api.List[*api.Operator], erro
 		}
 		for key := range site.Operators {
 			o := operatorRecord(tx, site, key)
-			o.RetiresShared = hasShared(tx)
+			o.RetiresShared = hasShared(tx) && !o.Rights().IsLimited()
 			out.Items = append(out.Items, o)
 		}
 		return nil
@@ -93,8 +98,8 @@ func operatorRecord(tx *store.Tx, site *api.Site, key images.Digest) *api.Operat
 // start.
 var operatorName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@+-]*$`)
 
-// SetOperator adds the operator with a key, or changes the name or role of an existing one. Only Name, Role, Key and
-// Replace of want are used. The result has a certificate if Key is set.
+// SetOperator adds the operator with a key, or changes the name or rights of an existing one. Only Name, Role, VMs,
+// Until, Permanent, Key and Replace of want are used. The result has a certificate if Key is set.
 func (m *Manager) SetOperator(
 	ctx context.Context, by store.Actor, key images.Digest, want *api.Operator,
 ) (out *api.Operator, err error) {
@@ -112,6 +117,10 @@ func (m *Manager) SetOperator(
 		if !known && public == nil {
 			return api.Invalid.Errorf("cannot add operator %s: the request has no key", want.Name)
 		}
+		rights, err := requestedRights(site, key, want, tx.Now())
+		if err != nil {
+			return err
+		}
 		if err := m.claimName(tx, site, by, key, want); err != nil {
 			return err
 		}
@@ -122,13 +131,16 @@ func (m *Manager) SetOperator(
 		if site.Operators == nil {
 			site.Operators = map[images.Digest]string{}
 		}
-		site.Operators[key] = api.OperatorEntry(want.Name, want.Role)
+		site.Operators[key] = api.OperatorEntry(want.Name, rights.Encode())
 		if err := hasAdmin(site); err != nil {
 			return api.Conflict.Errorf("cannot make operator %s %s: %v", want.Name, want.Role, err)
 		}
 		store.SetOperators(tx, site.Operators)
-		if rank(want.Role) < rank(former) {
-			retireShared(tx, by, "the demotion of "+want.Name)
+		if known && !rights.Includes(former) {
+			retireSharedOf(tx, by, former, "the demotion of "+want.Name)
+		}
+		if endsSessions(former, rights, tx.Now()) {
+			endSessions(tx, key)
 		}
 		out = operatorRecord(tx, site, key)
 		if !known {
@@ -143,7 +155,7 @@ func (m *Manager) SetOperator(
 			}
 		}
 		store.Operators().Put(tx, out)
-		tx.Audit(by, action, "operator/"+out.Name, fmt.Sprintf("role %s, key %s", out.Role, Show(key)))
+		tx.Audit(by, action, "operator/"+out.Name, fmt.Sprintf("role %s, key %s", rights, Show(key)))
 		out.Certificate = certificate
 		out.RetiresShared = hadShared && !hasShared(tx)
 		return nil
@@ -159,12 +171,12 @@ func validateOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, 
 			want.Name,
 		)
 	}
-	if !slices.Contains([]string{"admin", "operator", "reader"}, want.Role) {
-		return nil, api.Invalid.Errorf(
-			"cannot give operator %s the role %q: want admin, operator or reader",
-			want.Name,
-			want.Role,
-		)
+	if err := want.Rights().Validate(); err != nil {
+		return nil, api.Invalid.Errorf("cannot give operator %s the role %.40q: %v", want.Name, want.Role, err)
+	}
+	if want.Permanent && !want.Until.IsZero() {
+		return nil, api.Invalid.Errorf("cannot change operator %s: the request both sets and removes the end date",
+			want.Name)
 	}
 	if want.Key == "" {
 		return nil, nil
@@ -183,7 +195,7 @@ func validateOperator(key images.Digest, want *api.Operator) (crypto.PublicKey, 
 // claimName ensures that no other key has the name, so that a name in the audit log or in a removal is unambiguous.
 func (m *Manager) claimName(tx *store.Tx, site *api.Site, by store.Actor, key images.Digest, want *api.Operator) error {
 	for other := range site.Operators {
-		name, role, _ := OperatorOf(site, other)
+		name, rights, _ := OperatorOf(site, other)
 		if other == key || name != want.Name {
 			continue
 		}
@@ -201,9 +213,9 @@ func (m *Manager) claimName(tx *store.Tx, site *api.Site, by store.Actor, key im
 			by,
 			"remove operator",
 			"operator/"+name,
-			fmt.Sprintf("role %s, key %s; replaced by another key", role, Show(other)),
+			fmt.Sprintf("role %s, key %s; replaced by another key", rights, Show(other)),
 		)
-		retireShared(tx, by, "the replacement of the key of "+name)
+		retireSharedOf(tx, by, rights, "the replacement of the key of "+name)
 	}
 	return nil
 }
@@ -211,7 +223,7 @@ func (m *Manager) claimName(tx *store.Tx, site *api.Site, by store.Actor, key im
 // hasAdmin returns an error if the site has no admin of its own.
 func hasAdmin(site *api.Site) error {
 	for key := range site.Operators {
-		if name, role, _ := OperatorOf(site, key); role == "admin" && !isFromFleet(name) {
+		if name, rights, _ := OperatorOf(site, key); rights.Role == "admin" && !isFromFleet(name) {
 			return nil
 		}
 	}
@@ -234,7 +246,7 @@ func (m *Manager) RemoveOperator(
 ) (out *api.Operator, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
-		name, role, ok := OperatorOf(site, key)
+		name, rights, ok := OperatorOf(site, key)
 		if !ok {
 			return unknownOperator("remove operator", key)
 		}
@@ -242,7 +254,7 @@ func (m *Manager) RemoveOperator(
 			return api.Conflict.Errorf("cannot remove operator %s: the fleet adds them; use roost fleet person remove, "+
 				"or withdraw the permission people with roost site join --allow", name)
 		}
-		retires := retireShared(tx, by, "the removal of "+name)
+		retires := retireSharedOf(tx, by, rights, "the removal of "+name)
 		out = operatorRecord(tx, site, key)
 		out.RetiresShared = retires
 		delete(site.Operators, key)
@@ -252,7 +264,7 @@ func (m *Manager) RemoveOperator(
 		store.SetOperators(tx, site.Operators)
 		store.Operators().Delete(tx, key.Hex())
 		endSessions(tx, key)
-		tx.Audit(by, "remove operator", "operator/"+name, fmt.Sprintf("role %s, key %s", role, Show(key)))
+		tx.Audit(by, "remove operator", "operator/"+name, fmt.Sprintf("role %s, key %s", rights, Show(key)))
 		return nil
 	})
 	return out, err
@@ -272,11 +284,11 @@ func (m *Manager) RotateCredentials(
 ) (out *api.Operator, err error) {
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		site := store.Sites().Get(tx, "site")
-		name, _, ok := OperatorOf(site, key)
+		name, rights, ok := OperatorOf(site, key)
 		if !ok {
 			return unknownOperator("rotate credentials", key)
 		}
-		retires := retireShared(tx, by, "the rotation of the credentials of "+name)
+		retires := retireSharedOf(tx, by, rights, "the rotation of the credentials of "+name)
 		out = operatorRecord(tx, site, key)
 		out.Rotated = tx.Now()
 		store.Operators().Put(tx, out)

@@ -140,7 +140,7 @@ func TestWhoMayBeOperator(t *testing.T) {
 // TestNamesWithSpaces: a site may have been founded by somebody with a first name and a last name.
 func TestNamesWithSpaces(t *testing.T) {
 	site := &api.Site{Operators: map[images.Digest]string{"sha256:1": "Ann Smith admin", "sha256:2": "broken"}}
-	if name, role, ok := trust.OperatorOf(site, "sha256:1"); !ok || name != "Ann Smith" || role != "admin" {
+	if name, role, ok := trust.OperatorOf(site, "sha256:1"); !ok || name != "Ann Smith" || role.Role != "admin" {
 		t.Errorf("%q %q %v", name, role, ok)
 	}
 	for _, key := range []images.Digest{"sha256:2", "sha256:3"} {

@@ -39,11 +39,11 @@ func ReadRoster(tx *store.Tx) Roster {
 func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange) {
 	entries := map[images.Digest]string{}
 	for _, o := range r.Operators {
-		entries[o.Fingerprint] = api.OperatorEntry(o.Name, o.Role)
+		entries[o.Fingerprint] = api.OperatorEntry(o.Name, o.Rights().Encode())
 		store.Operators().Put(tx, o)
 	}
 	for _, o := range ReadRoster(tx).Operators {
-		name, role, stays := api.ParseOperatorEntry(entries[o.Fingerprint])
+		name, rights, stays := parseEntry(entries[o.Fingerprint])
 		change := api.RestoreChange{Kind: "operator", Name: o.Name}
 		switch {
 		case !stays:
@@ -51,9 +51,9 @@ func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange
 			change.Detail = "key " + Show(o.Fingerprint)
 			store.Operators().Delete(tx, o.Fingerprint.Hex())
 			tx.Audit(by, "remove operator", "operator/"+o.Name, change.Detail+"; removed after the backup")
-		case role != o.Role:
+		case rights.Encode() != o.Rights().Encode():
 			change.Action = api.RestoreKeeps
-			change.Detail = "role " + role + "; the backup has " + o.Role
+			change.Detail = "role " + rights.String() + "; the backup has " + o.Rights().String()
 			tx.Audit(by, "change operator", "operator/"+name, change.Detail)
 		default:
 			continue
@@ -63,7 +63,7 @@ func (r Roster) Apply(tx *store.Tx, by store.Actor) (changes []api.RestoreChange
 	for _, o := range r.Operators {
 		if _, _, known := OperatorOf(store.Sites().Get(tx, "site"), o.Fingerprint); !known {
 			change := api.RestoreChange{Kind: "operator", Name: o.Name, Action: api.RestoreKeeps}
-			change.Detail = "role " + o.Role + ", key " + Show(o.Fingerprint) + "; added after the backup"
+			change.Detail = "role " + o.Rights().String() + ", key " + Show(o.Fingerprint) + "; added after the backup"
 			tx.Audit(by, "add operator", "operator/"+o.Name, change.Detail)
 			changes = append(changes, change)
 		}

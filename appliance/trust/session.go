@@ -6,9 +6,11 @@ import (
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/sha512"
 	"encoding/base64"
 	"encoding/hex"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -34,16 +36,31 @@ const (
 func sessions() store.Table[api.Session] { return store.TableOf[api.Session]("session") }
 func tickets() store.Table[api.Session]  { return store.TableOf[api.Session]("ticket") }
 
-// newSecret returns a URL-safe secret of 256 bits, and its key in the store.
-func newSecret() (text, name string) {
+// limitedPrefix starts the secrets of operators with limited rights. They are hashed with another function, so that
+// release 0.4 finds no such session after a rollback. It would extend one beyond the end date, and send it events.
+const limitedPrefix = "limited." // frozen: in cookies
+
+// newSecret returns a URL-safe secret of 256 bits.
+func newSecret() string {
 	b := make([]byte, 32)
 	rand.Read(b) // never fails
-	text = base64.RawURLEncoding.EncodeToString(b)
-	return text, hashSecret(text)
+	return base64.RawURLEncoding.EncodeToString(b)
 }
 
+// newSecretFor returns the secret of a ticket or session of the operator with a key.
+func newSecretFor(tx *store.Tx, key images.Digest) string {
+	if _, rights, _ := OperatorOf(store.Sites().Get(tx, "site"), key); rights.IsLimited() {
+		return limitedPrefix + newSecret()
+	}
+	return newSecret()
+}
+
+// hashSecret returns the key of a secret in the store.
 func hashSecret(secret string) string {
 	sum := sha256.Sum256([]byte(secret))
+	if strings.HasPrefix(secret, limitedPrefix) {
+		sum = sha512.Sum512_256([]byte(secret))
+	}
 	return hex.EncodeToString(sum[:])
 }
 
@@ -60,13 +77,16 @@ func (m *Manager) IssueTicket(
 	if role != "" && !slices.Contains([]string{"admin", "operator", "reader"}, role) {
 		return nil, api.Invalid.Errorf("cannot sign in with the role %q: want admin, operator or reader", role)
 	}
-	text, name := newSecret()
-	out := &api.Ticket{Role: role, Ticket: text, Device: want.Device}
+	if role != "" && by.Role == api.RoleVMOperator {
+		return nil, api.Invalid.Errorf("cannot sign in with the role %s: yours is %s; omit --role", role, by.Role)
+	}
+	out := &api.Ticket{Role: role, Device: want.Device}
 	_, err := m.store.Update(ctx, func(tx *store.Tx) error {
 		pruneSessions(tx, key)
+		out.Ticket = newSecretFor(tx, key)
 		out.Expires = tx.Now().Add(ticketLifetime)
 		out.Name = consoleName(tx)
-		tickets().PutAs(tx, name, &api.Session{
+		tickets().PutAs(tx, hashSecret(out.Ticket), &api.Session{
 			Schema: 1, Key: key, Role: role, Source: by.Source, Begun: tx.Now(), Expires: out.Expires,
 			Device: want.Device,
 		})
@@ -141,19 +161,21 @@ func EndAllSessions(tx *store.Tx) {
 	}
 }
 
-// valid returns a session that has neither expired nor lost its operator; nil otherwise.
+// valid returns a session that has not expired, and whose operator still has access; nil otherwise.
 func valid(tx *store.Tx, s *api.Session) *api.Session {
 	if s == nil || !s.ValidAt(tx.Now()) {
 		return nil
 	}
-	name, role, ok := OperatorOf(store.Sites().Get(tx, "site"), s.Key)
-	if !ok {
+	name, rights, ok := OperatorOf(store.Sites().Get(tx, "site"), s.Key)
+	if !ok || rights.EndedAt(tx.Now()) {
 		return nil
 	}
 	s.Operator = name
-	s.Role = cmp.Or(s.Role, role)
-	if rank(role) < rank(s.Role) {
-		s.Role = role
+	s.Until = rights.Until
+	s.Expires = s.Limit(s.Expires)
+	s.Role = cmp.Or(s.Role, rights.Role)
+	if api.RoleRank(rights.Role) < api.RoleRank(s.Role) {
+		s.Role = rights.Role
 	}
 	return s
 }
@@ -227,8 +249,6 @@ func (m *Manager) BeginSession(
 	ticket, former string,
 	from *api.Session,
 ) (text string, s *api.Session, err error) {
-	text, name := newSecret()
-	key, _ := newSecret()
 	_, err = m.store.Update(ctx, func(tx *store.Tx) error {
 		s = valid(tx, tickets().Get(tx, hashSecret(ticket)))
 		if s == nil {
@@ -237,7 +257,7 @@ func (m *Manager) BeginSession(
 		tickets().Delete(tx, hashSecret(ticket))
 		s.Source = from.Source
 		s.Agent = from.Agent[:min(len(from.Agent), 200)]
-		s.Home = key
+		s.Home = newSecret()
 		s.Begun = tx.Now()
 		s.Used = tx.Now()
 		s.Expires = tx.Now().Add(api.SessionLifetime)
@@ -251,7 +271,9 @@ func (m *Manager) BeginSession(
 			}
 			sessions().Delete(tx, hashSecret(former))
 		}
-		sessions().PutAs(tx, name, s)
+		s.Expires = s.Limit(s.Expires)
+		text = newSecretFor(tx, s.Key)
+		sessions().PutAs(tx, hashSecret(text), s)
 		by := store.Actor{Name: "operator/" + s.Operator, Source: s.Source}
 		tx.AuditAccess(by, "sign in to console", by.Name, auditDetail(&api.Ticket{Role: s.Role, Device: s.Device}))
 		return nil

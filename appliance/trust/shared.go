@@ -31,12 +31,18 @@ func retireShared(tx *store.Tx, by store.Actor, cause string) bool {
 	return known
 }
 
-// reducesAccess reports whether a key loses its role, or gets a lower one. See [api.Site.Operators].
+// retireSharedOf is [retireShared] for a change of one operator. One with limited rights has no valid copy: release 0.4
+// denies them, and the change that limits an operator's rights is a demotion.
+func retireSharedOf(tx *store.Tx, by store.Actor, rights api.Rights, cause string) bool {
+	return !rights.IsLimited() && retireShared(tx, by, cause)
+}
+
+// reducesAccess reports whether a key without limits loses any of its rights. See [api.Site.Operators].
 func reducesAccess(before, after map[images.Digest]string) bool {
 	for key, entry := range before {
-		_, former, _ := api.ParseOperatorEntry(entry)
-		_, role, _ := api.ParseOperatorEntry(after[key])
-		if rank(role) < rank(former) {
+		_, former, _ := parseEntry(entry)
+		_, rights, _ := parseEntry(after[key])
+		if !former.IsLimited() && !rights.Includes(former) {
 			return true
 		}
 	}
