@@ -45,6 +45,8 @@ type Requester struct {
 	Account  *api.Account // the operator's
 	Site     *api.Site
 
+	Remaining time.Duration // time until the end date of the operator's access; 0: it has none
+
 	Placement *api.Placement
 	Groups    []*api.ServiceGroup // set for a host
 

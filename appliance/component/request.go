@@ -59,6 +59,12 @@ func (m *Manager) Access(
 		if o == nil || o.Role != caller.Role { // a browser session may have a lower role
 			return out, api.Denied.Errorf("cannot issue credentials of %s: request them with your own key", component)
 		}
+		if o.Ended {
+			return out, api.AccessEnded(by.Name, o.Until, "roost operator add "+o.Name)
+		}
+		if !o.Until.IsZero() {
+			out.Remaining = o.Until.Sub(tx.Now())
+		}
 		account = o.Account()
 		out.Account = &account
 		return out, nil

@@ -224,8 +224,12 @@ func operatorSubject(by component.Requester) (subject, error) {
 	if by.Account == nil {
 		return subject{}, api.Denied.Errorf("cannot issue a certificate of Kubernetes: request it with your own key")
 	}
+	life := lifeOperator
+	if by.Remaining > 0 { // the bindings to the role would outlast the end date
+		life = min(life, by.Remaining)
+	}
 	return subject{
-		name: by.Operator, group: groupOf(by.Role), account: accountGroup(by.Account.User), life: lifeOperator,
+		name: by.Operator, group: groupOf(by.Role), account: accountGroup(by.Account.User), life: life,
 	}, nil
 }
 

@@ -259,6 +259,15 @@ func TestKubeconfig(t *testing.T) {
 		leaf.NotAfter.After(noon().Add(25*time.Hour)) {
 		t.Errorf("certificate of %s until %s", got, leaf.NotAfter)
 	}
+	dated := component.Requester{Site: testSite(), Operator: "ann", Role: "reader", Remaining: time.Hour,
+		Placement: servers("h1"), Account: &api.Account{User: "ann-1", Role: "reader"}}
+	short, err := (Authority{}).Issue(have, dated, &join, noon())
+	if err == nil {
+		leaf, err = parseLeaf(short.Certificates[certOperator])
+	}
+	if err != nil || !leaf.NotAfter.Equal(noon().Add(time.Hour)) {
+		t.Errorf("the certificate outlasts the end date: %v", err)
+	}
 	text, err := access.Kubeconfig("edge", out, key)
 	if err != nil {
 		t.Fatal(err)

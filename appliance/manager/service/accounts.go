@@ -36,14 +36,14 @@ func (m *Manager) reconcileAccounts(tx *store.Tx, p *api.Placement, f *facts) ed
 	return edit{description: "the operators have changed", routine: true}
 }
 
-// operatorsByUser returns the site's operators, sorted by the users of their accounts.
+// operatorsByUser returns the operators who have accounts, sorted by their users. An operator of single VMs has none.
 func operatorsByUser(tx *store.Tx) (list []*api.Operator) {
 	site := store.Sites().Get(tx, "site")
 	if site == nil {
 		return nil
 	}
 	for key := range site.Operators {
-		if o := store.Operator(tx, site, key); o != nil {
+		if o := store.Operator(tx, site, key); o != nil && api.RoleRank(o.Role) > 0 && !o.Ended {
 			list = append(list, o)
 		}
 	}
