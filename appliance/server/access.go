@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/manager/software"
@@ -31,6 +32,9 @@ const (
 	admin     access = "admin"     // operator role: also manage access, receivers and backups
 
 	rootHolder access = "root" // only the holder of the site's root key
+
+	// vmOperator is a role of callers only. It has no rank, so a route refuses it unless its policy has an exemption.
+	vmOperator access = api.RoleVMOperator
 )
 
 // rank orders the operator roles. Each role includes the lower ones.
@@ -45,6 +49,9 @@ type call struct {
 	maxRole access       // role limit of a console session; empty: none
 	session *api.Session // console session; nil: the caller uses a certificate
 	dryRun  bool         // the request only previews a change
+
+	rights    api.Rights // rights of an operator, once they are authorized
+	grantedVM string     // UUID of the VM for which an operator of single VMs is admitted; may be empty
 }
 
 func (c *call) role() access { return access(c.by.Role) }
@@ -120,7 +127,7 @@ func (s *Server) authorize(c *call, r route) error {
 	case rootHolder:
 		return wrongCertificate(c, "it needs the site's root key")
 	}
-	return s.authorizeOperator(c, need)
+	return s.authorizeOperator(c, r)
 }
 
 func (s *Server) authorizeNode(c *call, r route) error {
@@ -163,43 +170,76 @@ func (s *Server) usesRetiredCA(c *call) (retired bool, err error) {
 	return retired, err
 }
 
-func (s *Server) authorizeOperator(c *call, need access) error {
+func (s *Server) authorizeOperator(c *call, r route) error {
 	return s.config.Store.View(c.ctx, func(tx *store.Tx) error {
-		name, role, err := checkRole(store.Sites().Get(tx, "site"), c, need)
-		if name != "" {
+		need := requirement{r.access, r.vmOperators, c.path("vm")}
+		found, err := checkRole(store.Sites().Get(tx, "site"), c, need, s.config.Now())
+		if found.name != "" {
 			c.caller.Kind = "operator"
-			c.by.Name = "operator/" + name
-			c.by.Role = string(role)
+			c.by.Name = "operator/" + found.name
+			c.by.Role = string(found.role)
+			c.rights = found.rights
+		}
+		if found.vm != "" {
+			c.grantedVM = found.vm
+			c.request.SetPathValue("vm", found.vm)
 		}
 		return err
 	})
 }
 
-// checkRole looks up the operator in the site record, and returns an error if their role is lower than need.
-func checkRole(site *api.Site, c *call, need access) (name string, role access, err error) {
+// requirement is what a request demands of an operator.
+type requirement struct {
+	role        access
+	vmOperators vmAdmission
+	vm          string // name or UUID of the VM that the request concerns; may be empty
+}
+
+// admission is the operator that [checkRole] has found, also if it refuses them.
+type admission struct {
+	name   string
+	role   access // effective role
+	rights api.Rights
+	vm     string // UUID of the VM for which an operator of single VMs is admitted; may be empty
+}
+
+// checkRole looks up the operator in the site record, and returns an error if their rights do not meet need.
+func checkRole(site *api.Site, c *call, need requirement, now time.Time) (found admission, err error) {
 	if c.caller.Kind != "operator" && !isFromFleet(site, c) {
-		return "", "", wrongCertificate(c, "it needs an operator's certificate")
+		return found, wrongCertificate(c, "it needs an operator's certificate")
 	}
 	if site == nil {
-		return "", "", api.Denied.Errorf("cannot do this: the site has no operators yet")
+		return found, api.Denied.Errorf("cannot do this: the site has no operators yet")
 	}
-	name, text, ok := trust.OperatorOf(site, c.caller.Fingerprint)
+	name, rights, ok := trust.OperatorOf(site, c.caller.Fingerprint)
 	if !ok {
-		return "", "", &api.Problem{
+		return found, &api.Problem{
 			Kind:   api.Denied,
 			Detail: fmt.Sprintf("cannot do this as %s: this key is not one of the site's operators", c.by.Name),
 			Hint:   "an admin or the holder of the site's root key can add it with roost operator add",
 		}
 	}
-	role = access(text)
-	if c.maxRole != "" && rank(c.maxRole) < rank(role) {
-		role = c.maxRole
+	found = admission{name: name, role: access(rights.Role), rights: rights}
+	if c.maxRole != "" && rank(c.maxRole) < rank(found.role) {
+		found.role = c.maxRole
 	}
-	if rank(role) < rank(need) {
+	switch {
+	case rights.EndedAt(now):
+		err = accessEnded(name, rights.Until)
+	case found.role == vmOperator:
+		found.vm, err = admitVMOperator(name, rights, need)
+	case rank(found.role) < rank(need.role):
 		err = api.Denied.Errorf("cannot do this as operator/%s: it needs the role %s, but the caller has the role %s",
-			name, need, role)
+			name, need.role, found.role)
 	}
-	return name, role, err
+	return found, err
+}
+
+func accessEnded(name string, until time.Time) error {
+	if person, fromFleet := strings.CutPrefix(name, api.FleetOperatorPrefix); fromFleet {
+		return api.AccessEnded("operator/"+name, until, "roost fleet person add "+person)
+	}
+	return api.AccessEnded("operator/"+name, until, "roost operator add "+name)
 }
 
 // wrongCertificate returns the error for a caller without the kind of certificate that a route requires.

@@ -14,7 +14,8 @@ func (s *Server) controllerRoutes() []route {
 	get := http.MethodGet
 	post := http.MethodPost
 	return []route{
-		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale().onController(),
+		on(get, "/v1/site/status", reader, "showStatusOfSite", s.siteStatus).activeOnly().allowStale().onController().
+			probed(),
 		on(get, "/v1/site/services", reader, "showServicesOfSite", s.siteServices),
 		on(post, "/v1/node/vote", node, "askForAPlaceAmongTheSite'sControllers", s.joinStore).
 			audited("ask for a place among the site's controllers").

@@ -2,6 +2,7 @@ package server
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"net/http"
 
@@ -117,8 +118,8 @@ func interrupted(method string) error {
 	}
 }
 
-// refuse responds with the error. It audits refused changes and reads of secrets, but only those of operators, because
-// unauthenticated callers could otherwise fill the audit log.
+// refuse responds with the error. It audits refused changes and reads of secrets, and all denials of operators with
+// limited rights. It audits only operators, because unauthenticated callers could otherwise fill the audit log.
 func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 	var p *api.Problem
 	if !errors.As(err, &p) {
@@ -131,7 +132,8 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 		)
 		p = &api.Problem{}
 	}
-	isAudited := r.Method != http.MethodGet && !c.dryRun || r.readsSecrets() && p.Kind == api.Denied
+	auditsDenial := r.readsSecrets() || c.rights.IsLimited() && !r.isProbed
+	isAudited := r.Method != http.MethodGet && !c.dryRun || auditsDenial && p.Kind == api.Denied
 	if isAudited && (c.caller.Kind == "operator" || c.caller.Kind == "root") {
 		result := string(p.Kind)
 		if result == "" {
@@ -143,7 +145,7 @@ func (s *Server) refuse(c *call, r route, w http.ResponseWriter, err error) {
 			return
 		}
 		_, auditErr := s.config.Store.Update(c.ctx, func(tx *store.Tx) error {
-			tx.AuditResult(c.by, r.action, c.subject(), result, detail)
+			tx.AuditResult(c.by, cmp.Or(r.action, r.ID), c.subject(), result, detail)
 			return nil
 		})
 		if auditErr != nil {

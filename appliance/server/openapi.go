@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/rest"
@@ -41,6 +42,9 @@ func describe() (*rest.Description, error) {
 		e := rest.Endpoint{Operation: r.Operation, Access: string(r.access), Public: r.access == anyone}
 		if r.root {
 			e.Note = "The site's root certificate and key are also accepted as the client certificate."
+		}
+		if r.vmOperators != refusesVMOperators {
+			e.Note = strings.TrimSpace(e.Note + " The role `vm-operator` may also call it, for what is their own.")
 		}
 		endpoints = append(endpoints, e)
 	}

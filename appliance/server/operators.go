@@ -30,9 +30,9 @@ func (s *Server) operatorRoutes() []route {
 		on(post, one+"/rotate", admin, "rotateCredentials", act("fingerprint", s.config.Trust.RotateCredentials)).
 			audited("rotate credentials").orRoot(),
 		on(post, "/v1/operator/certificate", reader, "renewOwnCertificate", s.renewOperator).
-			audited("renew own certificate"),
+			audited("renew own certificate").filteredForVMOperators(),
 		on(post, "/v1/operator/ticket", reader, "letABrowserSignInToTheConsole", s.issueTicket).
-			audited("let a browser sign in to the console").optionalBody(),
+			audited("let a browser sign in to the console").optionalBody().filteredForVMOperators(),
 	}
 }
 
@@ -72,7 +72,8 @@ func (s *Server) refresh(ctx context.Context) {
 	}
 	s.headers.Store(&headers)
 	s.controllers.Store(&urls)
-	s.streams.cancelDenied(open, site)
+	s.streams.cancelDenied(open, site, s.config.Now())
+	s.streams.cancelAtEndDates(site, s.config.Now)
 }
 
 // listControllers adds the controllers to a response, unless this one may have missed a change. Hosts replace their

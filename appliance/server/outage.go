@@ -56,7 +56,7 @@ func (s *Server) requireActive(c *call) error {
 		return err
 	}
 	denied := s.config.Store.LocalView(c.ctx, func(tx *store.Tx) error {
-		_, _, err := checkRole(store.Sites().Get(tx, "site"), c, reader)
+		_, err := checkRole(store.Sites().Get(tx, "site"), c, requirement{role: reader}, s.config.Now())
 		return err
 	})
 	if denied != nil {

@@ -15,6 +15,9 @@ type policy struct {
 	hosts func(api.Personality) bool
 	root  bool // the holder of the site's root key may also call it
 
+	vmOperators vmAdmission // see vm_access.go
+	isProbed    bool        // clients call it by themselves, so that a refusal is not audited
+
 	routine  bool      // the route needs no recent sign-in, except for the calls that unless selects
 	unless   condition // may be nil
 	previews condition // selects the calls that are dry runs; nil: none
@@ -66,6 +69,12 @@ func (r route) admits(p api.Personality) bool {
 // orRoot also admits the holder of the site's root key, who can always add an admin.
 func (r route) orRoot() route {
 	r.root = true
+	return r
+}
+
+// probed declares the read with which clients find the active controller, whatever their role.
+func (r route) probed() route {
+	r.isProbed = true
 	return r
 }
 

@@ -38,6 +38,8 @@ const matrixHeader = `# The callers that the API admits. TestAccessMatrix calls 
 #             ro   a removed operator                hub  a controller's key, through the hub
 # Hosts       wit  witness     sto  storage     wrk  worker     ctl  controller     aio  all-in-one
 # Keys        key  the site's root key     R  reader     O  operator     A  admin
+# Limited     V  operator of the VM in the path     oV  operator of another VM     sV  session of V
+#             end  an operator whose end date has passed
 # Browsers    sR, sO, sA  sessions of an admin that are limited to a role
 #             old  a session of an admin who signed in more than 12 hours ago
 #
@@ -80,7 +82,35 @@ func (o *office) addHost(personality string) {
 	}
 }
 
+// addOperator adds an operator, and a caller with their name.
+func (o *office) addOperator(name string, rights api.Rights) {
+	o.t.Helper()
+	key, _ := certs.NewKey()
+	cert, err := o.server.config.Authority.Operator(key.Public(), name, time.Now())
+	if err != nil {
+		o.t.Fatal(err)
+	}
+	o.callers[name] = connection(o.t, cert)
+	_, err = o.store.Update(o.t.Context(), func(tx *store.Tx) error {
+		operators := store.Sites().Get(tx, "site").Operators
+		operators[o.key(name)] = api.OperatorEntry(name, rights.Encode())
+		store.SetOperators(tx, operators)
+		return nil
+	})
+	if err != nil {
+		o.t.Fatal(err)
+	}
+}
+
 func (o *office) everyCaller() []caller {
+	for name, vm := range map[string]string{"contractor": "nothing", "neighbor": "other"} {
+		granted := api.GrantedVM{ID: "11111111-0000-0000-0000-000000000000", Name: vm}
+		o.addOperator(name, api.Rights{Role: api.RoleVMOperator, VMs: []api.GrantedVM{granted}})
+	}
+	o.addOperator("ended", api.Rights{Role: "operator", Until: time.Now()})
+	contractor := &api.Session{
+		Operator: "contractor", Key: o.key("contractor"), Role: api.RoleVMOperator, Begun: time.Now(),
+	}
 	for _, personality := range api.Personalities() {
 		o.addHost(personality)
 	}
@@ -97,6 +127,8 @@ func (o *office) everyCaller() []caller {
 		{column: "R", name: "reader"}, {column: "O", name: "operator"}, {column: "A", name: "admin"},
 		{column: "sR", session: session("reader", 0)}, {column: "sO", session: session("operator", 0)},
 		{column: "sA", session: session("admin", 0)}, {column: "old", session: session("admin", 80*24*time.Hour)},
+		{column: "V", name: "contractor"}, {column: "oV", name: "neighbor"}, {column: "sV", session: contractor},
+		{column: "end", name: "ended"},
 	}
 }
 
@@ -226,6 +258,9 @@ func TestDefaultsAreStrictest(t *testing.T) {
 		{on(http.MethodPost, "/v1/new", "", "change", succeed), "A sA"},
 		{on(http.MethodGet, "/v1/new", "", "read", succeed), "A sA"},
 		{on(http.MethodGet, "/v1/new", node, "readAsHost", succeed), "ctl aio"},
+		{on(http.MethodGet, "/v1/vms/{vm}/new", reader, "readVM", succeed), "R O A sR sO sA old"},
+		{on(http.MethodGet, "/v1/vms/{vm}/new", operator, "useVM", succeed).orVMOperator(), "O A sO sA V sV"},
+		{on(http.MethodGet, "/v1/new", operator, "useNoVM", succeed).orVMOperator(), "O A sO sA"},
 	} {
 		o.server.routes = []route{test.route.withDefaults()}
 		o.handler = o.server.Handler()

@@ -188,6 +188,7 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 	defer func() {
 		stop()
 		<-following
+		s.streams.cancelAtEndDates(nil, s.config.Now)
 	}()
 	defer s.serveCalls(server)()
 	served := make(chan error, 1)

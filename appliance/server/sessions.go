@@ -13,9 +13,9 @@ import (
 
 func (s *Server) sessionRoutes() []route {
 	return []route{
-		on(http.MethodGet, "/v1/sessions", reader, "listSessionsOfBrowsers", s.sessions),
+		on(http.MethodGet, "/v1/sessions", reader, "listSessionsOfBrowsers", s.sessions).filteredForVMOperators(),
 		on(http.MethodPost, "/v1/sessions/{session}/end", reader, "endSession", s.endSession).
-			audited("end session").anySession(),
+			audited("end session").anySession().filteredForVMOperators(),
 	}
 }
 

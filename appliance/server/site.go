@@ -29,7 +29,8 @@ func (s *Server) site(c *call, _ *nothing) (*api.Site, error) {
 		}
 		return nil
 	})
-	if _, _, denied := checkRole(site, c, reader); err == nil && denied != nil {
+	_, denied := checkRole(site, c, requirement{role: reader}, s.config.Now())
+	if err == nil && denied != nil {
 		site.Operators = nil
 	}
 	return site, err

@@ -9,18 +9,21 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/trust"
 )
 
-// streams tracks the long-running requests of operators: watches and release transfers, which can last for hours. They
-// are canceled when the operator is removed or loses the required role.
+// streams tracks the long-running requests of operators, such as watches and screens, which can last for hours. They
+// are canceled when the operator is removed, loses the required rights, or reaches their end date.
 type streams struct {
-	mu    sync.Mutex // guards calls; held during a cancellation, so that none happens after the handler has returned
+	// mu guards the fields. It is held during a cancellation, so that none happens after the handler has returned.
+	mu    sync.Mutex
 	calls map[*call]stream
+	timer *time.Timer // timer of the next end date; may be nil
 }
 
 type stream struct {
 	caller    *call // a copy, because authorization changes the original concurrently
-	need      access
+	need      requirement
 	cancel    context.CancelFunc
 	transport *http.ResponseController
 }
@@ -31,11 +34,11 @@ func (s *Server) authorizeStream(c *call, w http.ResponseWriter, r route) error 
 	if err := s.authorize(c, r); err != nil || c.caller.Kind != "operator" {
 		return err
 	}
-	s.streams.add(c, w, r.access)
+	s.streams.add(c, w, requirement{r.access, r.vmOperators, c.grantedVM})
 	return s.authorize(c, r) // the operator may have been removed before the registration
 }
 
-func (p *streams) add(c *call, w http.ResponseWriter, need access) {
+func (p *streams) add(c *call, w http.ResponseWriter, need requirement) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	c.ctx = ctx
 	c.request = c.request.WithContext(ctx)
@@ -63,8 +66,8 @@ func (p *streams) list() []*call {
 	return slices.Collect(maps.Keys(p.calls))
 }
 
-// cancelDenied cancels those of the requests that are still running, and whose operators no longer have their role.
-func (p *streams) cancelDenied(calls []*call, site *api.Site) {
+// cancelDenied cancels those of the requests that are still running, and whose operators no longer have their rights.
+func (p *streams) cancelDenied(calls []*call, site *api.Site, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, c := range calls {
@@ -72,11 +75,51 @@ func (p *streams) cancelDenied(calls []*call, site *api.Site) {
 		if !running {
 			continue
 		}
-		if _, _, err := checkRole(site, stream.caller, stream.need); err != nil {
-			stream.cancel()
-			// Reading a body ignores the context. A writer without deadlines has no body in transit.
-			stream.transport.SetReadDeadline(time.Now())
-			stream.transport.SetWriteDeadline(time.Now())
+		if _, err := checkRole(site, stream.caller, stream.need, now); err != nil {
+			stream.abort()
 		}
 	}
+}
+
+func (s stream) abort() {
+	s.cancel()
+	// Reading a body ignores the context. A writer without deadlines has no body in transit.
+	s.transport.SetReadDeadline(time.Now())
+	s.transport.SetWriteDeadline(time.Now())
+}
+
+// cancelAtEndDates cancels the requests of the operators in a site record as they reach their end dates, until it is
+// called with the next record or with nil. It needs no quorum.
+func (p *streams) cancelAtEndDates(site *api.Site, clock func() time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cancelEnded(site, clock)
+}
+
+// cancelEnded cancels the requests of operators whose access has ended, and schedules its next run. The caller holds
+// p.mu.
+func (p *streams) cancelEnded(site *api.Site, clock func() time.Time) {
+	if p.timer != nil {
+		p.timer.Stop()
+		p.timer = nil
+	}
+	now := clock()
+	for _, stream := range p.calls {
+		if _, rights, _ := trust.OperatorOf(site, stream.caller.caller.Fingerprint); rights.EndedAt(now) {
+			stream.abort()
+		}
+	}
+	next := trust.NextEndDate(site, now)
+	if next.IsZero() {
+		return
+	}
+	var timer *time.Timer
+	timer = time.AfterFunc(next.Sub(now), func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if p.timer == timer { // otherwise a newer record has arrived
+			p.cancelEnded(site, clock)
+		}
+	})
+	p.timer = timer
 }

@@ -23,26 +23,26 @@ func VMRoutes(m *vm.Manager, usage *usage.Manager) Routes {
 		one, operations   = "/v1/vms/{vm}", "/v1/vm-operations"
 	)
 	a := vmAPI{m, usage}
-	history := func(c *call, _ *nothing) (*api.VMOperations, error) {
-		return m.Operations(c.ctx, c.request.URL.Query().Get("vm"))
-	}
 	routes := Routes{
 		// A standby controller could not generate the secrets of OpenStack.
-		on(get, "/v1/vms", reader, "listVMs", list(m.List)).activeOnly(),
-		on(get, one, reader, "showVM", show("vm", m.Show)).activeOnly(),
+		on(get, "/v1/vms", reader, "listVMs", a.list).activeOnly().filteredForVMOperators(),
+		on(get, one, reader, "showVM", a.show).activeOnly().orVMOperator(),
 		// Guests print passwords.
-		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).audited("read serial log of VM").activeOnly(),
+		on(get, one+"/log", operator, "showLogOfVM", show("vm", m.Log)).audited("read serial log of VM").activeOnly().
+			orVMOperator(),
 		on(get, one+"/graphs", reader, "showGraphsOfVM", a.vmGraphs).reads("period").activeOnly(),
 		onStream(get, one+"/screen", operator, "openScreenOfVM", a.vmScreen).
-			auditedByHandler(vm.ActionConsole).producing(rest.WebSocket).activeOnly(),
+			auditedByHandler(vm.ActionConsole).producing(rest.WebSocket).activeOnly().orVMOperator(),
 
 		on(post, "/v1/vms", operator, "createVM", submit(m.Create)).audited(vm.ActionCreate).
 			maxBody(2 * rest.BodyLimit),
 		on(remove, one, operator, "deleteVM", act("vm", m.Delete)).audited(vm.ActionDelete),
-		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart).anySession(),
-		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop).anySession(),
+		on(post, one+"/start", operator, "startVM", act("vm", m.Start)).audited(vm.ActionStart).anySession().
+			orVMOperator(),
+		on(post, one+"/stop", operator, "stopVM", act("vm", m.Stop)).audited(vm.ActionStop).anySession().
+			orVMOperator(),
 		on(post, one+"/restart", operator, "restartVM", change("vm", m.Restart)).
-			audited(vm.ActionRestart).optionalBody().anySession(),
+			audited(vm.ActionRestart).optionalBody().anySession().orVMOperator(),
 		on(post, one+"/resize", operator, "resizeVM", change("vm", m.Resize)).audited(vm.ActionResize),
 		on(post, one+"/migrate", operator, "migrateVM", change("vm", m.Migrate)).
 			audited(vm.ActionMigrate).optionalBody().anySession(),
@@ -61,8 +61,8 @@ func VMRoutes(m *vm.Manager, usage *usage.Manager) Routes {
 		on(post, one+"/snapshots/{snapshot}/revert", operator, "revertVM", onPartOfVM("snapshot", m.Revert)).
 			audited(vm.ActionRevert),
 
-		on(get, operations, reader, "listVMOperations", history).reads("vm"),
-		on(get, operations+"/{operation}", reader, "showVMOperation", show("operation", m.Operation)),
+		on(get, operations, reader, "listVMOperations", a.operations).reads("vm").filteredForVMOperators(),
+		on(get, operations+"/{operation}", reader, "showVMOperation", a.operation).filteredForVMOperators(),
 		on(post, operations+"/{operation}/cancel", operator, "cancelVMOperation", act("operation", m.Cancel)).
 			audited(vm.ActionCancel),
 	}
