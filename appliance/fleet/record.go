@@ -96,8 +96,8 @@ func (r *Record) Operators() []api.Person {
 	if err != nil {
 		return nil
 	}
-	group := r.Admission().Group
-	return slices.DeleteFunc(f.Everyone(), func(p api.Person) bool { return !p.Covers(group) })
+	admission := r.Admission()
+	return f.PeopleAt(admission.Site, admission.Group)
 }
 
 // Describe returns the membership in one line, for the audit log. r may be nil.

@@ -5,8 +5,9 @@
 // checks against the same pinned key.
 //
 // Promises: a document is accepted only for its own kind and fleet, only from a signer with the right to sign it, and
-// never below a version that was accepted before. Dates are not used. A list of people does not undo a removal or a
-// change that was accepted before, unless its signer has named that person again.
+// never below a version that was accepted before. No document expires: the hub and each site apply the end date of a
+// person by their own clocks. A list of people does not undo a removal or a change that was accepted before, unless its
+// signer has named that person again.
 //
 // # Replacing the fleet key
 //
@@ -192,6 +193,8 @@ func (f *Fleet) Order(
 	switch {
 	case signer == nil || api.RoleRank(signer.Role) < api.RoleRank("operator") || !signer.Covers(site.Group):
 		return nil, nil, refusal(o, fmt.Errorf("its signer is not an operator of group %s", site.Group))
+	case !signer.Until.IsZero(): // the order would remain valid
+		return nil, nil, refusal(o, errors.New("the access of its signer has an end date; ask another operator"))
 	case o.Site != site.Site:
 		return nil, nil, refusal(o, errors.New("it is for another site"))
 	case o.Name != site.Name || o.Group != site.Group:
@@ -202,11 +205,17 @@ func (f *Fleet) Order(
 	return o, signer, newer(o, o.Version, after)
 }
 
+// people verifies a list of people. The result has those with limits among the others.
 func (f *Fleet) people(d *api.SignedDocument) (*api.People, error) {
 	p := &api.People{}
 	if err := f.readFromAdmin(d, p, &p.DocumentHeader); err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(p.People, isLimited) {
+		return nil, refusal(p, errors.New("it lists a person with limits where release 0.4 would ignore them"))
+	}
+	p.People = append(p.People, p.Limited...)
+	p.Limited = nil
 	return p, refusal(p, errors.Join(validatePeople(p.People), validateChanges(p)))
 }
 

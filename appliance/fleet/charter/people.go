@@ -34,14 +34,37 @@ func (f *Fleet) NextPeople(header api.DocumentHeader, people []api.Person, renew
 	changes := api.KeyChanges{}
 	for _, p := range slices.Concat(f.People.People, people) {
 		same := func(q api.Person) bool {
-			return p.Key == q.Key && p.Name == q.Name && p.Role == q.Role && slices.Equal(p.Groups, q.Groups)
+			return p.Key == q.Key && p.Name == q.Name && p.Role == q.Role && slices.Equal(p.Groups, q.Groups) &&
+				slices.Equal(p.VMs, q.VMs) && p.Until.Equal(q.Until)
 		}
 		if slices.Contains(renew, p.Key) || !slices.ContainsFunc(f.People.People, same) ||
 			!slices.ContainsFunc(people, same) {
 			changes[p.Key] = header.Version
 		}
 	}
-	return &api.People{DocumentHeader: header, People: people, Changes: merge(f.Changes, changes)}
+	next := &api.People{DocumentHeader: header, People: []api.Person{}, Changes: merge(f.Changes, changes)}
+	for _, p := range people {
+		if isLimited(p) {
+			next.Limited = append(next.Limited, p)
+		} else {
+			next.People = append(next.People, p)
+		}
+	}
+	return next
+}
+
+func isLimited(p api.Person) bool { return p.Rights().IsLimited() }
+
+// PeopleAt returns the people who are operators of the site with an ID and a group, each with only the VMs of that
+// site.
+func (f *Fleet) PeopleAt(site, group string) (people []api.Person) {
+	for _, p := range f.Everyone() {
+		if p.Reaches(site, group) {
+			p.VMs = slices.DeleteFunc(slices.Clone(p.VMs), func(vm api.FleetVM) bool { return vm.Site != site })
+			people = append(people, p)
+		}
+	}
+	return people
 }
 
 // merge returns the newer change of each key. Above the limit it drops the oldest, so that a removal never fails. All

@@ -1,6 +1,7 @@
 package charter
 
 import (
+	"cmp"
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
@@ -8,12 +9,14 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/trust"
+	"roost/images"
 )
 
 const (
 	maxURLs   = 4
 	maxAdmins = 20
-	maxPeople = 500 // each can become an entry of a site's record
+	maxPeople = 500  // each can become an entry of a site's record
+	maxVMs    = 1000 // of all people together
 
 	maxRecoveryKeys = 4 // each adds to every admission
 
@@ -54,6 +57,7 @@ func validatePeople(people []api.Person) error {
 		return fmt.Errorf("it has %d people, and the limit is %d", len(people), maxPeople)
 	}
 	seen := map[string]bool{}
+	vms := 0
 	for _, p := range people {
 		key, err := trust.ReadKey(p.Key)
 		switch {
@@ -61,20 +65,37 @@ func validatePeople(people []api.Person) error {
 			return fmt.Errorf("cannot use name %.70q: want letters, digits and . _ @ + -, at most 64", p.Name)
 		case err != nil || trust.ShowKey(key) != p.Key:
 			return fmt.Errorf("the key of %s is not one that roost operator key prints", p.Name)
-		case api.RoleRank(p.Role) == 0:
-			return fmt.Errorf("the role of %s is not admin, operator or reader", p.Name)
 		case seen["name "+p.Name] || seen[p.Key]:
 			return fmt.Errorf("the name or the key of %s appears twice", p.Name)
 		}
 		seen["name "+p.Name] = true
 		seen[p.Key] = true
-		for _, group := range p.Groups {
-			if err := CheckName("group", group); err != nil {
-				return err
-			}
+		if err := validateRights(p); err != nil {
+			return fmt.Errorf("the role of %s is not valid: %w", p.Name, err)
 		}
+		vms += len(p.VMs)
+	}
+	if vms > maxVMs {
+		return fmt.Errorf("it grants %d VMs, and the limit is %d", vms, maxVMs)
 	}
 	return nil
+}
+
+func validateRights(p api.Person) error {
+	errs := []error{p.Rights().Validate()}
+	if p.Role == api.RoleVMOperator && len(p.Groups) > 0 {
+		errs = append(errs, errors.New("an operator of single VMs has no groups"))
+	}
+	for _, group := range p.Groups {
+		errs = append(errs, CheckName("group", group))
+	}
+	for _, vm := range p.VMs {
+		errs = append(errs, CheckName("site", vm.SiteName))
+		if _, err := images.ParseDigest("sha256:" + vm.Site); err != nil {
+			errs = append(errs, fmt.Errorf("%.70q is not the ID of a site", vm.Site))
+		}
+	}
+	return cmp.Or(errs...)
 }
 
 func validateChanges(p *api.People) error {
