@@ -93,6 +93,9 @@ func (h *Hub) authorize(c *call, r *route) error {
 	if err := h.identify(c); err != nil {
 		return err
 	}
+	if c.isVMOperator() && !r.vmOperators {
+		return errVMOperator(c.person)
+	}
 	if name := c.request.PathValue("site"); slices.Contains(r.Query, "removed") && c.query("removed") == "true" {
 		var err error
 		c.site, err = h.findRemoved(c.person, name)
@@ -101,17 +104,20 @@ func (h *Hub) authorize(c *call, r *route) error {
 		}
 	} else if name != "" {
 		c.site = h.find(c.person, name)
+		if c.site == nil && c.isVMOperator() {
+			return errVMOperator(c.person)
+		}
 		if c.site == nil {
 			return errNoSite(name)
 		}
 	}
 	switch {
-	case api.RoleRank(c.person.Role) < api.RoleRank(r.access):
+	case !c.isVMOperator() && api.RoleRank(c.person.Role) < api.RoleRank(r.access):
 		return api.Denied.Errorf("cannot do this as %s: it needs the role %s, but the caller has the role %s",
 			c.person.Name, r.access, c.person.Role)
 	case r.global && len(c.person.Groups) > 0:
 		return api.Denied.Errorf("cannot do this as %s: it needs access to all groups", c.person.Name)
-	case r.keyOnly && c.browser:
+	case (r.keyOnly || c.isVMOperator()) && c.browser:
 		return api.Denied.Errorf("cannot do this from a browser: it needs a person's key")
 	}
 	return nil
@@ -137,7 +143,20 @@ func (h *Hub) identify(c *call) error {
 		}
 	}
 	c.person = &person
+	if person.Rights().EndedAt(h.config.Now()) {
+		return api.AccessEnded(person.Name, person.Until, "roost fleet person add "+person.Name)
+	}
 	return nil
+}
+
+// isVMOperator reports whether the caller may use only single VMs. The hub only connects them to the sites of those.
+func (c *call) isVMOperator() bool { return c.person != nil && c.person.Role == api.RoleVMOperator }
+
+func errVMOperator(p *api.Person) error {
+	problem := api.Denied.Errorf("cannot do this as %s: your access is limited to the VMs %s", p.Name,
+		strings.Join(p.VMNames(), ", "))
+	problem.Hint = "run roost vm list --site " + p.VMs[0].SiteName
+	return problem
 }
 
 // find returns the site with a name if the person has access to it, and nil otherwise.
@@ -145,7 +164,7 @@ func (h *Hub) find(p *api.Person, name string) *site {
 	i, found := slices.BinarySearchFunc(h.byName, name, func(s *site, name string) int {
 		return strings.Compare(s.name, name)
 	})
-	if !found || p != nil && !p.Covers(h.byName[i].group) {
+	if !found || p != nil && !p.Reaches(h.byName[i].id, h.byName[i].group) {
 		return nil
 	}
 	return h.byName[i]

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 	"text/tabwriter"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/hub/session"
@@ -26,6 +27,8 @@ const matrixHeader = `# The callers that the API of the hub admits. TestAccessMa
 # Sites       site  an admitted site
 # Keys        R  reader     O  operator     A  admin     gA  admin of some groups
 # Browsers    sR, sO, sA  sessions of these people
+# Limited     V  operator of single VMs     sV  a session from before they became that
+#             end  an operator whose end date has passed
 #
 # A handler can refuse more, such as the sites of other groups, or a document with a wrong signature.
 
@@ -34,15 +37,18 @@ const matrixHeader = `# The callers that the API of the hub admits. TestAccessMa
 func TestAccessMatrix(t *testing.T) {
 	h := &Hub{sites: map[string]*site{"site": {}}, people: map[string]api.Person{
 		"R": {Key: "R", Role: reader}, "O": {Key: "O", Role: operator}, "A": {Key: "A", Role: admin},
-		"gA": {Key: "gA", Role: admin, Groups: []string{"shops"}},
+		"gA":  {Key: "gA", Role: admin, Groups: []string{"shops"}},
+		"V":   {Key: "V", Role: api.RoleVMOperator, VMs: []api.FleetVM{{Site: "site"}}},
+		"end": {Key: "end", Role: operator, Until: time.Now()},
 	}}
-	columns := []string{"un", "new", "site", "R", "O", "A", "gA", "sR", "sO", "sA"}
+	h.config.Now = time.Now
+	columns := []string{"un", "new", "site", "R", "O", "A", "gA", "sR", "sO", "sA", "V", "sV", "end"}
 	admits := func(column string, r *route) bool {
 		c := &call{ctx: t.Context(), request: httptest.NewRequest(r.Method, "/", nil), peer: &peer{}}
 		switch column {
 		case "new", "site":
 			c.peer.site = column
-		case "sR", "sO", "sA":
+		case "sR", "sO", "sA", "sV":
 			c.ctx = context.WithValue(c.ctx, sessionKey{}, &session.Entry{Owner: h.people[column[1:]]})
 		default:
 			c.peer.key = column

@@ -21,6 +21,9 @@ const (
 	maxNonAdminCalls = 9
 )
 
+// vmOperatorTarget is the only target for the operators of single VMs. The site checks their rights there.
+const vmOperatorTarget = "api"
+
 // siteCall is a call to a site. It is pending until the site answers.
 type siteCall struct {
 	target string
@@ -39,7 +42,7 @@ type callAnswer struct {
 func (h *Hub) callRoutes() []*route {
 	return []*route{
 		stream(http.MethodPost, "/v1/sites/{site}/calls", reader, "callSite", rest.Bytes, h.placeCall).
-			reads("target").takes(rest.Bytes).audited("call site").withKey(),
+			reads("target").takes(rest.Bytes).audited("call site").withKey().orVMOperator(),
 		stream(http.MethodPost, "/v1/link/calls/{call}", member, "answerCall", rest.Bytes, h.answerCall).
 			reads("refused", "code").takes(rest.Bytes),
 	}
@@ -101,6 +104,10 @@ func (h *Hub) reserveCall(c *call, pending *siteCall) (record database.Change, e
 	case !slices.Contains(api.CallTargets(), pending.target) || c.request.ProtoMajor < 2:
 		return record, api.Invalid.Errorf("cannot call site %s: want HTTP/2, and one of the targets %s", s.name,
 			strings.Join(api.CallTargets(), ", "))
+	case c.isVMOperator() && pending.target != vmOperatorTarget:
+		return record, errVMOperator(c.person)
+	case s.link == nil && c.isVMOperator():
+		return record, api.Conflict.Errorf("cannot call site %s: it is %s; try again later", s.name, s.state())
 	case s.link == nil:
 		return record, &api.Problem{
 			Kind: api.Conflict, Detail: "cannot call site " + s.name + ": it is " + s.state(),
@@ -149,11 +156,12 @@ func (s *site) checkCalls(p *api.Person) error {
 }
 
 // endRevokedCalls ends the calls of people who have lost their access to a site, or now have a lower role.
-func (h *Hub) endRevokedCalls() {
+func (h *Hub) endRevokedCalls(now time.Time) {
 	for _, s := range h.byName {
 		for _, open := range s.openCalls {
 			p, listed := h.people[open.caller.Key]
-			if !listed || !p.Covers(s.group) || api.RoleRank(p.Role) < api.RoleRank(open.caller.Role) {
+			hasAccess := listed && p.Reaches(s.id, s.group) && !p.Rights().EndedAt(now)
+			if !hasAccess || api.RoleRank(p.Role) < api.RoleRank(open.caller.Role) {
 				open.response.SetWriteDeadline(time.Unix(1, 0)) // resets the stream, even if the caller does not read
 			}
 		}

@@ -23,9 +23,7 @@ func (h *Hub) documentRoutes() []*route {
 			return h.fleet.Documents.Charter, nil
 		}),
 		on(http.MethodPut, "/charter", anyone, "replaceCharter", h.replaceCharter).audited("replace charter"),
-		on(http.MethodGet, "/v1/documents", reader, "showDocuments", func(*call, *nothing) (api.FleetDocuments, error) {
-			return h.fleet.Documents, nil
-		}).withKey(),
+		on(http.MethodGet, "/v1/documents", reader, "showDocuments", h.showDocuments).withKey().orVMOperator(),
 		on(http.MethodPut, "/v1/documents", admin, "replaceDocuments", h.replaceDocuments).
 			audited("replace documents").allGroups().withKey().maxBody(documentsLimit),
 		on(http.MethodDelete, "/v1/sites/{site}/retired", admin, "resetRetired", h.resetRetired).
@@ -34,6 +32,14 @@ func (h *Hub) documentRoutes() []*route {
 		on(http.MethodPut, "/v1/link/documents", candidate, "returnDocuments", h.returnDocuments).
 			maxBody(documentsLimit),
 	}
+}
+
+// showDocuments withholds the list of people from an operator of single VMs. The charter is public.
+func (h *Hub) showDocuments(c *call, _ *nothing) (api.FleetDocuments, error) {
+	if c.isVMOperator() {
+		return api.FleetDocuments{Charter: h.fleet.Documents.Charter}, nil
+	}
+	return h.fleet.Documents, nil
 }
 
 // fleetRecord is the stored form of a [charter.Fleet].
@@ -121,7 +127,7 @@ func (h *Hub) takeDocuments(c *call, d api.FleetDocuments) error {
 	}
 	for _, p := range f.Everyone() {
 		if before, known := h.people[p.Key]; !known || fmt.Sprint(before) != fmt.Sprint(p) {
-			detail += fmt.Sprintf(" %s is %s %v;", p.Name, p.Role, p.Groups)
+			detail += fmt.Sprintf(" %s is %s %v;", p.Name, p.Rights(), slices.Concat(p.Groups, p.VMNames()))
 		}
 	}
 	for key, p := range h.people {

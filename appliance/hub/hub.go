@@ -351,7 +351,7 @@ func (h *Hub) Ensure(ctx context.Context) error {
 	defer h.mu.Unlock()
 	now := h.config.Now()
 	h.dropStaleLinks(now)
-	h.endRevokedCalls()
+	h.endRevokedCalls(now)
 	err := h.advanceCampaigns(ctx, now)
 	h.alarms.SetOwn(slices.Concat(h.ownAlarms(now), h.diskAlarms(now), h.archiveAlarms(now), h.standbyAlarms(now)))
 	return err

@@ -2,6 +2,7 @@ package hub
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"errors"
 	"net/http"
@@ -30,6 +31,8 @@ type route struct {
 	retired bool   // a retired controller may use it
 	action  string // audit action of a change; empty for reads and for the routes of sites
 
+	vmOperators bool // the operators of single VMs may use it with their key; its handler limits what they get
+
 	// A typed handler runs while h.mu is held, unless unlocked is set, and its result must not share memory that can
 	// change. A stream runs without the lock.
 	unlocked bool
@@ -53,6 +56,7 @@ func (r *route) reads(query ...string) *route  { r.Query = query; return r }
 func (r *route) audited(action string) *route  { r.action = action; return r }
 func (r *route) optionalBody() *route          { r.BodyOptional = true; return r }
 func (r *route) allGroups() *route             { r.global = true; return r }
+func (r *route) orVMOperator() *route          { r.vmOperators = true; return r }
 func (r *route) withKey() *route               { r.keyOnly = true; return r }
 func (r *route) maxBody(bytes int64) *route    { r.Limit = bytes; return r }
 func (r *route) withoutLock() *route           { r.unlocked = true; return r }
@@ -130,7 +134,12 @@ func (h *Hub) serve(r *route, w http.ResponseWriter, request *http.Request) {
 			}
 			return err
 		},
-		Refuse:       func(err error) { h.refuse(c, w, err) },
+		Refuse: func(err error) {
+			if c.person != nil && c.person.Rights().IsLimited() && api.Denied.In(err) { // also a read is audited
+				c.action = cmp.Or(c.action, r.ID)
+			}
+			h.refuse(c, w, err)
+		},
 		Compressible: func() bool { return r.Method == http.MethodGet && r.access == reader },
 	})
 }

@@ -71,7 +71,8 @@ func (h *Hub) siteRoutes() []*route {
 	return []*route{
 		on(http.MethodGet, "/v1/sites", reader, "listSites", h.listSites).
 			reads("select", "host", "documents", "orders", "after", "limit"),
-		on(http.MethodGet, "/v1/sites/{site}", reader, "showSite", h.showSite).reads("removed", "orders"),
+		on(http.MethodGet, "/v1/sites/{site}", reader, "showSite", h.showSite).reads("removed", "orders").
+			orVMOperator(),
 		on(http.MethodPost, "/v1/sites/{site}/labels", operator, "labelSite", h.labelSite).audited("label site"),
 		on(http.MethodDelete, "/v1/sites/{site}", admin, "removeSite", h.removeSite).audited("remove site").withKey(),
 	}
@@ -311,6 +312,11 @@ func (h *Hub) addOrders(c *call, p *api.HubPage[api.FleetSite]) (err error) {
 }
 
 func (h *Hub) showSite(c *call, _ *nothing) (out api.FleetSite, err error) {
+	if s := c.site; c.isVMOperator() { // they need the admission to authenticate the site
+		out = api.FleetSite{ID: s.id, Name: s.name, Group: s.group, State: s.state(), Retired: s.Retired}
+		out.Documents.Admission = s.Admission
+		return out, nil
+	}
 	if c.browser {
 		out = h.show(c.site)
 	} else {

@@ -21,8 +21,8 @@ func (s *Site) Serve(handler http.Handler) (io.Closer, error) {
 		return nil, err
 	}
 	server := &http.Server{
-		Handler: handler, TLSConfig: &tls.Config{Certificates: []tls.Certificate{*own}},
-		ErrorLog: log.New(io.Discard, "", 0),
+		Handler: handler, ErrorLog: log.New(io.Discard, "", 0),
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{*own}, ClientAuth: tls.RequestClientCert},
 	}
 	s.Calls = link.NewListener(api.HubSource)
 	go server.ServeTLS(s.Calls, "", "") // it fails when the server is closed
