@@ -1113,8 +1113,9 @@ operations:
     summary: Add or change an operator
     description: >-
       Adds the operator with this key, or changes the name or role of an existing one. A new operator needs `key`; the
-      response then contains a certificate. The site always keeps at least one admin.
-    reads: [name, role, key, replace]
+      response then contains a certificate. The site always keeps at least one admin. The role `vm-operator` needs
+      `vms`. From the time in `until`, the site refuses the operator with the code `access-ended`.
+    reads: [name, role, vms, until, permanent, key, replace]
     requires: [name, role]
   removeOperator:
     tag: Access
