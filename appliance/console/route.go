@@ -20,6 +20,8 @@ type route struct {
 	method   string // API method; empty: GET
 	keywords string // further words by which the search finds it
 	polled   bool   // it shows progress or state that is no record, whose changes the site does not report
+
+	vmOperators bool // the operators of single VMs may open it
 }
 
 // polled returns a route whose page reloads more often, and not for changes in between.
