@@ -24,6 +24,8 @@ type action struct {
 	role   string // role that it needs; empty: operator
 	typed  bool   // the action is destructive, so the user must type the name of the VM, item, host or site
 
+	vmOperators bool // the operators of its VM may use it, too
+
 	body   func(*page) any
 	check  func(*page) error            // validates the form before the call; may be nil
 	effect func(*page) (*effect, error) // nil: no confirmation, because the action is easily undone
@@ -219,6 +221,7 @@ func (a action) route() route {
 	call := cmp.Or(a.call, "/v1"+a.path)
 	return route{
 		section: section, title: a.title, verb: a.verb, call: call, method: cmp.Or(a.method, http.MethodPost),
+		vmOperators: a.vmOperators,
 	}
 }
 
@@ -266,7 +269,7 @@ func (c *Console) perform(a action) http.Handler {
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, 192<<10) // for the encoded user data of a VM
 		p := c.page(r, who, a.route())
-		if role := cmp.Or(a.role, "operator"); !p.May(role) {
+		if role := cmp.Or(a.role, "operator"); !p.admits(role) {
 			c.fail(w, r, who, p.denied(role))
 			return
 		}
@@ -314,7 +317,7 @@ func (p *page) denied(role string) error {
 
 // permitted returns an error if the user's role or the age of the session rules out the page's API call.
 func (p *page) permitted(role string, in any) error {
-	if !p.May(role) {
+	if !p.admits(role) {
 		return p.denied(role)
 	}
 	return p.console.config.API.Permits(p.session, p.route.method, p.fill(p.route.call, escape), in)

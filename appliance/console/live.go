@@ -21,7 +21,11 @@ const (
 // reloads for any kind. Those of release 0.4 read the data.
 func (c *Console) live(w http.ResponseWriter, r *http.Request) {
 	after, _ := strconv.ParseInt(r.URL.Query().Get("after"), 10, 64) // an invalid revision means from now on
-	c.stream(w, r, func(ctx context.Context, _ *api.Session, send func(event, data string) error) {
+	c.stream(w, r, func(ctx context.Context, who *api.Session, send func(event, data string) error) {
+		if api.RoleRank(who.Role) == 0 { // the changes are those of the entire site; the pages of VMs poll
+			<-ctx.Done()
+			return
+		}
 		err := c.config.API.Follow(ctx, max(0, after), func(events []api.Event) error {
 			return send("change", kindsOf(events))
 		})

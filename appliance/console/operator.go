@@ -40,15 +40,6 @@ func (p *page) managedByFleet(o api.Operator, command string) *effect {
 	return &effect{Blockers: []string{"the fleet manages the operator " + o.Name + "; use " + command}}
 }
 
-// checkRoleChanges keeps an unchanged form from reaching the API, which would audit it as a change.
-func checkRoleChanges(p *page) error {
-	o, err := p.Operator()
-	if err == nil && o.Role == p.Entered("role") {
-		return api.Invalid.Errorf("nothing changes: %s already has the role %s", o.Name, o.Role)
-	}
-	return err
-}
-
 // HasAccounts reports whether operators have personal accounts in Ceph or OpenStack.
 func (p *page) HasAccounts() bool {
 	at := p.status().Placement
@@ -65,8 +56,8 @@ func operatorActions() []action {
 			verb: "roost operator add {operator} --role operator", call: one, method: http.MethodPut, role: "admin",
 			form: "role", check: checkRoleChanges,
 			body: func(p *page) any {
-				o, _ := p.Operator() // the effect reports the error
-				return api.Operator{Schema: 1, Fingerprint: o.Fingerprint, Name: o.Name, Role: p.Entered("role")}
+				want, _ := p.enteredOperator() // the check reports the error
+				return want
 			},
 			effect: func(p *page) (*effect, error) {
 				o, err := p.Operator()
@@ -74,12 +65,14 @@ func operatorActions() []action {
 					return p.managedByFleet(o, "roost fleet person add"), nil
 				}
 				e := &effect{
-					Effects: []string{"the API checks the new role from the next request on", accountEnds},
-					Stays:   append([]string{"their key"}, credentialsOf(o, p.now)...),
-					Undo:    "An admin can change it back to " + o.Role + ".",
+					Effects: []string{
+						"the API checks the new role from the next request on", "with another role, " + accountEnds,
+					},
+					Stays: append([]string{"their key"}, credentialsOf(o, p.now)...),
+					Undo:  "An admin can change it back to " + o.Role + ".",
 				}
-				if o.RetiresShared && o.Role != "reader" {
-					e.Warnings = []string{"with a lower role, " + retirementWarning}
+				if o.RetiresShared {
+					e.Warnings = []string{"with a lower role or an end date, " + retirementWarning}
 				}
 				return e, err
 			},

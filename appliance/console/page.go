@@ -78,6 +78,9 @@ func (c *Console) show(at route) http.Handler {
 			return
 		}
 		p := c.page(r, who, at)
+		if c.divertVMOperator(w, r, p) {
+			return
+		}
 		if name := r.URL.Query().Get("panel"); name != "" {
 			if c.templates.Lookup(at.template+"/"+name) == nil && name != "status" {
 				c.fail(w, r, who, api.NotFound.Errorf("cannot find panel %q of this page", name))

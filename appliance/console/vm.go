@@ -25,10 +25,13 @@ func vmRoutes() []route {
 	return []route{
 		{
 			path: vmsPage, title: "Virtual machines", tab: "Virtual machines", template: "vms",
-			verb: "roost vm list", call: "/v1/vms", keywords: "vms instances guests",
+			verb: "roost vm list", call: "/v1/vms", keywords: "vms instances guests", vmOperators: true,
 		},
-		{path: vmPage, template: "vm", verb: "roost vm show {vm}", call: "/v1/vms/{vm}"},
-		{path: vmPage + "/log", template: "vmlog", verb: "roost vm console {vm} --log", call: "/v1/vms/{vm}/log"},
+		{path: vmPage, template: "vm", verb: "roost vm show {vm}", call: "/v1/vms/{vm}", vmOperators: true},
+		{
+			path: vmPage + "/log", template: "vmlog", verb: "roost vm console {vm} --log", call: "/v1/vms/{vm}/log",
+			vmOperators: true,
+		},
 		vmScreenRoute(),
 		vmImagesRoute(),
 	}
@@ -168,7 +171,7 @@ func (p *page) MigrationBlocker() string {
 // VMLog returns the serial log of the page's VM. It makes no call that the API would deny, because each reload of the
 // page would add that to the audit log.
 func (p *page) VMLog() (string, error) {
-	if !p.May("operator") {
+	if !p.MayUseVM() {
 		return "", api.Denied.Errorf("cannot show the serial log: this needs the role operator; yours is %s",
 			p.session.Role)
 	}

@@ -69,10 +69,10 @@ func vmLifecycleActions() []action {
 	remove.typed = true
 	remove.back = vmsPage
 	return []action{
-		create.withForm("vm-create", (*vmForm).creation), cancel, reset, remove,
-		vmAction("start", "", "start {vm}", nil),
-		vmAction("stop", "Stop {vm}", "stop {vm}", stopVMEffect),
-		vmAction("restart", "Restart {vm}", "restart {vm}", restartVMEffect),
+		create.withForm("vm-create", (*vmForm).creation), cancel, reset.orVMOperator(), remove,
+		vmAction("start", "", "start {vm}", nil).orVMOperator(),
+		vmAction("stop", "Stop {vm}", "stop {vm}", stopVMEffect).orVMOperator(),
+		vmAction("restart", "Restart {vm}", "restart {vm}", restartVMEffect).orVMOperator(),
 		vmAction("finish", "Finish the installation of {vm}", "disk remove {vm} cdrom", finishInstallationEffect).
 			deleting("/disks/cdrom"),
 		vmChange("resize", "Resize {vm}", "resize {vm} --cpus COUNT --memory SIZE", func(_ *page, vm vmView) *effect {

@@ -18,13 +18,13 @@ import (
 func vmScreenRoute() route {
 	return route{
 		path: vmPage + "/screen", title: "Screen", template: "vmscreen",
-		verb: "roost vm console {vm}", call: "/v1/vms/{vm}/screen",
+		verb: "roost vm console {vm}", call: "/v1/vms/{vm}/screen", vmOperators: true,
 	}
 }
 
 // loadScreen checks that the user may see the screen of the page's VM.
 func (p *page) loadScreen() error {
-	if !p.May("operator") {
+	if !p.MayUseVM() {
 		return api.Denied.Errorf("cannot show the screen: this needs the role operator; yours is %s", p.session.Role)
 	}
 	if err := p.permitted("operator", nil); err != nil {

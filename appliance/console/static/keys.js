@@ -9,6 +9,7 @@
 
   const find = id => {
     const field = document.getElementById(id) ?? document.querySelector('#q, #search');
+    if (!field) return; // an operator of single VMs has no search
     if (!field.offsetWidth) location.href = '/search'; // a narrow window has only a link
     field.focus();
     field.select();
