@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -42,43 +43,6 @@ func fleetPersonCommand() *cobra.Command {
 	return c
 }
 
-func personAddCommand() *cobra.Command {
-	var p api.Person
-	c := &cobra.Command{
-		Use:   "add NAME",
-		Short: "Add a person, or change their role or groups",
-		Long: "Give a person a role at the hub, and in each site of their groups that allows people. You sign the " +
-			"new list with your key, so you must be an admin of the charter.\n\n" +
-			"A lower role, fewer groups or another key also retires the credentials which all operators of a role " +
-			"share, at each affected site that still has them.",
-		Example: "  roost fleet person add bob --role operator --group shops --key roost-key-…",
-		Args:    cli.Exact(1),
-	}
-	c.Flags().Var(cli.Choice(&p.Role, []string{"admin", "operator", "reader"}), "role", "admin, operator or reader")
-	c.Flags().StringVar(&p.Key, "key", "", "their public key, from roost operator key (default: their present one)")
-	c.Flags().StringSliceVar(&p.Groups, "group", nil, "group of sites; repeat it for several")
-	all := c.Flags().Bool("all-groups", false, "give the role in all groups")
-	c.MarkFlagRequired("role")
-	c.MarkFlagsOneRequired("group", "all-groups")
-	c.MarkFlagsMutuallyExclusive("group", "all-groups")
-	c.RunE = withHub(func(c *cobra.Command, hub *hubclient.Client, args []string) error {
-		p.Name = args[0]
-		if len(p.Groups) == 0 && !*all {
-			return fmt.Errorf("cannot add %s: want --group or --all-groups", p.Name)
-		}
-		for _, other := range hub.Fleet.People.People {
-			if other.Name == p.Name {
-				p.Key = cmp.Or(p.Key, other.Key)
-			}
-		}
-		if clashes(p, hub.Fleet.Charter.Admins) {
-			return fmt.Errorf("cannot add %s: an admin of the charter has this name or key", p.Name)
-		}
-		return publishPeople(c, hub, append(withoutPerson(hub.Fleet.People.People, p.Name), p), p.Key)
-	})
-	return c
-}
-
 // clashes reports whether one of others has the name or the key of a person.
 func clashes(p api.Person, others []api.Person) bool {
 	return slices.ContainsFunc(others, func(o api.Person) bool { return o.Name == p.Name || o.Key == p.Key })
@@ -107,12 +71,20 @@ func warnOutdated(c *cobra.Command, f *charter.Fleet) {
 
 func peopleTable(f *charter.Fleet) cli.Table {
 	people := f.Everyone()
-	t := cli.Table{Head: []string{"NAME", "ROLE", "GROUPS", "KEY"}, Wide: []string{"KEY"}, Value: people}
+	t := cli.Table{Head: []string{"NAME", "ROLE", "GROUPS", "VMS", "UNTIL", "KEY"}, Wide: []string{"KEY"}}
+	t.Value = people
 	for i, p := range people {
+		groups := cmp.Or(strings.Join(p.Groups, ","), "all")
+		if p.Role == api.RoleVMOperator {
+			groups = "-"
+		}
 		if i < len(f.Charter.Admins) {
 			p.Role += " (charter)"
 		}
-		t.Rows = append(t.Rows, []string{p.Name, p.Role, cmp.Or(strings.Join(p.Groups, ","), "all"), p.Key})
+		t.Rows = append(t.Rows, []string{
+			p.Name, p.Role, groups, dash(strings.Join(p.VMNames(), ",")),
+			endDateCell(p.Until, p.Rights().EndedAt(time.Now())), p.Key,
+		})
 	}
 	return t
 }

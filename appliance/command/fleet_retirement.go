@@ -34,11 +34,11 @@ func announceRetirement(c *cobra.Command, site *client.Client, next []api.Person
 	return retires
 }
 
-// keepsRole reports whether one of the people has an operator's key, and at least their role.
+// keepsRole reports whether one of the people has an operator's key, and at least their rights.
 func keepsRole(o api.Operator, people []api.Person) bool {
 	return slices.ContainsFunc(people, func(p api.Person) bool {
 		key, err := trust.ReadKey(p.Key)
-		return err == nil && trust.Fingerprint(key) == o.Fingerprint && api.RoleRank(p.Role) >= api.RoleRank(o.Role)
+		return err == nil && trust.Fingerprint(key) == o.Fingerprint && p.Rights().Includes(o.Rights())
 	})
 }
 
@@ -57,7 +57,10 @@ func announceFleetRetirement(c *cobra.Command, f *charter.Fleet, next api.Charte
 	var names []string
 	for _, was := range slices.Concat(f.Everyone(), f.Outdated) {
 		keepsAccess := func(p api.Person) bool {
-			return p.Key == was.Key && api.RoleRank(p.Role) >= api.RoleRank(was.Role) && p.CoversAll(was.Groups)
+			return p.Key == was.Key && p.Rights().Includes(was.Rights()) && p.CoversAll(was.Groups)
+		}
+		if was.Rights().IsLimited() { // they cannot have shared credentials
+			continue
 		}
 		if !slices.ContainsFunc(after, keepsAccess) && !slices.Contains(names, was.Name) {
 			names = append(names, was.Name)

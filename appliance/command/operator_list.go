@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -14,7 +15,7 @@ func operatorListCommand() *cobra.Command {
 	list := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List the site's operators and their roles",
+		Short:   "List the site's operators with their roles and end dates",
 		Args:    cli.Exact(0),
 	}
 	format := cli.OutputFlag(list)
@@ -38,15 +39,19 @@ func operatorListCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
+		warnOfLostVMs(c, site, operators)
 		return operatorTable(operators).Print(c.OutOrStdout(), *format)
 	}
 	return list
 }
 
 func operatorTable(operators []api.Operator) cli.Table {
-	t := cli.Table{Head: []string{"NAME", "ROLE", "KEY", "ADDED", "BY"}, Value: operators}
+	t := cli.Table{Head: []string{"NAME", "ROLE", "KEY", "ADDED", "BY", "VMS", "UNTIL"}, Value: operators}
 	for _, o := range operators {
-		t.Rows = append(t.Rows, []string{o.Name, o.Role, short(o.Fingerprint.Hex()), day(o.Added), dash(o.By)})
+		t.Rows = append(t.Rows, []string{
+			o.Name, o.Role, short(o.Fingerprint.Hex()), day(o.Added), dash(o.By),
+			dash(strings.Join(namesOfVMs(o.VMs), ",")), endDateCell(o.Until, o.Ended),
+		})
 	}
 	return t
 }
