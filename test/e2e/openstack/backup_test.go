@@ -22,6 +22,9 @@ func (s *site) restoreVM(ctx context.Context) error {
 	if err := s.awaitBoot(ctx, "twin", 6); err != nil {
 		return err
 	}
+	if err := s.refuseRestoredVM(ctx, "twin"); err != nil {
+		return err
+	}
 	return s.verbs(ctx, "delete twin --yes")
 }
 

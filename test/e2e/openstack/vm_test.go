@@ -43,6 +43,7 @@ func TestVMs(t *testing.T) {
 	s.Step("a snapshot returns its disk to an earlier boot", s.revertVM)
 	s.Step("it gets more memory, a larger and a second disk, and a second NIC", s.growVM)
 	s.Step("an ISO installs to an empty disk, which then boots", s.installVM)
+	s.Step("a contractor uses one VM, and loses its screen at the end date", s.useOneVM)
 	s.Step("its killed QEMU restarts three times, and then raises an alarm", s.crashVM)
 	s.Step("its backup is restored as another VM", s.restoreVM)
 	s.Step("an OVA and a raw disk are imported, and boot with their MAC address", s.importVMs)

@@ -34,6 +34,8 @@ func TestMixedReleases(t *testing.T) {
 		s.Step("the command of the previous release still works", s.activate("controller-0", "10.77.0.54"))
 	})
 	s.Step("these sources idle", s.MeasureIdle("these sources", controllers...))
+	limited := &limitedOperators{site: s}
+	s.Step("an operator gets an end date, and another one only a VM", limited.add)
 	for _, name := range []string{"worker-0", "controller-2", "controller-1", "controller-0"} {
 		s.Step("roll "+name+" back", func(ctx context.Context) error {
 			if err := s.Roost(ctx, "host", "rollback", name); err != nil {
@@ -52,6 +54,7 @@ func TestMixedReleases(t *testing.T) {
 		})
 	}
 	s.Step("the previous release runs the site again", s.activate("controller-2", "10.77.0.55"))
+	s.Step("it refuses both and their sessions, and keeps their limits", limited.checkDenied)
 }
 
 // activate returns the step that makes a controller the active one, and has it bring a name server to the worker.
