@@ -140,7 +140,8 @@
      shows: "containers: a push and an update by delta; staging; a canary and its soak"}
   - {name: mixed-releases, tier: gate, lane: waits, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestMixedReleases],
-     shows: "three controllers of the previous release plan and stage an update, are updated one by one, and roll back"}
+     shows: "three controllers of the previous release plan and stage an update, are updated one by one, and roll back;
+             they then refuse operators with single VMs or an end date"}
   - name: upgrade
     tier: soak
     parts:
@@ -419,7 +420,7 @@
        shows: "a container: the verbs and pages of VMs; Chromium types at a screen, adds a disk and takes a snapshot;
                an ISO installs; a killed QEMU restarts; a VM is restored from its backup; an OVA and a raw disk are
                imported; a removed operator; one command starts Debian with SSH on the LAN; it is frozen for a backup;
-               its TPM unseals a secret after a stop and a restart of the host"}
+               its TPM unseals a secret after a stop and a restart of the host; a contractor uses one VM until a date"}
     - {name: restore, limit: 90m, tests: [TestRestore],
        shows: "a container: VMs of five kinds, a volume and an image equal their entire definitions after a restore
                beside the original, in place, with the destroyed site, and at another site; VMs start only with their
