@@ -24,7 +24,7 @@ func TunnelRoutes(m *forwarding.Manager) Routes {
 			consuming(rest.Bytes).producing(rest.Bytes)
 	}
 	return Routes{
-		to(tunnel.VM, "/v1/vms/{vm}/tunnel", "vm", operator, "openTunnelToVM"),
+		to(tunnel.VM, "/v1/vms/{vm}/tunnel", "vm", operator, "openTunnelToVM").orVMOperator(),
 		// Kubernetes also checks the operator's permissions in the namespace.
 		to(tunnel.Service, "/v1/kubernetes/services/{namespace}/{name}/tunnel", "name", operator,
 			"openTunnelToService"),
