@@ -25,6 +25,11 @@ type SiteGuidance struct {
 // NextStep returns what a person must do next for the site, or nil. The command is not taken from the hub, which a
 // client does not trust.
 func (s FleetSite) NextStep() *SiteGuidance {
+	if s.State == SiteNoQuorum {
+		return &SiteGuidance{"has no active controller",
+			"The site has lost its quorum, so it can only be diagnosed and recovered. Show which controllers are " +
+				"missing", "roost site status --site hub:" + s.Name}
+	}
 	install := "roost site install hub:" + s.Name
 	switch s.WaitsFor {
 	case StepMedium:

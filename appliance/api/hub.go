@@ -11,6 +11,7 @@ const (
 	SitePlanned   = "planned"   // admitted, and has never reported
 	SiteCalling   = "calling"   // planned, and a machine that has booted its medium waits for the installation
 	SiteConnected = "connected" // its link is up
+	SiteNoQuorum  = "no-quorum" // only controllers without quorum have links, so its report may be out of date
 	SiteSilent    = "silent"    // its link is down, so its report may be out of date
 	SiteOffline   = "offline"   // the site has no link, and reports by file
 	SiteRemoved   = "removed"   // returned only on request
@@ -27,10 +28,12 @@ type FleetSite struct {
 	Group  string            `json:"group"`            // group, from the site's admission
 	Labels map[string]string `json:"labels,omitempty"` // labels, which select sites and give no rights
 	// State of the link. Unless it is connected, the other fields describe the time in lastSeen.
-	State    string    `json:"state" enum:"planned,calling,connected,silent,offline,removed"`
+	State    string    `json:"state" enum:"planned,calling,connected,no-quorum,silent,offline,removed"`
 	LastSeen time.Time `json:"lastSeen,omitzero"` // time of the last heartbeat or report
 	// Step that the site waits for; absent once it is in full service.
 	WaitsFor SiteStep `json:"waitsFor,omitempty" enum:"medium,machine,installation,completion,report,confirmation"`
+	// Links of the controllers without quorum, by name. In a connected site, these are cut off from the active one.
+	DiagnosticLinks []DiagnosticLink `json:"diagnosticLinks,omitempty"`
 
 	Hosts    int          `json:"hosts"`              // number of hosts
 	Releases []ReleaseRef `json:"releases,omitempty"` // releases that the hosts run

@@ -6,7 +6,8 @@ type QuorumState struct {
 	Name      string        `json:"name"`                // its host name
 	HasQuorum bool          `json:"hasQuorum,omitempty"` // a controller is active
 	Others    []OtherMember `json:"others,omitempty"`    // the members that a recovery would remove from the store
-	// Random value for one recovery request; absent with quorum. A restart or a return of the quorum invalidates it.
+	// Random value for one recovery request; absent with quorum. It expires within 5 minutes. A restart or a return of
+	// the quorum invalidates it, too.
 	Challenge string `json:"challenge,omitempty"`
 	// The controller has accepted a recovery, and is about to perform it.
 	Restarting bool   `json:"restarting,omitempty"`
@@ -50,7 +51,9 @@ type WantedSightings struct {
 
 // LinkState is the hub's view of the link of the calling site.
 type LinkState struct {
-	Connected bool `json:"connected"` // the site's active controller has a link
+	Connected bool `json:"connected"` // a controller other than the caller has a link
+	// Host IDs of the other controllers with a diagnostic link; absent in release 0.4.
+	NoQuorum []string `json:"noQuorum,omitempty"`
 }
 
 // RecoverQuorumHint is the last step in each error about a missing quorum.

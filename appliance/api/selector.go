@@ -43,7 +43,9 @@ func ParseSelector(text string) (out Selector, err error) {
 			return nil, Invalid.Errorf("cannot use %q in a selector: want KEY=VALUE, KEY!=VALUE, KEY or !KEY, "+
 				"separated by commas, such as group=shops,region=north", part)
 		}
-		states := []string{SitePlanned, SiteCalling, SiteConnected, SiteSilent, SiteOffline, SiteUnconfirmed}
+		states := []string{
+			SitePlanned, SiteCalling, SiteConnected, SiteNoQuorum, SiteSilent, SiteOffline, SiteUnconfirmed,
+		}
 		if unknown := term.unmatched(states); term.key == "state" && unknown != "" {
 			return nil, Invalid.Errorf("cannot select the state %q: want %s", unknown, strings.Join(states, ", "))
 		}

@@ -29,15 +29,19 @@ func IsOperatorName(name string) bool {
 // Link generates the key and the certificate with which a controller represents its site at the hub. The chain
 // includes the root, by which the hub finds the site. A host's certificate is not enough, because every worker has one.
 func (a *Authority) Link(now time.Time) (*tls.Certificate, error) {
+	return a.hubCertificate("link", now)
+}
+
+func (a *Authority) hubCertificate(kind string, now time.Time) (*tls.Certificate, error) {
 	key, err := certificate.NewKey()
 	if err != nil {
 		return nil, err
 	}
 	cert, err := a.sign(&x509.Certificate{
-		Subject:     pkix.Name{CommonName: "link", Organization: []string{a.site}},
+		Subject:     pkix.Name{CommonName: kind, Organization: []string{a.site}},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-		URIs:        []*url.URL{a.uri("link", a.Host())},
+		URIs:        []*url.URL{a.uri(kind, a.Host())},
 	}, key.Public(), now, leafLifetime)
 	if err != nil {
 		return nil, fmt.Errorf("cannot sign certificate for the hub: %w", err)
@@ -50,13 +54,15 @@ func (a *Authority) Link(now time.Time) (*tls.Certificate, error) {
 }
 
 // LinkedSite returns the ID of the site whose CA issued a chain of [Authority.Link], or "" for any other chain.
-func LinkedSite(chain []*x509.Certificate) string {
+func LinkedSite(chain []*x509.Certificate) string { return siteOf("link", chain) }
+
+func siteOf(kind string, chain []*x509.Certificate) string {
 	if len(chain) < 2 || len(chain) > 3 || len(chain[0].URIs) != 1 {
 		return ""
 	}
 	root := chain[len(chain)-1]
 	uri := chain[0].URIs[0]
-	if uri.Scheme != "roost" || !strings.HasPrefix(uri.Path, "/link/") || chain[0].Equal(root) ||
+	if uri.Scheme != "roost" || !strings.HasPrefix(uri.Path, "/"+kind+"/") || chain[0].Equal(root) ||
 		certificate.Verify(chain, []*x509.Certificate{root}, x509.ExtKeyUsageClientAuth, "") != nil {
 		return ""
 	}

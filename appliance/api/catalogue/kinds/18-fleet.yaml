@@ -67,6 +67,21 @@
           run: roost fleet audit
       ends: the hub withdraws the request
 
+    - id: site-no-quorum
+      title: Site has no quorum
+      entity: site
+      severity: critical
+      means: >-
+        Only controllers without quorum have reached the hub for 2 minutes. Only the hub raises this alarm.
+      effect: >-
+        The site cannot be changed, and its workloads do not fail over. The hub shows its last report, and connects
+        users only for diagnosis and recovery.
+      remedy:
+        - do: Show which controllers are missing, then power them on or repair their network.
+          run: roost site status --site hub:NAME
+        - do: If they are lost for good, make sure that they are off, and continue the site with a remaining one.
+          run: roost site recover-quorum --site hub:NAME --recovery-key FILE --dry-run
+
     - id: site-silent
       title: Site is silent
       entity: site
