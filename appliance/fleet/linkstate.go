@@ -9,8 +9,8 @@ import (
 	"roost/appliance/fleet/link"
 )
 
-// LinkState asks the hub whether a controller of this site has a link to it. It returns nil if the site has no hub, or
-// is an offline member. A standby controller may call it, because it opens no link itself.
+// LinkState asks the hub whether another controller of this site has a link to it. It returns nil if the site has no
+// hub, or is an offline member. A standby controller may call it, because it opens no link itself.
 func (m *Manager) LinkState(ctx context.Context) (*api.LinkState, error) {
 	r, err := m.load(ctx)
 	if errors.Is(err, errNoMembership) || err == nil && r.Offline {

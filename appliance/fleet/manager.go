@@ -8,6 +8,8 @@
 // then finishes without the hub. A change that leaves the site unable to reach the hub is undone, by whichever way it
 // has arrived, unless the link was down before it.
 //
+// A controller without quorum runs a [DiagnosticLink] instead of the [Manager].
+//
 // The package reaches the site only through [Config], so that thousands of simulated sites can run it in one process.
 package fleet
 
@@ -61,6 +63,17 @@ type Timing struct {
 	Confirm time.Duration // time for hosts to apply a change, before the link is tested; 2 min
 	// Time after which a change is undone if that test still fails, or a move is given up; 10 min.
 	Deadline time.Duration
+	Diagnose time.Duration // time without quorum after which a controller opens its [DiagnosticLink]; 2 min
+}
+
+func (t Timing) withDefaults() Timing {
+	t.Poll = cmp.Or(t.Poll, 5*time.Second)
+	t.Redial = cmp.Or(t.Redial, 10*time.Second)
+	t.Retry = cmp.Or(t.Retry, 30*time.Second)
+	t.Confirm = cmp.Or(t.Confirm, 2*time.Minute)
+	t.Deadline = cmp.Or(t.Deadline, trialDeadline)
+	t.Diagnose = cmp.Or(t.Diagnose, api.DiagnosticDelay)
+	return t
 }
 
 // Kinds of alarm.
@@ -99,12 +112,7 @@ type Manager struct {
 
 // New returns a manager.
 func New(config Config) *Manager {
-	t := &config.Timing
-	t.Poll = cmp.Or(t.Poll, 5*time.Second)
-	t.Redial = cmp.Or(t.Redial, 10*time.Second)
-	t.Retry = cmp.Or(t.Retry, 30*time.Second)
-	t.Confirm = cmp.Or(t.Confirm, 2*time.Minute)
-	t.Deadline = cmp.Or(t.Deadline, trialDeadline)
+	config.Timing = config.Timing.withDefaults()
 	if config.Route == nil {
 		config.Route = func() link.Route { return link.Route{} }
 	}
@@ -170,7 +178,7 @@ func (m *Manager) serve(ctx context.Context) {
 	select {
 	case <-m.changed:
 		if s := m.linked(); s != nil {
-			s.drain(ctx) // the response to the change may travel through the link
+			s.calls.drain(ctx) // the response to the change may travel through the link
 		}
 	case <-ctx.Done():
 	}

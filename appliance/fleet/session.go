@@ -4,14 +4,13 @@ import (
 	"bufio"
 	"context"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	mathrand "math/rand/v2"
 	"net/http"
-	"net/url"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -25,9 +24,8 @@ import (
 const (
 	maxRedial   = 5 * time.Minute
 	sessionTime = 24 * time.Hour // time after which the site dials again, to follow DNS
-	drainTime   = 10 * time.Second
-	maxDesired  = 4 << 20  // bytes
-	maxTask     = 64 << 10 // bytes of a task, without its order
+	maxDesired  = 4 << 20        // bytes
+	maxTask     = 64 << 10       // bytes of a task, without its order
 )
 
 // session is one link to the hub.
@@ -35,22 +33,7 @@ type session struct {
 	*link.Client
 	config link.Config // configuration for a second connection, which bulk transfers use
 
-	calls    sync.WaitGroup
-	slots    chan struct{} // one element for each open call
-	answered []string      // IDs of the calls in the last desired state
-}
-
-// drain declines further calls, and gives the open ones some time to end.
-func (s *session) drain(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, drainTime)
-	defer cancel()
-	for range cap(s.slots) {
-		select {
-		case s.slots <- struct{}{}:
-		case <-ctx.Done():
-			return
-		}
-	}
+	calls *calls
 }
 
 // endsSession reports whether an error closes the link at once. After a site has left its fleet, [Manager.serve]
@@ -133,12 +116,16 @@ func (m *Manager) acceptDocuments(ctx context.Context, d api.FleetDocuments) err
 
 // linkConfig returns the configuration of a link to the hub of a membership.
 func (m *Manager) linkConfig(r *Record) (link.Config, error) {
+	return r.linkConfig(m.config.Route(), m.config.Certificate)
+}
+
+func (r *Record) linkConfig(route link.Route, issue func() (*tls.Certificate, error)) (link.Config, error) {
 	f, err := r.Open()
 	if err != nil {
 		return link.Config{}, err
 	}
-	own, err := m.config.Certificate()
-	config := f.Link(m.config.Route(), own)
+	own, err := issue()
+	config := f.Link(route, own)
 	config.URLs = r.urls()
 	return config, err
 }
@@ -153,8 +140,9 @@ func (m *Manager) runSession(ctx context.Context, instance string, pace *pace) e
 	if err != nil {
 		return err
 	}
-	s := &session{Client: link.NewClient(config), config: config, slots: make(chan struct{}, api.MaxCalls)}
-	defer s.calls.Wait()
+	s := &session{Client: link.NewClient(config), config: config}
+	s.calls = newCalls(s.Client, "/v1/link/calls/", m.config.Connect, m.config.Log)
+	defer s.calls.wait()
 	defer s.Close()
 	sent, err := m.sendReport(ctx, s, nil)
 	if api.NotFound.In(err) { // the hub may have been restored from a backup that predates the site
@@ -251,53 +239,8 @@ func (m *Manager) reconcile(ctx context.Context, s *session, d *api.Desired, dia
 	m.update.assign(d.Update)
 	m.order.assign(d.Configure)
 	m.mu.Unlock()
-	var ids []string
-	for _, call := range d.Calls[:min(len(d.Calls), api.MaxCalls)] {
-		ids = append(ids, call.ID)
-		if !slices.Contains(s.answered, call.ID) {
-			m.answer(ctx, s, call, r.Allows(api.AllowReach))
-		}
-	}
-	s.answered = ids
+	s.calls.answerNew(ctx, d.Calls, r.Allows(api.AllowReach))
 	return nil
-}
-
-// answer connects a call to its target in the background, or sends the hub the reason why it does not.
-func (m *Manager) answer(ctx context.Context, s *session, call api.Call, allowed bool) {
-	path := "/v1/link/calls/" + url.PathEscape(call.ID)
-	decline := func(code api.Code, reason string) {
-		query := url.Values{"refused": {reason}}
-		if code != "" {
-			query.Set("code", string(code))
-		}
-		m.warn(ctx, "cannot decline a call", s.Do(ctx, http.MethodPost, path+"?"+query.Encode(), nil, nil))
-	}
-	if !allowed || !slices.Contains(api.CallTargets(), call.Target) {
-		decline("", "the site's membership does not allow this call")
-		return
-	}
-	select {
-	case s.slots <- struct{}{}:
-	default:
-		decline(api.CodeTooManyCalls, "the site has too many open calls") // frozen: release 0.4 compares it
-		return
-	}
-	s.calls.Go(func() {
-		defer func() { <-s.slots }()
-		setup, cancel := context.WithTimeout(ctx, link.Timeout)
-		defer cancel()
-		local, err := m.config.Connect(setup, call.Target)
-		if err != nil {
-			decline("", err.Error())
-			return
-		}
-		remote, err := s.Call(setup, path)
-		if err != nil { // the caller has given up
-			local.Close()
-			return
-		}
-		link.Join(ctx, local, remote)
-	})
 }
 
 // linked returns the present session, or nil.
