@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -10,8 +11,10 @@ import (
 	"roost/appliance/api"
 )
 
-// askTimeout limits the wait for a BMC or the hub.
-const askTimeout = 20 * time.Second
+const (
+	askTimeout = 20 * time.Second // limits the wait for a BMC or the hub
+	maxCause   = 500              // bytes of the hub's error, which the audit log may get
+)
 
 // sighting is a host's report that a member is alive.
 type sighting struct {
@@ -21,8 +24,9 @@ type sighting struct {
 
 // finding is what one source shows.
 type finding struct {
-	text  string // one sentence
-	alive bool   // the finding shows another controller alive
+	text    string // one sentence
+	alive   bool   // the finding shows another controller alive
+	unasked bool   // the source has not responded
 }
 
 // Report records the sightings of a host, and returns the controllers that it is to probe.
@@ -53,14 +57,14 @@ func (m *Manager) Report(ctx context.Context, from *api.Host, in *api.Sightings)
 }
 
 // investigate runs the checks of the store and asks all sources. It returns their findings, or an error if one shows
-// another controller alive.
-func (m *Manager) investigate(ctx context.Context, others []api.OtherMember) ([]string, error) {
+// another controller alive. A hub that has relayed the request must respond.
+func (m *Manager) investigate(ctx context.Context, others []api.OtherMember, throughHub bool) ([]string, error) {
 	var precheckErr error
 	var hub finding
 	bmcs := make([]finding, len(others))
 	var group sync.WaitGroup
 	group.Go(func() { precheckErr = m.config.Precheck(ctx) })
-	group.Go(func() { hub = m.askHub(ctx) })
+	group.Go(func() { hub = m.askHub(ctx, others) })
 	for i, other := range others {
 		group.Go(func() { bmcs[i] = m.askBMC(ctx, other) })
 	}
@@ -73,6 +77,12 @@ func (m *Manager) investigate(ctx context.Context, others []api.OtherMember) ([]
 	}
 	if err := m.checkOutage(); err != nil { // the quorum may have returned meanwhile
 		return nil, err
+	}
+	if throughHub && hub.unasked {
+		return nil, &api.Problem{
+			Kind: api.Conflict, Detail: cannot + "the hub may have a link to another controller. " + hub.text,
+			Hint: "try again, or connect to the controller directly with --controller",
+		}
 	}
 	findings := append(m.askHosts(others), bmcs...)
 	return conclude(append(findings, hub))
@@ -123,7 +133,7 @@ func (m *Manager) askBMC(ctx context.Context, other api.OtherMember) finding {
 	defer cancel()
 	switch power, err := m.config.Power(ctx, other.Host); {
 	case err != nil:
-		return finding{text: fmt.Sprintf("The BMC of %s cannot be asked: %v.", other.Name, err)}
+		return finding{text: fmt.Sprintf("The BMC of %s cannot be asked: %v.", other.Name, err), unasked: true}
 	case power == "":
 		return finding{text: fmt.Sprintf("Host %s has no usable BMC.", other.Name)}
 	case power == api.PowerOff:
@@ -132,15 +142,23 @@ func (m *Manager) askBMC(ctx context.Context, other api.OtherMember) finding {
 	return finding{text: fmt.Sprintf("The BMC of %s reports that it has power.", other.Name), alive: true}
 }
 
-// askHub relies on the fact that only an active controller keeps a link to the hub.
-func (m *Manager) askHub(ctx context.Context) finding {
+// askHub asks for the link of an active controller, and for the diagnostic links of others.
+func (m *Manager) askHub(ctx context.Context, others []api.OtherMember) finding {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	switch link, err := m.config.Link(ctx); {
 	case err != nil:
-		return finding{text: fmt.Sprintf("The hub cannot be asked: %v.", err)}
+		return finding{text: "The hub cannot be asked: " + api.Sanitize(err.Error(), maxCause) + ".", unasked: true}
 	case link == nil:
 		return finding{text: "The site has no hub."}
+	case len(link.NoQuorum) > 0:
+		name := "another controller"
+		for _, other := range others {
+			if slices.Contains(link.NoQuorum, other.Host) {
+				name = other.Name
+			}
+		}
+		return finding{text: "The hub has a link to " + name + ", which has no quorum either.", alive: true}
 	case link.Connected:
 		return finding{
 			text:  "The hub has a link to an active controller; it drops a link after three missed heartbeats.",

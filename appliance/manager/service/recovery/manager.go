@@ -5,7 +5,10 @@
 // hub. They can only show that a controller is alive; the signer confirms that each one is off.
 //
 // Promises: a request is refused while any source shows another controller alive, and nothing overrides that; a signed
-// request is valid for one controller, one outage and one attempt; no decision depends on the date.
+// request is valid for one controller, one outage, one attempt and a few minutes; no decision depends on the date.
+//
+// A request may arrive through the hub, which is not trusted. The hub can withhold its own evidence, as if it were
+// unreachable, but no other. It can neither direct a request to another controller, nor hold one back for long.
 //
 // Rejected: an expiry time in the request, because the clocks of a site that was off may be wrong; a list of used
 // requests, which a restored disk would lose. The challenge exists only in memory instead.
@@ -51,6 +54,7 @@ type Manager struct {
 	mu        sync.Mutex           // guards the fields below
 	lostAt    time.Time            // start of the outage; zero with quorum
 	challenge string               // empty with quorum
+	issued    time.Time            // creation of the challenge
 	begun     bool                 // a recovery was accepted
 	probed    map[string]time.Time // time of each host's last probes, by host ID
 	sightings map[string]sighting  // the latest of each other member, by host ID
@@ -69,10 +73,32 @@ func (m *Manager) Observe(hasQuorum bool) {
 		m.challenge = ""
 	case m.lostAt.IsZero():
 		m.lostAt = m.config.Now()
-		m.challenge = rand.Text()
+		m.renewChallenge()
 		m.probed = map[string]time.Time{}
 		m.sightings = map[string]sighting{}
 	}
+}
+
+// Outage returns how long the site has had no active controller, or 0.
+func (m *Manager) Outage() time.Duration {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.lostAt.IsZero() {
+		return 0
+	}
+	return m.config.Now().Sub(m.lostAt)
+}
+
+const (
+	// challengeLifetime limits how long a relay can delay a request. Its signer may power the others on again after a
+	// command that has failed.
+	challengeLifetime = 5 * time.Minute
+	challengeRenewal  = time.Minute // age after which a challenge is no longer handed out
+)
+
+func (m *Manager) renewChallenge() {
+	m.challenge = rand.Text()
+	m.issued = m.config.Now()
 }
 
 // State returns this controller's view of the quorum, with the challenge for the next request.
@@ -83,6 +109,9 @@ func (m *Manager) State(ctx context.Context) (*api.QuorumState, error) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.challenge != "" && m.config.Now().Sub(m.issued) > challengeRenewal {
+		m.renewChallenge()
+	}
 	return &api.QuorumState{
 		Host: m.config.Host, Name: m.config.Name, HasQuorum: m.lostAt.IsZero(), Others: others,
 		Challenge: m.challenge, Restarting: m.begun, Failure: m.config.Failure,
@@ -114,7 +143,7 @@ func (m *Manager) Recover(ctx context.Context, by store.Actor, r *api.QuorumReco
 			return nil, err
 		}
 	}
-	findings, err := m.investigate(ctx, others)
+	findings, err := m.investigate(ctx, others, by.Source == api.HubSource)
 	if err != nil {
 		return nil, err
 	}
@@ -138,13 +167,14 @@ func (m *Manager) redeem(r *api.QuorumRecovery) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.challenge == "" || r.Challenge != m.challenge {
+	if m.challenge == "" || r.Challenge != m.challenge || m.config.Now().Sub(m.issued) > challengeLifetime {
 		return &api.Problem{
-			Kind: api.Conflict, Detail: cannot + "the request was used before, or predates this outage or a restart",
-			Hint: "run roost site recover-quorum again",
+			Kind:   api.Conflict,
+			Detail: cannot + "the request was used before, has expired, or predates this outage or a restart",
+			Hint:   "run roost site recover-quorum again",
 		}
 	}
-	m.challenge = rand.Text()
+	m.renewChallenge()
 	return nil
 }
 
