@@ -21,6 +21,8 @@ const (
 	member = "site" // the controller of an admitted site
 	// a controller of any site; the handler must verify its admission
 	candidate = "any site"
+	// a controller of an admitted site on its diagnostic link
+	diagnostic = "site without quorum"
 
 	reader   = "reader"
 	operator = "operator"
@@ -35,6 +37,8 @@ type peer struct {
 	site  string              // site ID, if it has a link certificate
 	chain []*x509.Certificate // chain of that certificate
 	key   string              // public key otherwise
+
+	diagnosticSite string // site ID, if it has the certificate of a diagnostic link instead
 }
 
 type peerKey struct{}
@@ -50,6 +54,7 @@ func peerOf(r *http.Request) *peer {
 			return
 		}
 		p.site = trust.LinkedSite(r.TLS.PeerCertificates)
+		p.diagnosticSite = trust.DiagnosticSite(r.TLS.PeerCertificates)
 		p.chain = r.TLS.PeerCertificates
 		if key, ok := r.TLS.PeerCertificates[0].PublicKey.(*ecdsa.PublicKey); ok && key.Curve == elliptic.P256() {
 			p.key = trust.ShowKey(key)
@@ -77,6 +82,8 @@ func (h *Hub) authorize(c *call, r *route) error {
 	switch r.access {
 	case anyone:
 		return nil
+	case diagnostic:
+		return h.authorizeDiagnostic(c)
 	case member, candidate:
 		if c.peer.site == "" {
 			return api.Denied.Errorf("cannot do this without the link certificate of a site")

@@ -23,7 +23,7 @@ const matrixHeader = `# The callers that the API of the hub admits. TestAccessMa
 # x  admitted     .  refused
 #
 # Strangers   un  a key that the fleet does not list     new  a site without an admission
-# Sites       site  an admitted site
+# Sites       site  an admitted site     diag  a controller of it on its diagnostic link
 # Keys        R  reader     O  operator     A  admin     gA  admin of some groups
 # Browsers    sR, sO, sA  sessions of these people
 #
@@ -36,12 +36,14 @@ func TestAccessMatrix(t *testing.T) {
 		"R": {Key: "R", Role: reader}, "O": {Key: "O", Role: operator}, "A": {Key: "A", Role: admin},
 		"gA": {Key: "gA", Role: admin, Groups: []string{"shops"}},
 	}}
-	columns := []string{"un", "new", "site", "R", "O", "A", "gA", "sR", "sO", "sA"}
+	columns := []string{"un", "new", "site", "diag", "R", "O", "A", "gA", "sR", "sO", "sA"}
 	admits := func(column string, r *route) bool {
 		c := &call{ctx: t.Context(), request: httptest.NewRequest(r.Method, "/", nil), peer: &peer{}}
 		switch column {
 		case "new", "site":
 			c.peer.site = column
+		case "diag":
+			c.peer.diagnosticSite = "site"
 		case "sR", "sO", "sA":
 			c.ctx = context.WithValue(c.ctx, sessionKey{}, &session.Entry{Owner: h.people[column[1:]]})
 		default:

@@ -3,6 +3,7 @@ package hub
 import (
 	"cmp"
 	"crypto/rand"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -25,6 +26,7 @@ const (
 type siteCall struct {
 	target string
 	caller *api.Person
+	callee *diagnosticLink // nil: the active controller
 	// Controller of the caller's request; valid while the call is in the site's openCalls.
 	response *http.ResponseController
 	answer   chan callAnswer // buffered; the site's handler sends once
@@ -39,7 +41,7 @@ type callAnswer struct {
 func (h *Hub) callRoutes() []*route {
 	return []*route{
 		stream(http.MethodPost, "/v1/sites/{site}/calls", reader, "callSite", rest.Bytes, h.placeCall).
-			reads("target").takes(rest.Bytes).audited("call site").withKey(),
+			reads("target", "controller").takes(rest.Bytes).audited("call site").withKey(),
 		stream(http.MethodPost, "/v1/link/calls/{call}", member, "answerCall", rest.Bytes, h.answerCall).
 			reads("refused", "code").takes(rest.Bytes),
 	}
@@ -61,7 +63,7 @@ func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
 		defer h.mu.Unlock()
 		c.site.openCalls = slices.DeleteFunc(c.site.openCalls, func(other *siteCall) bool { return other == pending })
 		delete(c.site.calls, id)
-		c.site.wake()
+		c.site.wakeCallee(pending)
 		if len(pending.answer) > 0 { // it arrived too late
 			if late := <-pending.answer; late.conn != nil {
 				late.conn.Close()
@@ -85,8 +87,10 @@ func (h *Hub) placeCall(c *call, w http.ResponseWriter) error {
 		}
 		link.Serve(w, c.request, answer.conn, link.PersonFrames)
 		return nil
+	case <-pending.callee.ended():
+		return api.Conflict.Errorf("cannot call site %s: the link of %s has ended", name, pending.callee.Name)
 	case <-timeout.C:
-		return api.Busy.Errorf("cannot call site %s: it does not respond", name)
+		return h.errNoAnswer(c.site, pending)
 	case <-c.ctx.Done():
 		return nil
 	}
@@ -97,22 +101,61 @@ func (h *Hub) reserveCall(c *call, pending *siteCall) (record database.Change, e
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	s := c.site
-	switch {
-	case !slices.Contains(api.CallTargets(), pending.target) || c.request.ProtoMajor < 2:
+	if !slices.Contains(api.CallTargets(), pending.target) || c.request.ProtoMajor < 2 {
 		return record, api.Invalid.Errorf("cannot call site %s: want HTTP/2, and one of the targets %s", s.name,
 			strings.Join(api.CallTargets(), ", "))
-	case s.link == nil:
-		return record, &api.Problem{
-			Kind: api.Conflict, Detail: "cannot call site " + s.name + ": it is " + s.state(),
-			Hint: "roost fleet show " + s.name + " shows its last report; if it has left the fleet, run roost site " +
-				"join --group " + s.group + " directly at the site",
-		}
+	}
+	pending.callee, err = s.callee(c.query("controller"))
+	if err != nil {
+		return record, err
 	}
 	if err := s.checkCalls(c.person); err != nil {
 		return record, err
 	}
 	s.openCalls = append(s.openCalls, pending)
-	return h.audit(c, "site/"+s.name, pending.target), nil
+	detail := pending.target
+	if pending.callee != nil {
+		detail += " of " + pending.callee.Name + ", which has no quorum"
+	}
+	return h.audit(c, "site/"+s.name, detail), nil
+}
+
+// errNoAnswer returns the error of a call that has timed out. The link of a lost controller lasts for some minutes.
+func (h *Hub) errNoAnswer(s *site, pending *siteCall) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	problem := &api.Problem{Kind: api.Busy, Detail: "cannot call site " + s.name + ": it does not respond"}
+	if pending.callee == nil && len(s.diagnostic) > 0 {
+		problem.Hint = "--site hub:" + s.name + "/" + s.diagnostic[0].Name + " reaches a controller without quorum"
+	}
+	return problem
+}
+
+// callsFor returns the pending calls to a controller without quorum, or to the active one for nil.
+func (s *site) callsFor(callee *diagnosticLink) (out []api.Call) {
+	for _, id := range slices.Sorted(maps.Keys(s.calls)) {
+		if pending := s.calls[id]; pending.callee == callee {
+			out = append(out, api.Call{ID: id, Target: pending.target})
+		}
+	}
+	return out
+}
+
+// wakeCallee makes the hub send its pending calls to the controller that a call is for.
+func (s *site) wakeCallee(call *siteCall) {
+	if call.callee != nil {
+		call.callee.wake()
+	} else {
+		s.wake()
+	}
+}
+
+// isFor reports whether a peer of the call's site may answer it.
+func (call *siteCall) isFor(p *peer) bool {
+	if call.callee != nil {
+		return call.callee.peer == p
+	}
+	return p.site != ""
 }
 
 func (h *Hub) offerCall(s *site, id string, pending *siteCall) {
@@ -122,7 +165,7 @@ func (h *Hub) offerCall(s *site, id string, pending *siteCall) {
 		s.calls = map[string]*siteCall{}
 	}
 	s.calls[id] = pending
-	s.wake()
+	s.wakeCallee(pending)
 }
 
 // checkCalls returns an error if a person may not open another call.
@@ -171,13 +214,14 @@ func (h *Hub) answerCall(c *call, w http.ResponseWriter) error {
 	id := c.request.PathValue("call")
 	h.mu.Lock()
 	pending := c.site.calls[id]
-	delete(c.site.calls, id)
-	if pending != nil {
+	found := pending != nil && pending.isFor(c.peer)
+	if found {
+		delete(c.site.calls, id)
 		pending.answer <- answer
-		c.site.wake()
+		c.site.wakeCallee(pending)
 	}
 	h.mu.Unlock()
-	if pending == nil {
+	if !found {
 		return api.NotFound.Errorf("cannot answer call: the site has no such call")
 	}
 	if answer.conn != nil {

@@ -10,6 +10,7 @@
 // Packages alarm and session have their own state and locks.
 //
 // Promises: a site is identified only by its certificate, and its report is bounded and can describe no other site.
+// A controller without quorum only answers calls, and never displaces the active one.
 // Every query is limited to the caller's groups. Every change by a person is audited, including refused ones. The hub
 // connects only to its database, its OIDC issuer and its receivers.
 //

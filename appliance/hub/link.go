@@ -3,25 +3,24 @@ package hub
 import (
 	"bytes"
 	"encoding/json"
-	"maps"
 	"net/http"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/fleet/link"
 	"roost/appliance/rest"
+	"roost/appliance/trust"
 )
 
 // missedHeartbeats is the number of intervals without a heartbeat after which the hub closes a link.
 const missedHeartbeats = 3
 
-// connection is the link of a site's active controller.
+// connection is the link of a controller.
 type connection struct {
 	*peer
-	changed chan struct{} // the desired state may have changed
+	changed chan struct{} // what the hub sends on it may have changed
 }
 
 func (h *Hub) linkRoutes() []*route {
@@ -39,10 +38,14 @@ func (h *Hub) linkRoutes() []*route {
 // wake makes the hub send the site's desired state, if that has changed.
 func (s *site) wake() {
 	if s.link != nil {
-		select {
-		case s.link.changed <- struct{}{}:
-		default:
-		}
+		s.link.wake()
+	}
+}
+
+func (c *connection) wake() {
+	select {
+	case c.changed <- struct{}{}:
+	default:
 	}
 }
 
@@ -63,9 +66,16 @@ func (h *Hub) heartbeat(c *call, _ *nothing) (nothing, error) {
 	return nothing{}, nil
 }
 
-// linkState lets a controller without quorum find out whether another one is active.
-func (h *Hub) linkState(c *call, _ *nothing) (api.LinkState, error) {
-	return api.LinkState{Connected: c.site.link != nil}, nil
+// linkState lets a controller without quorum find out whether another one is alive.
+func (h *Hub) linkState(c *call, _ *nothing) (out api.LinkState, _ error) {
+	_, caller := trust.LinkedController(c.peer.chain)
+	for _, l := range c.site.diagnostic {
+		if l.authority != caller {
+			out.NoQuorum = append(out.NoQuorum, l.Host)
+		}
+	}
+	out.Connected = c.site.link != nil || len(out.NoQuorum) > 0
+	return out, nil
 }
 
 func (h *Hub) dropStaleLinks(now time.Time) {
@@ -75,6 +85,9 @@ func (h *Hub) dropStaleLinks(now time.Time) {
 			s.disconnect()
 			h.unsaved[s] = true
 		}
+		s.dropDiagnostic(func(l *diagnosticLink) bool {
+			return now.Sub(l.lastSeen) > missedHeartbeats*api.DiagnosticHeartbeat
+		})
 	}
 }
 
@@ -198,9 +211,7 @@ func (h *Hub) desired(s *site) (d *api.Desired, o *order) {
 	d.Documents = all.NewerThan(d.Versions, s.Report.Versions)
 	d.Update, _ = h.task(s, api.CampaignUpdate)
 	d.Configure, o = h.task(s, api.CampaignConfigure)
-	for _, id := range slices.Sorted(maps.Keys(s.calls)) {
-		d.Calls = append(d.Calls, api.Call{ID: id, Target: s.calls[id].target})
-	}
+	d.Calls = s.callsFor(nil)
 	d.Backup = s.backedUp
 	if d.Backup.IsZero() && len(s.backups) > 0 {
 		d.Backup = s.backups[0].Time

@@ -94,7 +94,9 @@ operations:
   callSite:
     tag: Sites
     summary: Connect to a site
-    description: A full-duplex HTTP/2 request whose bodies are the bytes of a connection to the target.
+    description: >-
+      A full-duplex HTTP/2 request whose bodies are the bytes of a connection to the target. It reaches the active
+      controller, or else the first one with a diagnostic link. The parameter controller selects one by its host ID.
   listMachines: {tag: Sites, summary: List the machines that wait for an installation, description: Oldest first.}
   callMachine:
     tag: Sites
@@ -174,6 +176,12 @@ operations:
   sendHeartbeat: {tag: Link, summary: Send a heartbeat, description: The hub closes a link after three missed ones.}
   showLinkState: {tag: Link, summary: Show whether the site has a link, description: A controller without quorum asks.}
   followDesiredState: {tag: Link, summary: Follow the desired state, description: The site is connected while it lasts.}
+  followDiagnosticCalls:
+    tag: Link
+    summary: Follow the calls to a controller without quorum
+    description: The controller has a diagnostic link while it lasts. Its certificate admits it to no other link.
+  answerDiagnosticCall: {tag: Link, summary: Answer a call on a diagnostic link, description: The site limits the call.}
+  sendDiagnosticHeartbeat: {tag: Link, summary: Keep a diagnostic link, description: It is due every 20 seconds.}
   showAdmission: {tag: Link, summary: Show the admission, description: A retired controller may use only this.}
   returnDocuments: {tag: Link, summary: Send newer documents, description: A restored hub recovers them this way.}
   answerCall: {tag: Link, summary: Answer a call, description: The other half of the person's request.}

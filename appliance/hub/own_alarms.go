@@ -50,7 +50,9 @@ func (h *Hub) ownAlarms(now time.Time) (out []alarm.Alarm) {
 	sizes := map[string]int{}
 	for _, s := range h.byName {
 		sizes[s.group]++
-		if s.state() == api.SiteSilent {
+		if a, active := s.noQuorumAlarm(now); active {
+			out = append(out, a)
+		} else if s.state() == api.SiteSilent {
 			silent[s.group] = append(silent[s.group], s)
 		}
 		out = append(out, h.siteAlarms(s, now)...)

@@ -30,6 +30,7 @@ func (h *Hub) removeSite(c *call, _ *nothing) (nothing, error) {
 	delete(h.unsaved, s)
 	h.sortSites()
 	s.disconnect()
+	s.dropDiagnostic(func(*diagnosticLink) bool { return true })
 	return nothing{}, nil
 }
 

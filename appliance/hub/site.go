@@ -63,6 +63,9 @@ type site struct {
 	backups   []api.FleetBackup // newest first
 	backedUp  time.Time         // last upload or offer of a stored backup, since the hub's start
 
+	diagnostic []*diagnosticLink // links of its controllers without quorum, by name
+	diagnosed  time.Time         // last heartbeat on any such link
+
 	uploading sync.Mutex   // held while a chunk of a backup is stored; not guarded by the hub's mutex
 	bodies    atomic.Int32 // number of its requests whose body is in memory
 }
@@ -134,6 +137,7 @@ func (h *Hub) saveSite(c *call, id string, r siteRecord, more ...database.Change
 	if s.link != nil && s.checkRetired(s.link.chain) != nil {
 		s.disconnect()
 	}
+	s.dropDiagnostic(func(l *diagnosticLink) bool { return s.checkRetired(l.chain) != nil })
 	s.wake()
 	return nil
 }
@@ -175,6 +179,8 @@ func (s *site) state() string {
 		return api.SiteConnected
 	case s.Report.Offline:
 		return api.SiteOffline
+	case len(s.diagnostic) > 0:
+		return api.SiteNoQuorum
 	}
 	return api.SiteSilent
 }
@@ -239,7 +245,7 @@ func (h *Hub) show(s *site) api.FleetSite {
 	alarms := h.countAlarms(s)
 	out := api.FleetSite{
 		ID: s.id, Name: s.name, Group: s.group, Labels: s.Labels, State: s.state(), LastSeen: s.LastSeen,
-		WaitsFor: s.waitsFor(), Active: alarms.Active, Shelved: alarms.Shelved,
+		WaitsFor: s.waitsFor(), Active: alarms.Active, Shelved: alarms.Shelved, DiagnosticLinks: s.showDiagnostic(),
 	}
 	if len(s.backups) > 0 {
 		out.NewestBackup = s.backups[0].Time

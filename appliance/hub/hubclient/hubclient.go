@@ -19,6 +19,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -223,25 +224,37 @@ func (c *Client) Admission(site *api.FleetSite, name string) (*api.Admission, er
 }
 
 // Site returns the context of a site that is reached through the hub. Its TLS connections end at the site.
+// The name SITE/CONTROLLER selects one of its controllers without quorum.
 func (c *Client) Site(ctx context.Context, name string) (*client.Context, error) {
+	name, controller, selects := strings.Cut(name, "/")
 	site, err := Get[api.FleetSite](ctx, c, SitePath(name)+"?orders=false")
 	if err != nil {
 		return nil, err
 	}
-	return c.siteContext(&site, name)
+	if !selects {
+		return c.siteContext(&site, name, "")
+	}
+	for _, l := range site.DiagnosticLinks {
+		if l.Name == controller {
+			return c.siteContext(&site, name, l.Host)
+		}
+	}
+	return nil, fmt.Errorf("cannot reach %q of site %s: the hub has no link to a controller without quorum of that "+
+		"name; roost fleet show %[2]s lists them, and --site hub:%[2]s reaches the active one", controller, name)
 }
 
 // SiteClient returns a client of a site that was listed with its admission. It sends no request. Each request needs a
 // deadline, because the connection is not probed: Go's timer for that would keep thousands of closed ones in memory.
 func (c *Client) SiteClient(site *api.FleetSite) (*client.Client, error) {
-	own, err := c.siteContext(site, site.Name)
+	own, err := c.siteContext(site, site.Name, "")
 	if err != nil {
 		return nil, err
 	}
 	return own.Client(func(config *client.Config) { config.PingAfter = -1 })
 }
 
-func (c *Client) siteContext(site *api.FleetSite, name string) (*client.Context, error) {
+// siteContext returns a context whose calls reach the controller with a host ID. If that is empty, the hub chooses.
+func (c *Client) siteContext(site *api.FleetSite, name, host string) (*client.Context, error) {
 	admission, err := c.Admission(site, name)
 	if err != nil {
 		return nil, err
@@ -252,7 +265,11 @@ func (c *Client) siteContext(site *api.FleetSite, name string) (*client.Context,
 		Certificate: certificate.Encode(c.own.Leaf), Key: string(key),
 		Retired: slices.Concat(admission.Retired, site.Retired), // a false entry of the hub can only deny access
 		Call: func(ctx context.Context, target string) (net.Conn, error) {
-			return c.Call(ctx, SitePath(name)+"/calls?target="+url.QueryEscape(target))
+			query := url.Values{"target": {target}}
+			if host != "" {
+				query.Set("controller", host)
+			}
+			return c.Call(ctx, SitePath(name)+"/calls?"+query.Encode())
 		},
 	}, err
 }

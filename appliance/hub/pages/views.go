@@ -29,6 +29,8 @@ func stateBadge(state any) badge {
 		return badge{"busy", "circle-play", word}
 	case "silent":
 		return badge{"major", "circle-question-mark", word}
+	case api.SiteNoQuorum:
+		return badge{"critical", "octagon-alert", word}
 	case "stopped", "failed", "lost", "degraded":
 		return badge{"major", "triangle-alert", word}
 	case "paused":
@@ -63,7 +65,9 @@ func ownFuncs() template.FuncMap {
 		"sites":      sum[string],
 		"verdict":    verdict,
 		"siteStates": func() []string {
-			return []string{api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned}
+			return []string{
+				api.SiteConnected, api.SiteNoQuorum, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned,
+			}
 		},
 	}
 }
@@ -78,7 +82,7 @@ func sum[K comparable](counts map[K]int) (n int) {
 // verdict returns the headline of the fleet. It is good only if no site is silent and no alarm is active.
 func verdict(s *api.FleetStatus) badge {
 	switch {
-	case s.Active[api.Critical] > 0:
+	case s.Active[api.Critical] > 0 || s.Sites[api.SiteNoQuorum] > 0:
 		return badge{"critical", "octagon-alert", "The fleet needs attention now"}
 	case s.Urgent > 0:
 		return badge{"major", "triangle-alert", "The fleet needs attention"}
