@@ -2,8 +2,10 @@ package server
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"strings"
+	"sync"
 
 	"roost/appliance/api"
 	"roost/appliance/store"
@@ -89,13 +91,15 @@ func (s *Server) serveCalls(server *http.Server) (stop func()) {
 	if s.config.Controller == nil {
 		return func() {}
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		server.ServeTLS(s.config.Controller.Calls, "", "") // fails only when the listener or the server is closed
-	}()
+	listeners := []net.Listener{s.config.Controller.Calls, diagnosticListener{s.config.Controller.DiagnosticCalls}}
+	var serving sync.WaitGroup
+	for _, listener := range listeners {
+		serving.Go(func() { server.ServeTLS(listener, "", "") }) // fails only when the listener or the server is closed
+	}
 	return func() {
-		s.config.Controller.Calls.Close()
-		<-done
+		for _, listener := range listeners {
+			listener.Close()
+		}
+		serving.Wait()
 	}
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // allowStale serves a route without quorum, from this controller's copy of the store. Routes by which operators read
-// records are served that way by default.
+// records are served that way by default. All of them are also served on the diagnostic link to the hub.
 func (r route) allowStale() route {
 	r.stale = true
 	return r
@@ -23,15 +23,29 @@ func (r route) allowStale() route {
 
 // servesStale reports whether a call is served without quorum. Access is then checked against the same stale copy, so
 // admin-only reads are excluded.
-func (r route) servesStale(c *call) bool {
+func (r route) servesStale(byOperator bool) bool {
 	reads := r.Method == http.MethodGet && r.Stream == nil && r.access != admin
-	return r.stale || reads && c.caller.Kind == "operator"
+	return r.stale || reads && byOperator
+}
+
+// isOperator reports whether a caller has an operator's certificate, or the key of one of the fleet's people. It needs
+// no quorum, and authorizes nothing.
+func (s *Server) isOperator(c *call) bool {
+	if c.caller.Kind != "enrolling" {
+		return c.caller.Kind == "operator"
+	}
+	listed := false
+	err := s.config.Store.LocalView(c.ctx, func(tx *store.Tx) error {
+		listed = isFromFleet(store.Sites().Peek(tx, "site"), c)
+		return nil
+	})
+	return listed && err == nil
 }
 
 // checkController returns nil if this controller serves the call, and otherwise a problem that names the active
 // controller. Without quorum, it serves stale reads.
 func (s *Server) checkController(c *call, r route) error {
-	if r.servesStale(c) {
+	if r.servesStale(s.isOperator(c)) {
 		lost := s.lostQuorum(c.ctx)
 		stale := new(atomic.Bool)
 		stale.Store(lost)

@@ -111,6 +111,8 @@ type Controller struct {
 	Fences  *fence.Manager
 	Images  *registry.Registry
 	Calls   net.Listener // connections that arrive through the hub
+	// DiagnosticCalls has those that arrive on the diagnostic link.
+	DiagnosticCalls net.Listener
 	// Operations returns the changes of components that are in progress.
 	Operations func(*store.Tx) []api.Operation
 	// Activate switches over to another controller.
@@ -176,7 +178,9 @@ func (s *Server) Serve(ctx context.Context, listener net.Listener) error {
 		ReadHeaderTimeout: clientTimeout, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 32 << 10,
 		ErrorLog:    slog.NewLogLogger(s.config.Log.Handler(), slog.LevelDebug),
 		BaseContext: func(net.Listener) context.Context { return requests },
-		ConnContext: withConnIdentity,
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			return withDiagnostic(withConnIdentity(ctx, conn), conn)
+		},
 	}
 	s.refresh(requests) // so that the first response has the headers
 	following := make(chan struct{})
@@ -258,9 +262,14 @@ func (s *Server) Handler() http.Handler {
 		API: consoleAPI{s, mux}, Sessions: staleSessions{s.config.Trust, s}, Unknown: unknown, Now: s.config.Now,
 		NoVNC: os.DirFS("/usr/share/novnc"), Log: s.config.Log,
 	}))
+	diagnostic := s.diagnosticHandler()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if headers := s.headers.Load(); headers != nil {
 			maps.Copy(w.Header(), *headers)
+		}
+		if isDiagnostic(r.Context()) {
+			diagnostic.ServeHTTP(w, r)
+			return
 		}
 		s.listControllers(w.Header())
 		mux.ServeHTTP(w, r)
