@@ -227,7 +227,7 @@ func (c *Control) assemble(ctx context.Context) error {
 	serving := c.serverConfig(c.mirror)
 	serving.Controller = &server.Controller{
 		Backups: c.backups, Quorum: c.quorum, Fences: c.fences, Images: c.images, Calls: c.hub.calls,
-		Operations: c.operations, Activate: c.handover, Restored: c.restored,
+		Operations: c.operations, Activate: c.handover, Restored: c.restored, DiagnosticCalls: c.hub.diagnosticCalls,
 		Checklist: server.ChecklistSources{
 			Verification: c.verifier.Show, DataBackups: c.data.Status, Membership: c.hub.manager.Membership,
 		},

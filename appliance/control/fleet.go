@@ -41,6 +41,8 @@ type hubLink struct {
 	calls   net.Listener // connections from the hub to the API
 	manager *fleet.Manager
 	started time.Time
+
+	diagnosticCalls *link.Listener // connections on the diagnostic link
 }
 
 // isAwaited reports whether backups wait for the first link to the hub.
@@ -61,10 +63,10 @@ func (c *Control) fleetModule() module {
 		Route:  func() link.Route { return hubRoute(c.config.egress) },
 		Timing: c.config.Fleet, Log: c.config.Log,
 	})
-	c.hub = hubLink{calls: calls, manager: m, started: time.Now()}
+	c.hub = hubLink{calls: calls, manager: m, started: time.Now(), diagnosticCalls: link.NewListener(api.HubSource)}
 	return module{
 		routes: server.FleetRoutes(fleetAPI{m, c}),
-		run:    m.Run,
+		run:    m.Run, runLocal: c.runDiagnosticLink,
 		loops: []loop{{
 			name: "replacement", reconcile: c.ensureReplacement, pause: time.Second, every: time.Minute,
 			watches: []string{membershipKind, "config", "update", store.DataBackupKind},

@@ -21,8 +21,9 @@ func (c *Config) openStore(ctx context.Context) (*store.Store, error) {
 	return store.Open(ctx, config)
 }
 
-// standBy serves reads from the local copy of the store and notifies receivers of the missing quorum, until ctx ends.
-// Nothing else of a control plane runs: no manager of the site, boot server, virtual IP, backup or gateway.
+// standBy serves reads from the local copy of the store, also to the hub, and notifies receivers of the missing quorum,
+// until ctx ends. Nothing else of a control plane runs: no manager of the site, boot server, virtual IP, backup or
+// gateway.
 func (c *Config) standBy(ctx context.Context, local *store.Store) error {
 	control := &Control{core: core{config: *c, store: local}}
 	stale := new(atomic.Bool)
@@ -44,6 +45,7 @@ func (c *Config) standBy(ctx context.Context, local *store.Store) error {
 	for _, l := range []loop{control.watchStore(), control.watchQuorum(true)} {
 		group.Go(func() { control.runLoop(ctx, l) })
 	}
+	group.Go(func() { control.runDiagnosticLink(ctx) }) // it always returns nil
 	listener, err := c.listen()
 	if err == nil {
 		err = control.server.Serve(ctx, listener)
