@@ -80,7 +80,8 @@ func fleetStatusCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		sites := countsOf(s.Sites, api.SiteConnected, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned)
+		sites := countsOf(s.Sites, api.SiteConnected, api.SiteNoQuorum, api.SiteSilent, api.SiteOffline,
+			api.SiteCalling, api.SitePlanned)
 		t := cli.Table{Head: []string{"FLEET", s.Name}, Value: s}
 		t.Rows = [][]string{{"sites", dash(sites)}, {"alarms", dash(alarmCounts(s.Active, s.Shelved))}}
 		for _, k := range s.Kinds {
@@ -178,6 +179,10 @@ func fleetShowCommand() *cobra.Command {
 		}
 		if next := s.NextStep(); next != nil {
 			t.Rows = append(t.Rows, []string{"", next.Text + "."})
+		}
+		for _, l := range s.DiagnosticLinks {
+			text := fmt.Sprintf("connected %s; --site hub:%s/%s reaches it", ago(l.Since), s.Name, l.Name)
+			t.Rows = append(t.Rows, []string{l.Name + " without quorum", text})
 		}
 		if r := s.Report; r != nil {
 			t.Rows = append(t.Rows, []string{"charter", charterState(r, hub.Fleet.Charter)})

@@ -25,19 +25,21 @@ func siteRecoverQuorumCommand() *cobra.Command {
 		Short: "Continue a site with one controller after the loss of the others",
 		Long: "Make a remaining controller the only one of a site that has lost quorum for good. It continues with " +
 			"its copy of the site's records, in which the last changes may be missing. This needs the site's root " +
-			"key, and a direct connection to the controller.\n\n" +
+			"key. It also works through the hub, from two minutes after the loss of the quorum.\n\n" +
 			"The controller refuses while a host, a BMC or the hub shows another controller alive. They cannot prove " +
 			"that one is off, so name each lost controller and witness with --lost, and confirm that it is. If one " +
 			"still runs behind a network fault, the site splits in two.",
 		Example: "  roost site recover-quorum --root-key mysite/root.key --dry-run\n" +
-			"  roost site recover-quorum --root-key mysite/root.key --lost controller-1,controller-2",
+			"  roost site recover-quorum --root-key mysite/root.key --lost controller-1,controller-2\n" +
+			"  roost site recover-quorum --site hub:berlin-1 --recovery-key recovery.key --lost controller-0,witness-0",
 		Args: cli.Exact(0),
 		RunE: func(c *cobra.Command, _ []string) error { return r.run(c) },
 	}
 	r.flags.define(c)
 	f := c.Flags()
 	f.StringVar(&r.controller, "controller", "",
-		"`URL` of the remaining controller, such as https://10.77.0.3:7443 (default: the first that responds)")
+		"`URL` for a direct connection to the remaining controller, such as https://10.77.0.3:7443 (default: the "+
+			"first that responds, or the one that the hub reaches)")
 	f.StringSliceVar(&r.Lost, "lost", nil, "`names` of all other controllers and witnesses, which must be powered off")
 	f.BoolVar(&r.DryRun, "dry-run", false, "only run the checks")
 	f.BoolVar(&r.Yes, "yes", false, "confirm that the lost hosts are powered off, without a question")
@@ -52,17 +54,15 @@ func (r *quorumOptions) run(c *cobra.Command) error {
 		return err
 	}
 	defer r.Site.Close()
+	defer r.Direct.Close()
 	return r.Recover(c)
 }
 
-// connect opens the root key, and creates a client that authenticates with it.
+// connect opens the root key, and creates the clients that authenticate with it.
 func (r *quorumOptions) connect(c *cobra.Command) error {
 	own, err := r.flags.context(c)
 	if err != nil {
 		return err
-	}
-	if own.Call != nil && r.controller == "" {
-		return cli.Usage(c, errors.New("want --controller URL: the hub reaches only an active controller"))
 	}
 	key, err := r.flags.open(c, own)
 	if err != nil {
@@ -80,12 +80,17 @@ func (r *quorumOptions) connect(c *cobra.Command) error {
 		Site: own.Site, URL: own.URL, Controllers: own.Controllers, Retired: own.Retired,
 		Root: own.Root, Certificate: own.Root, Key: string(text),
 	}
-	r.Site, err = asRoot.Client(func(config *client.Config) {
+	r.Direct, err = asRoot.Client(func(config *client.Config) {
 		if r.controller != "" {
 			config.URL = r.controller
 			config.URLs = nil
 			config.Tunnel = true // no failover to the controllers that a response lists
 		}
 	})
+	r.Site = r.Direct
+	if err == nil && own.Call != nil && r.controller == "" {
+		asRoot.Call = own.Call
+		r.Site, err = asRoot.Client()
+	}
 	return err
 }

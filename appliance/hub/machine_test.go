@@ -253,7 +253,7 @@ func TestRootKeys(t *testing.T) {
 	f.roost("! fleet root-key store shop next.key", "not that of site shop")
 	f.roost("fleet root-key store shop shop/root.key")
 	t.Setenv("ROOST_SITE", "hub:shop")
-	f.roost("! site recover-quorum --recovery-key next.key", "want --controller URL")
+	f.roost("! site recover-quorum --recovery-key next.key", "cannot call site shop", "--controller URL")
 	f.roost("! site recover-quorum --recovery-key recovery.key --controller x", "cannot decrypt")
 	f.roost("! site recover-quorum --recovery-key next.key --controller x", "cannot use controller URL")
 	a := charter.Content[api.Admission](get[api.FleetSite](f, "/v1/sites/shop").Documents.Admission)

@@ -27,6 +27,8 @@ type Quorum struct {
 
 	Root *trust.Authority
 	Site *client.Client // authenticated with the root key
+	// Direct probes the other members from this computer. It never uses the hub, which could fake or hide a response.
+	Direct *client.Client
 }
 
 // Recover checks that no other controller is alive, asks the user, and returns when the controller is active.
@@ -54,8 +56,11 @@ func (r *Quorum) Recover(c *cobra.Command) error {
 	if err := r.Root.SignQuorumRecovery(&request); err != nil {
 		return err
 	}
-	if _, err := r.Site.RecoverQuorum(ctx, request); err != nil {
+	if _, err := r.Site.RecoverQuorum(ctx, request); errors.As(err, new(*api.Problem)) {
 		return err
+	} else if err != nil {
+		return fmt.Errorf("cannot confirm the recovery: %w\nThe request may still take effect within 5 minutes. Keep "+
+			"the other members off, and check roost site status", err)
 	}
 	fmt.Fprintf(w, "%s restarts its control plane.\n", cli.Printable(state.Name))
 	if err := r.await(ctx, w, state); err != nil {
@@ -67,6 +72,9 @@ func (r *Quorum) Recover(c *cobra.Command) error {
 
 // afterRecovery returns the next steps. It names no host to forget, because --lost also has the members that work.
 func afterRecovery(controller, siteFlag string) string {
+	if strings.HasPrefix(siteFlag, " --site hub:") {
+		siteFlag, _, _ = strings.Cut(siteFlag, "/") // only a controller without quorum can be selected
+	}
 	return cli.Printable(controller) + " is the only controller now. Power on the other members that still work, so " +
 		"that they rejoin.\nForget only those that are lost for good:\n\n    roost host forget HOST" + siteFlag + "\n"
 }
@@ -75,6 +83,9 @@ func afterRecovery(controller, siteFlag string) string {
 // controller unless one of them is alive.
 func (r *Quorum) check(ctx context.Context, w io.Writer) (*api.QuorumState, error) {
 	state, err := r.Site.QuorumState(ctx)
+	if err != nil && r.Site != r.Direct {
+		return nil, fmt.Errorf("%w\nWith a route to the remaining controller, --controller URL bypasses the hub", err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -108,7 +119,7 @@ func (r *Quorum) check(ctx context.Context, w io.Writer) (*api.QuorumState, erro
 		fmt.Fprintln(w, "  "+cli.Printable(finding))
 	}
 	for _, other := range state.Others {
-		if other.URL != "" && r.Site.Responds(ctx, other.URL) {
+		if other.URL != "" && r.Direct.Responds(ctx, other.URL) {
 			return nil, fmt.Errorf("cannot recover the quorum: %s responds to this computer at %s; repair the network "+
 				"between the controllers, or power it off", other.Name, other.URL)
 		}

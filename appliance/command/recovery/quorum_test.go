@@ -12,4 +12,8 @@ func TestAfterRecovery(t *testing.T) {
 			t.Errorf("got %q, want %q in it", got, want)
 		}
 	}
+	got = afterRecovery("controller-0", " --site hub:shop/controller-0")
+	if !strings.HasSuffix(got, "forget HOST --site hub:shop\n") {
+		t.Errorf("through the hub: %q", got)
+	}
 }

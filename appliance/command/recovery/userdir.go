@@ -86,7 +86,7 @@ func (dirs UserDirs) retired(root *ecdsa.PublicKey) (list []images.Digest) {
 	return list
 }
 
-// LinkedName returns the name of a site at a user's hub if it is connected, and "" otherwise.
+// LinkedName returns the name of a site at a user's hub if one of its controllers has a link, and "" otherwise.
 func (dirs UserDirs) LinkedName(ctx context.Context, site *trust.SiteFile) (string, error) {
 	var failures []error
 	for _, dir := range dirs {
@@ -126,7 +126,7 @@ func askHub(ctx context.Context, dir string, site *trust.SiteFile) (string, erro
 	defer hub.Close()
 	sites, err := hubclient.List[api.FleetSite](ctx, hub, "/v1/sites", nil)
 	for _, s := range sites {
-		if s.ID == id.Hex() && s.State == api.SiteConnected {
+		if s.ID == id.Hex() && (s.State == api.SiteConnected || s.State == api.SiteNoQuorum) {
 			return s.Name, nil
 		}
 	}
