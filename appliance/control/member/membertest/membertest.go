@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -64,7 +65,7 @@ func Members(t *testing.T, dirs ...string) (out []store.Config) {
 	return out
 }
 
-// FormCluster forms a cluster of two voters, and closes both.
+// FormCluster forms a cluster in which each member votes, and closes all.
 func FormCluster(t *testing.T, configs []store.Config) {
 	t.Helper()
 	first, err := store.Open(t.Context(), configs[0])
@@ -82,17 +83,21 @@ func FormCluster(t *testing.T, configs []store.Config) {
 			t.Fatal(err)
 		}
 	}
-	again(func() error {
-		_, err := first.AddLearner(t.Context(), configs[1].Name, configs[1].Peer.URL)
-		return err
-	})
-	configs[1].Peer.Join = map[string]string{configs[0].Name: configs[0].Peer.URL}
-	second, err := store.Open(t.Context(), configs[1])
-	if err != nil {
-		t.Fatal(err)
+	joined := map[string]string{configs[0].Name: configs[0].Peer.URL}
+	for _, config := range configs[1:] {
+		again(func() error {
+			_, err := first.AddLearner(t.Context(), config.Name, config.Peer.URL)
+			return err
+		})
+		config.Peer.Join = maps.Clone(joined)
+		next, err := store.Open(t.Context(), config)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer next.Close()
+		again(func() error { return first.Promote(t.Context(), config.Name) })
+		joined[config.Name] = config.Peer.URL
 	}
-	defer second.Close()
-	again(func() error { return first.Promote(t.Context(), configs[1].Name) })
 }
 
 // Site serves an API that answers every request with the given problem, or with "not ready" if that is nil. It
