@@ -31,6 +31,8 @@ func TestRecovery(t *testing.T) {
 	s.Step("the last one is lost: restore a site of three to blank machines", s.restoreToBlanks)
 	s.Step("a controller is cut off from the others: the root key cannot make it the only one", s.refuseInPartition)
 	s.Step("the others are lost: the root key makes it the only one", s.recoverWithRootKey)
+	s.Step("the others rejoin, and the site joins a hub", s.rejoinAndJoinHub)
+	s.Step("two controllers are destroyed: the site is recovered through the hub alone", s.recoverThroughHub)
 }
 
 func (s *site) replaceWitness(ctx context.Context) error {
@@ -289,7 +291,7 @@ func (s *site) recoverWithRootKey(ctx context.Context) error {
 	return s.checkRecovered(ctx, start)
 }
 
-// checkRecovered checks that the worker follows the survivor, which has audited the recovery and accepts changes.
+// checkRecovered checks that the worker follows the survivor, which has audited the recovery.
 func (s *site) checkRecovered(ctx context.Context, start time.Time) error {
 	if err := s.AwaitReport(ctx, "worker-0", start); err != nil {
 		return err
@@ -305,8 +307,5 @@ func (s *site) checkRecovered(ctx context.Context, start time.Time) error {
 	if !slices.ContainsFunc(records, isRecovery) {
 		return fmt.Errorf("the recovery is not in the audit log: %+v", records)
 	}
-	if err := s.Roost(ctx, "host", "forget", "controller-2"); err != nil {
-		return err
-	}
-	return s.Roost(ctx, "host", "forget", "controller-0")
+	return nil
 }
