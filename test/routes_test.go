@@ -73,7 +73,8 @@ var routeClasses = map[string]pathClasses{
 			announceMachine awaitCall callMachine
 			abortCampaign acknowledgeAlarm answerCall callSite importReport issueTicket labelSite pauseCampaign
 			removeReceiver removeRelease report requestDelta resetRetired returnDocuments sendHeartbeat setReceiver
-			shelveAlarm skipSites testReceiver uploadBackup cancelOperation endSession unshelveAlarm uploadOrders`,
+			shelveAlarm skipSites testReceiver uploadBackup cancelOperation endSession unshelveAlarm uploadOrders
+			answerDiagnosticCall sendDiagnosticHeartbeat`,
 	},
 }
 

@@ -199,7 +199,8 @@
              of a standby"}
   - {name: recovery, tier: gate, lane: waits, where: containers, limit: 40m,
      packages: [./test/e2e/site], tests: [TestRecovery],
-     shows: "recovery from one controller, by SSH and with the root key, and from a backup on blank machines"}
+     shows: "recovery from one controller, by SSH, with the root key, and through the hub alone, and from a backup on
+             blank machines"}
   - {name: vm-controllers, tier: soak, where: VM, limit: 90m,
      packages: [./test/e2e/boot], tests: [TestVirtualControllers],
      shows: "two VMs join as controllers, take over after a power cut, and are updated as a learner and as a
