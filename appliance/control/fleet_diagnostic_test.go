@@ -191,7 +191,8 @@ func (s *fleetSite) withStolenHub() {
 func (s *fleetSite) judgeThief(conn net.Conn) {
 	defer conn.Close()
 	transport := &http.Transport{
-		DialTLSContext: func(context.Context, string, string) (net.Conn, error) { return conn, nil }, MaxConnsPerHost: 1,
+		DialTLSContext:  func(context.Context, string, string) (net.Conn, error) { return conn, nil },
+		MaxConnsPerHost: 1,
 	}
 	for _, line := range []string{
 		"GET /v1/site", "GET /v1/site/status", "GET /v1/hosts", "GET /v1/alarms", "GET /metrics", "GET /v1/site/quorum",

@@ -156,7 +156,8 @@ func (s *fleetSite) newController(place store.Config) *controller {
 		Dir: place.Dir, Authority: must(trust.OpenAuthority([]byte(chain), key)), Log: log,
 		Registry: member.APIURL(place.Peer.URL),
 		Self: &api.Host{
-			Schema: 1, ID: place.Host, Name: "controller-" + place.Host, Personality: "controller", Phase: api.InService,
+			Schema: 1, ID: place.Host, Name: "controller-" + place.Host, Personality: "controller",
+			Phase: api.InService,
 		},
 		Fleet: fleet.Timing{Poll: 100 * time.Millisecond, Redial: 50 * time.Millisecond},
 		Now:   func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) },

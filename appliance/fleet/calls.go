@@ -57,7 +57,8 @@ func (c *calls) answer(ctx context.Context, call api.Call, allowed bool) {
 	select {
 	case c.slots <- struct{}{}:
 	default:
-		c.decline(ctx, path, api.CodeTooManyCalls, "the site has too many open calls") // frozen: release 0.4 compares it
+		const reason = "the site has too many open calls" // frozen: release 0.4 compares it
+		c.decline(ctx, path, api.CodeTooManyCalls, reason)
 		return
 	}
 	c.open.Go(func() {

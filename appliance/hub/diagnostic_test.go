@@ -141,7 +141,7 @@ func (f *fixture) judgeNoQuorum(stop func()) {
 	b := f.signIn(f.admin)
 	b.open("GET", "/", 200, "needs attention now", "state%3Dno-quorum")
 	b.open("GET", "/sites", 200, "no-quorum", "has no active controller")
-	b.open("GET", "/sites/shops-0", 200, "--site hub:shops-0/controller-b", "roost site recover-quorum", "was available")
+	b.open("GET", "/sites/shops-0", 200, "--site hub:shops-0/controller-b", "site recover-quorum", "was available")
 	stop()
 	await(f.t, "alarm without a link", func() (api.FleetAlarm, bool) {
 		a := f.awaitAlarm("site-no-quorum")

@@ -36,8 +36,12 @@ func (s *site) rejoinAndJoinHub(ctx context.Context) error {
 		return err
 	}
 	return s.Poll(ctx, time.Second, func() error {
-		if active, err := s.Active(ctx); err != nil || active == survivor {
-			return errors.Join(errors.New(survivor+" is active"), err, s.Roost(ctx, "site", "handover"))
+		active, err := s.Active(ctx)
+		if err != nil {
+			return err
+		}
+		if active == survivor {
+			return errors.Join(errors.New(survivor+" is active"), s.Roost(ctx, "site", "handover"))
 		}
 		return s.Roost(ctx, "host", "list", throughHub)
 	})
