@@ -40,10 +40,13 @@ func (s *site) rejoinAndJoinHub(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if active == survivor {
-			return errors.Join(errors.New(survivor+" is active"), s.Roost(ctx, "site", "handover"))
+		if active != survivor {
+			return s.Roost(ctx, "host", "list", throughHub)
 		}
-		return s.Roost(ctx, "host", "list", throughHub)
+		if err := s.Roost(ctx, "site", "handover"); err != nil {
+			return err
+		}
+		return errors.New(survivor + " was active")
 	})
 }
 
