@@ -59,6 +59,9 @@ func (s *site) recoverThroughHub(ctx context.Context) error {
 		return err
 	}
 	for _, name := range lostControllers() {
+		if err := s.MachineOf(name).SetCable(false); err != nil { // the end of a container would close its link
+			return err
+		}
 		if err := s.MachineOf(name).PowerOff(); err != nil {
 			return err
 		}
