@@ -230,6 +230,7 @@ func (c *Control) assemble(ctx context.Context) error {
 	serving.Controller = &server.Controller{
 		Backups: c.backups, Quorum: c.quorum, Fences: c.fences, Images: c.images, Calls: c.hub.calls,
 		Operations: c.operations, Activate: c.handover, Restored: c.restored, UPS: c.ups,
+		DiagnosticCalls: c.hub.diagnosticCalls,
 		Checklist: server.ChecklistSources{
 			Verification: c.verifier.Show, DataBackups: c.data.Status, Membership: c.hub.manager.Membership,
 		},

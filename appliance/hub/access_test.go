@@ -24,7 +24,7 @@ const matrixHeader = `# The callers that the API of the hub admits. TestAccessMa
 # x  admitted     .  refused
 #
 # Strangers   un  a key that the fleet does not list     new  a site without an admission
-# Sites       site  an admitted site
+# Sites       site  an admitted site     diag  a controller of it on its diagnostic link
 # Keys        R  reader     O  operator     A  admin     gA  admin of some groups
 # Browsers    sR, sO, sA  sessions of these people
 # Limited     V  operator of single VMs     sV  a session from before they became that
@@ -42,12 +42,14 @@ func TestAccessMatrix(t *testing.T) {
 		"end": {Key: "end", Role: operator, Until: time.Now()},
 	}}
 	h.config.Now = time.Now
-	columns := []string{"un", "new", "site", "R", "O", "A", "gA", "sR", "sO", "sA", "V", "sV", "end"}
+	columns := []string{"un", "new", "site", "diag", "R", "O", "A", "gA", "sR", "sO", "sA", "V", "sV", "end"}
 	admits := func(column string, r *route) bool {
 		c := &call{ctx: t.Context(), request: httptest.NewRequest(r.Method, "/", nil), peer: &peer{}}
 		switch column {
 		case "new", "site":
 			c.peer.site = column
+		case "diag":
+			c.peer.diagnosticSite = "site"
 		case "sR", "sO", "sA", "sV":
 			c.ctx = context.WithValue(c.ctx, sessionKey{}, &session.Entry{Owner: h.people[column[1:]]})
 		default:

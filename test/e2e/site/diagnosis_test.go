@@ -60,7 +60,7 @@ func (s *site) pingFromHost(ctx context.Context) error {
 		return err
 	}
 	s.Figure("roost host ping, with a connection", e2e.Since(began))
-	if _, err := s.prints(ctx, ping("worker-0:22"), "lookup  ok", "an address of this host"); err != nil {
+	if _, err := s.prints(ctx, ping("worker-0.local:22"), "lookup  ok", "an address of this host"); err != nil {
 		return err
 	}
 	listener.Close()

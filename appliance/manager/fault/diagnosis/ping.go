@@ -79,7 +79,8 @@ func lookUp(ctx context.Context, name string) (netip.Addr, api.PingStep) {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
 		return netip.Addr{}, failed("lookup", "the name %s does not exist", name)
 	} else if err != nil {
-		return netip.Addr{}, failed("lookup", "no name server has answered for %s; check the setting dns", name)
+		return netip.Addr{}, failed("lookup",
+			"no name server has an answer for %s; use its full name, or check the setting dns", name)
 	}
 	var texts []string
 	for _, address := range addresses {

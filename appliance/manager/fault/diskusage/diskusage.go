@@ -166,7 +166,8 @@ func summarize(amounts map[owner]amount, used int64) (items []api.DiskUser) {
 	})
 	rest := api.DiskUser{Kind: kindOther, Name: "all smaller ones"}
 	for i, item := range all {
-		if i < itemsBySize || slices.Contains(byFiles[:itemsByFiles], item) {
+		isLarge := i < itemsBySize && item.Bytes >= all[0].Bytes/1000
+		if isLarge || slices.Contains(byFiles[:min(len(all), itemsByFiles)], item) {
 			items = append(items, item)
 		} else {
 			rest.Bytes += item.Bytes
