@@ -58,9 +58,10 @@ func siteForwardCommand() *cobra.Command {
 			"  service/NAMESPACE/NAME:PORT  a service's pod, for editors of its namespace\n" +
 			"  bmc/HOST[:PORT]              a BMC (default: its web interface), for admins\n" +
 			"  openstack                    a proxy for OpenStack's clients, for all roles\n\n" +
-			"A VM needs a floating IP, or a NIC on a physical network. If it gets its address from the LAN's DHCP " +
-			"server, the controllers need an address in that network, and the guest must report its own, by QEMU's " +
-			"guest agent or cloud-init. You can have 100 open connections to a site.\n\n" +
+			"A VM needs a floating IP, or a NIC in a network in which the controllers have an address. If another " +
+			"DHCP server assigns its address, the guest must report that, by QEMU's guest agent or cloud-init. You " +
+			"can have 100 open connections to a site. Through the hub, you can run this command 7 times at once, and " +
+			"each use of --stdio counts.\n\n" +
 			"The targets api, kubernetes and ssh are services of the active controller, which authenticate their " +
 			"clients themselves. They are reached only through the hub. The hub sees only encrypted bytes.",
 		Example: "  roost site forward vm/till:3389 --port 3389 --site hub:berlin-1\n" +

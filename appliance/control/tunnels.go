@@ -16,7 +16,7 @@ import (
 // tunnelModule creates the manager of roost site forward.
 func (c *Control) tunnelModule() module {
 	m := forwarding.New(forwarding.Config{
-		Store: c.store, VM: c.vms.Endpoints, Pod: c.findBackend, BMC: c.bmcs.Show,
+		Store: c.store, VM: c.vms.Endpoints, Pod: c.findBackend, BMC: c.bmcs.Show, BMCs: c.bmcs.Hostnames,
 		Self: c.configs.Components, Leases: leases.AddressesOf,
 		Hosts: func(tx *store.Tx) []netip.Prefix { return firewall.MembersOf(tx).Hosts },
 		Allow: c.config.Allow, Now: c.config.Now,

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"roost/appliance/component/openstack/vm"
+	"roost/appliance/linux/egress"
 	"roost/appliance/store"
 	"roost/appliance/tunnel"
 )
@@ -31,6 +32,12 @@ func (m *Manager) resolveVM(ctx context.Context, t tunnel.Target, allow func(net
 	if err != nil {
 		return nil, err
 	}
+	if len(e.FloatingIPs) > 0 {
+		allow, err = m.withoutBMCs(ctx, allow)
+		if err != nil {
+			return nil, err
+		}
+	}
 	local, err := localNetworks()
 	if err != nil {
 		return nil, err
@@ -42,6 +49,32 @@ func (m *Manager) resolveVM(ctx context.Context, t tunnel.Target, allow func(net
 	return &destination{
 		subject: "vm/" + e.Name, name: e.ID, peers: peers, allow: allow,
 		hint: "check the guest's service and firewall, its security groups, and roost vm show " + e.Name,
+	}, nil
+}
+
+// withoutBMCs returns a check that also refuses the hosts' BMCs. They are only for admins, but an operator can declare
+// a network whose floating IPs are their addresses.
+func (m *Manager) withoutBMCs(ctx context.Context, allow func(netip.Addr) error) (func(netip.Addr) error, error) {
+	var names []string
+	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
+		names = m.config.BMCs(tx)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	var bmcs []netip.Addr
+	for _, name := range names {
+		found, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", name) // a name without an address protects none
+		for _, address := range found {
+			bmcs = append(bmcs, address.Unmap())
+		}
+	}
+	return func(address netip.Addr) error {
+		if slices.Contains(bmcs, address.Unmap()) {
+			return fmt.Errorf("%s belongs to the BMC of a host, and is %w", address, egress.ErrForbidden)
+		}
+		return allow(address)
 	}, nil
 }
 
@@ -59,8 +92,8 @@ func localNetworks() (list []netip.Prefix, err error) {
 	return list, nil
 }
 
-// guestPeers returns the addresses at which only this VM can respond. One that the guest has chosen is always bound to
-// its MAC address.
+// guestPeers returns the addresses at which only this VM can respond. That of a NIC is always bound to its MAC address,
+// because a router may lead to another machine with the same address.
 func guestPeers(
 	e *vm.Endpoints, port uint16, local []netip.Prefix, allow func(netip.Addr) error,
 ) (peers []peer, refusal error) {
@@ -76,16 +109,13 @@ func guestPeers(
 	}
 	for _, nic := range e.NICs {
 		for _, address := range slices.Concat(nic.Assigned, nic.Reported) {
-			switch {
-			case slices.ContainsFunc(local, func(p netip.Prefix) bool { return p.Contains(address) }):
+			if slices.ContainsFunc(local, func(p netip.Prefix) bool { return p.Contains(address) }) {
 				add(address, nic.MAC)
-			case slices.Contains(nic.Assigned, address):
-				add(address, nil)
-			default:
-				refusal = cmp.Or(refusal, conflict(
-					"the guest claims "+address.String()+", which the active controller cannot verify behind a router",
-					"give the controllers an address in that network, or the VM a NIC in one of theirs"))
+				continue
 			}
+			refusal = cmp.Or(refusal, conflict(
+				"it has the address "+address.String()+", which the active controller cannot verify behind a router",
+				"give the controllers an address in that network, or the VM a NIC in one of theirs"))
 		}
 	}
 	if len(peers) == 0 {

@@ -34,6 +34,7 @@ type Config struct {
 
 	Self   func(*store.Tx) *spec.Config                   // returns this controller's configuration
 	Hosts  func(*store.Tx) []netip.Prefix                 // returns the addresses of all hosts
+	BMCs   func(*store.Tx) []string                       // returns the names or addresses of all BMCs
 	Leases func(*store.Tx, net.HardwareAddr) []netip.Addr // returns the site's DHCP leases of a NIC
 
 	// Allow checks an address before connecting to it. The default allows any address of another machine.

@@ -51,6 +51,7 @@ func newSite(t *testing.T) *site {
 	self := &spec.Config{}
 	self.Kubernetes = &spec.Kubernetes{}
 	s.Manager = New(Config{
+		BMCs:  func(*store.Tx) []string { return []string{"10.77.0.13"} },
 		Store: records,
 		VM: func(context.Context, string) (*vm.Endpoints, error) {
 			s.lookups.Add(1)
@@ -139,6 +140,9 @@ func TestGuestReachesOnlyItself(t *testing.T) {
 	s.reaches("vm/web:23", "cannot open a tunnel to vm/web:23: 10.77.0.10:23: connect: connection refused")
 	s.vm.NICs = []vm.PhysicalNIC{{MAC: macs["printer"], Reported: addresses("10.77.0.11")}}
 	s.reaches("vm/web:22", "reached printer") // so only the filter has kept the guest's tunnel from it
+	s.vm.NICs = nil
+	s.vm.FloatingIPs = addresses("10.77.0.13")
+	s.reaches("vm/web:22", "10.77.0.13 belongs to the BMC of a host")
 }
 
 // TestRedirection has a rule as kube-proxy writes it for a service whose external IP is that of the target.
@@ -214,7 +218,7 @@ func TestOpenStackHasOnlyItsPublicPorts(t *testing.T) {
 	s.reaches("openstack", egress.ErrForbidden.Error())
 }
 
-// TestGuestPeers checks for random VMs that an address of the guest's choice is never used without its MAC address.
+// TestGuestPeers checks for random VMs that the address of a NIC is never used without its MAC address.
 func TestGuestPeers(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	pool := addresses("10.77.0.10", "10.77.0.11", "10.99.0.7", "127.0.0.1", "169.254.7.7", "fd00:77::10", "::")
@@ -231,8 +235,8 @@ func TestGuestPeers(t *testing.T) {
 		}
 		for _, p := range peers {
 			address := netip.MustParseAddr(p.host)
-			isNeutrons := slices.Contains(slices.Concat(e.FloatingIPs, nic.Assigned), address)
-			if !address.IsGlobalUnicast() || !isNeutrons && (p.mac == nil || !local[0].Contains(address)) {
+			isFloating := slices.Contains(e.FloatingIPs, address)
+			if !address.IsGlobalUnicast() || !isFloating && (p.mac == nil || !local[0].Contains(address)) {
 				t.Fatalf("%+v has the peer %+v", e, p)
 			}
 		}

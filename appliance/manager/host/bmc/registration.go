@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/url"
 	"strings"
 
 	"roost/appliance/api"
@@ -89,6 +90,16 @@ func (m *Manager) negotiate(ctx context.Context, t *target, addresses []string, 
 		}
 	}
 	return "", &stateError{state, strings.Join(problems, "; ")}
+}
+
+// Hostnames returns the name or IP address of each registered BMC.
+func (m *Manager) Hostnames(tx *store.Tx) (names []string) {
+	for _, b := range records().Scan(tx) {
+		if u, err := url.Parse(b.Address); err == nil && u.Hostname() != "" {
+			names = append(names, u.Hostname())
+		}
+	}
+	return names
 }
 
 // Show returns the record of a host's BMC.
