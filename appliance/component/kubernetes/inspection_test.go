@@ -28,6 +28,8 @@ const podsWithSecrets = `{"items": [
 			"startedAt": null, "finishedAt": "2026-12-20T11:59:00Z"}}}]}}]}`
 
 const eventsOfBothAPIs = `{"items": [
+{"metadata": {"namespace": "shop", "name": "c"}, "reason": "Unhealthy",
+	"message": "Liveness probe failed: command timed out: \"redis-cli -a hunter2 ping\" timed out after 1s"},
 {"metadata": {"namespace": "shop", "name": "a", "annotations": {"a": "hunter2"}}, "reason": "BackOff",
 	"involvedObject": {"kind": "Pod", "name": "db-0"}, "eventTime": null,
 	"firstTimestamp": "2026-12-20T11:00:00Z", "lastTimestamp": "2026-12-20T11:30:00Z"},
@@ -62,7 +64,8 @@ func TestInspection(t *testing.T) {
 	text, err := json.Marshal(h.Inspect(t.Context(), wanted()))
 	if err != nil || strings.Contains(string(text), "hunter2") || !inOrder(string(text),
 		"pods.json", "db-0", "postgres:17", "PGPASS", "1Gi", `"periodSeconds":7`, "data-db-0", `"restartCount":3`,
-		"PostStartHookError", `"exitCode":1`, "a-ready", "events.json", "FailedScheduling", "BackOff") {
+		"PostStartHookError", `"exitCode":1`, "a-ready", "events.json", "FailedScheduling", "BackOff",
+		"Liveness probe failed") {
 		t.Errorf("%v: %s", err, text)
 	}
 }

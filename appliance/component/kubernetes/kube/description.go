@@ -3,6 +3,7 @@ package kube
 import (
 	"encoding/json"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -151,6 +152,18 @@ type EventDescription struct {
 		Count int       `json:"count"`
 		Last  time.Time `json:"lastObservedTime"`
 	} `json:"series,omitzero"`
+}
+
+// MarshalJSON omits the details of a probe or a hook, which can be its command, its URL or its output.
+func (e EventDescription) MarshalJSON() ([]byte, error) {
+	switch e.Reason {
+	case "Unhealthy", "ProbeWarning":
+		e.Message, _, _ = strings.Cut(e.Message, ":")
+	case "FailedPostStartHook", "FailedPreStopHook":
+		e.Message = ""
+	}
+	type plain EventDescription
+	return json.Marshal(plain(e))
 }
 
 // Meta returns the names of the event.
