@@ -106,8 +106,13 @@ func setFleetOperators(tx *store.Tx, by store.Actor, people []api.Person) (reduc
 			continue
 		}
 		_, former, _ := parseEntry(entry)
-		if _, rights, _ := parseEntry(next[key]); endsSessions(former, rights, tx.Now()) {
+		_, rights, _ := parseEntry(next[key])
+		if endsSessions(former, rights, tx.Now()) {
 			endSessions(tx, key)
+		}
+		if o := store.Operator(tx, site, key); o != nil && revives(former, rights, tx.Now()) {
+			o.Rotated = tx.Now()
+			store.Operators().Put(tx, o)
 		}
 	}
 	for key, entry := range next {

@@ -147,6 +147,9 @@ func (m *Manager) SetOperator(
 			out.Added = tx.Now()
 			out.By = by.Name
 		}
+		if revives(former, rights, tx.Now()) {
+			out.Rotated = tx.Now()
+		}
 		certificate := ""
 		if public != nil {
 			certificate, err = m.certify(out, public, tx.Now())

@@ -52,6 +52,11 @@ func endsSessions(former, next api.Rights, now time.Time) bool {
 	return (former.Role == api.RoleVMOperator) != (next.Role == api.RoleVMOperator) // a session keeps its role
 }
 
+// revives reports whether a change extends access that has ended. The operator's personal credentials must then be new.
+func revives(former, next api.Rights, now time.Time) bool {
+	return former.EndedAt(now) && !next.EndedAt(now)
+}
+
 // NextEndDate returns the first end date of an operator after now, or zero. site may be nil.
 func NextEndDate(site *api.Site, now time.Time) (next time.Time) {
 	if site == nil {

@@ -82,6 +82,41 @@ func TestSessionWithEndDate(t *testing.T) {
 	}
 }
 
+func TestExtensionRevivesNoCredentials(t *testing.T) {
+	h := newHall(t)
+	carl := person(t, "carl", "reader")
+	extend := func(until time.Time) (accounts []api.Account) {
+		t.Helper()
+		want := &api.Operator{Name: "bob", Role: "reader", Until: until}
+		if _, err := h.SetOperator(t.Context(), store.Actor{}, "sha256:b", want); err != nil {
+			t.Fatal(err)
+		}
+		_, err := h.store.Update(t.Context(), func(tx *store.Tx) error {
+			people := []api.Person{{Name: "carl", Key: carl.Key, Role: "reader", Until: until}}
+			h.SetFleetOperators(tx, store.Actor{}, people)
+			accounts = nil
+			for _, key := range []images.Digest{"sha256:b", carl.Fingerprint} {
+				accounts = append(accounts, store.Operator(tx, store.Sites().Get(tx, "site"), key).Account())
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return accounts
+	}
+	first := extend(epoch.Add(time.Hour))
+	inTime := extend(epoch.Add(2 * time.Hour))
+	h.now = epoch.Add(2 * time.Hour)
+	late := extend(epoch.Add(3 * time.Hour))
+	for i := range first {
+		if inTime[i] != first[i] || late[i] == first[i] {
+			t.Errorf("the account %v is %v after an extension in time, and %v after a late one",
+				first[i], inTime[i], late[i])
+		}
+	}
+}
+
 // TestRestoreWidensNoRights merges each pair of rights. The result never exceeds the rights before the restore.
 func TestRestoreWidensNoRights(t *testing.T) {
 	vm := func(digit string) api.GrantedVM {
