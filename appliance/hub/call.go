@@ -20,6 +20,8 @@ import (
 const (
 	maxPersonCalls   = 7
 	maxNonAdminCalls = 9
+	// maxVMOperatorCalls is for all operators of single VMs together.
+	maxVMOperatorCalls = 7
 )
 
 // vmOperatorTarget is the only target for the operators of single VMs. The site checks their rights there.
@@ -182,12 +184,16 @@ func (h *Hub) offerCall(s *site, id string, pending *siteCall) {
 func (s *site) checkCalls(p *api.Person) error {
 	own := 0
 	nonAdmin := 0
+	vmOperators := 0
 	for _, open := range s.openCalls {
 		if open.caller.Key == p.Key {
 			own++
 		}
 		if open.caller.Role != admin {
 			nonAdmin++
+		}
+		if open.caller.Role == api.RoleVMOperator {
+			vmOperators++
 		}
 	}
 	switch {
@@ -197,6 +203,8 @@ func (s *site) checkCalls(p *api.Person) error {
 		return api.Busy.Errorf("cannot call site %s: it has %d open calls, which is the limit", s.name, api.MaxCalls)
 	case p.Role != admin && nonAdmin >= maxNonAdminCalls:
 		return api.Busy.Errorf("cannot call site %s: its remaining calls are reserved for admins", s.name)
+	case p.Role == api.RoleVMOperator && vmOperators >= maxVMOperatorCalls:
+		return api.Busy.Errorf("cannot call site %s: its remaining calls are reserved for its operators", s.name)
 	}
 	return nil
 }
