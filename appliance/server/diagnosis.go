@@ -15,11 +15,11 @@ import (
 func (s *Server) diagnosisRoutes() []route {
 	post := http.MethodPost
 	capture := onStream(post, "/v1/hosts/{host}/capture", admin, "capturePackets", s.capture).
-		audited("capture packets on host").optionalBody().producing(rest.Bytes)
+		audited("request capture on host").optionalBody().producing(rest.Bytes)
 	capture.In = reflect.TypeFor[api.CaptureRequest]()
 	capture.auditsErrors = true
 	shell := onStream(post, "/v1/hosts/{host}/shell", admin, "openShell", s.shell).
-		audited("open root shell on host").withoutBrowsers().consuming(rest.JSONLines).producing(rest.JSONLines)
+		audited("request root shell on host").withoutBrowsers().consuming(rest.JSONLines).producing(rest.JSONLines)
 	shell.Out = reflect.TypeFor[api.Output]()
 	shell.auditsErrors = true
 	return []route{

@@ -17,6 +17,8 @@ units:
       [Unit]
       Description=Requests for a root shell
       ConditionPathExists=/var/lib/roost/identity/host-id
+      # The journal creates its files now, because the disk may be full when a shell is needed.
+      Wants=systemd-journald@roost-shell.service
       [Socket]
       ListenStream=/run/roost/shell
       SocketMode=0600

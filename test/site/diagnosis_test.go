@@ -94,7 +94,7 @@ func TestDiagnosis(t *testing.T) {
 	s.serveShells()
 	s.runCommand()
 	s.leaveShell()
-	s.succeeds("audit", "ping from host", "capture packets on host", "open root shell on host", "close root shell")
+	s.succeeds("audit", "ping from host", "request capture on host", "request root shell on host", "close root shell")
 	if out, _ := s.roost("audit", "-o", "json"); strings.Contains(out, "hunter2") {
 		t.Errorf("the audit log has the command of a shell: %s", out)
 	}

@@ -24,9 +24,9 @@ func (s *site) diagnosisSteps() {
 	s.T.Helper()
 	s.Step("ping and connect from a host", s.pingFromHost)
 	s.Step("capture a host's packets", s.capturePings)
+	s.Step("a host whose disk is full can be diagnosed and repaired", s.repairFullDisk)
 	s.Step("an admin works in a root shell, which is recorded and raises an alarm", s.useShell)
 	s.Step("a shell ends with its time limit, and so do its processes", s.outstayShell)
-	s.Step("a host whose disk is full can be diagnosed and repaired", s.repairFullDisk)
 	s.Step("a restart ends the shell's alarm, and keeps its recording", s.restartAfterShell)
 }
 

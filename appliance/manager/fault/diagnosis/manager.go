@@ -92,7 +92,7 @@ func (m Manager) Capture(
 		Audit: func(tx *store.Tx, h *api.Host) {
 			detail := fmt.Sprintf("name %s, interface %s, filter %q, at most %d packets and %d seconds",
 				h.Name, in.Interface, in.Filter, in.Packets, in.Seconds)
-			tx.Audit(by, "capture packets on host", "host/"+h.ID, detail)
+			tx.Audit(by, "request capture on host", "host/"+h.ID, detail)
 		},
 	})
 	if err != nil {

@@ -39,7 +39,7 @@ func (m Manager) Shell(ctx context.Context, by store.Actor, host string, t Termi
 		Host: host, Action: "open a shell on", Request: api.RemoteRequest{Shell: request, Actor: by.Name}, By: by,
 		Audit: func(tx *store.Tx, h *api.Host) { // without the command, because readers see the audit log
 			detail := fmt.Sprintf("name %s, limit %s", h.Name, request.Limit())
-			tx.Audit(by, "open root shell on host", "host/"+h.ID, detail)
+			tx.Audit(by, "request root shell on host", "host/"+h.ID, detail)
 		},
 	})
 	if err != nil {

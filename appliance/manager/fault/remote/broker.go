@@ -17,7 +17,8 @@ import (
 // Numbers of concurrent requests.
 const (
 	maxOfSite = 64
-	maxOfHost = 4
+	// maxOfKind limits a host's journals, and separately its other requests, which forgotten journals must not block.
+	maxOfKind = 4
 )
 
 // Broker is the controller side: it passes requests to hosts, and relays their responses.
@@ -50,10 +51,9 @@ type Call struct {
 	Audit func(*store.Tx, *api.Host)
 }
 
-// needsCurrentHost reports whether a host of release 0.4 would take the request for one for its journal.
-func (c *Call) needsCurrentHost() bool {
-	r := &c.Request
-	return r.Recordings || r.DiskUsage || r.Ping != nil || r.Capture != nil || r.Shell != nil
+// readsJournal reports whether a request is for the system's journal. A host of release 0.4 takes every request for one.
+func readsJournal(r *api.RemoteRequest) bool {
+	return !r.Recordings && !r.DiskUsage && r.Ping == nil && r.Capture == nil && r.Shell == nil
 }
 
 func (c *Call) failure(h *api.Host, reason, hint string) error {
@@ -89,7 +89,7 @@ func (b *Broker) admit(ctx context.Context, call *Call) (h *api.Host, err error)
 				"wait until roost host list shows it in service")
 		case h.Availability == api.Offline && !stale: // a stale record may be out of date
 			return call.failure(h, "it is offline, "+h.Reason, "")
-		case call.needsCurrentHost() && !h.IsCurrent():
+		case !readsJournal(&call.Request) && !h.IsCurrent():
 			return call.failure(h, "it runs an earlier release of Roost", "update the host first")
 		}
 		return nil
@@ -113,11 +113,12 @@ func (b *Broker) admit(ctx context.Context, call *Call) (h *api.Host, err error)
 func (b *Broker) register(call *Call, e *Exchange) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	ofHost := 0
+	ofHost := 0 // exchanges with the same host and the same share
+	isJournal := readsJournal(&e.request)
 	for id, other := range b.exchanges {
 		if other.ctx.Err() != nil {
 			delete(b.exchanges, id)
-		} else if other.Host.ID == e.Host.ID {
+		} else if other.Host.ID == e.Host.ID && readsJournal(&other.request) == isJournal {
 			ofHost++
 		}
 	}
@@ -125,9 +126,13 @@ func (b *Broker) register(call *Call, e *Exchange) error {
 		return api.Busy.Errorf("cannot %s host %s: %d requests to hosts are already in progress",
 			call.Action, e.Host.Name, maxOfSite)
 	}
-	if ofHost >= maxOfHost {
-		return call.failure(e.Host, fmt.Sprintf("it already serves %d journals, captures or shells", ofHost),
-			"end one of them in another browser tab or terminal")
+	if isJournal && ofHost >= maxOfKind {
+		return call.failure(e.Host, fmt.Sprintf("it already has %d readers", ofHost),
+			"stop following it in another browser tab or terminal")
+	}
+	if ofHost >= maxOfKind {
+		return call.failure(e.Host, fmt.Sprintf("it already serves %d tests, captures or shells", ofHost),
+			"end one of them, or try again later; roost audit shows whose they are")
 	}
 	b.exchanges[e.request.ID] = e
 	return nil

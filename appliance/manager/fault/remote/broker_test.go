@@ -48,10 +48,10 @@ func TestOnlyTheAddresseeRespondsOnce(t *testing.T) {
 	}
 }
 
-// TestConcurrentRequests: a host serves four requests, each with its own input, and stops one when its operator leaves.
+// TestConcurrentRequests: a host serves four journals, each with its own input, and stops one when its operator leaves.
 func TestConcurrentRequests(t *testing.T) {
 	site := remotetest.New(t, time.Minute)
-	stopped := make(chan struct{}, 5)
+	stopped := make(chan struct{}, 6)
 	site.Serve(t, func(_ context.Context, _ *api.RemoteRequest, input io.Reader, output io.Writer) {
 		io.Copy(output, bufio.NewReader(input))
 		stopped <- struct{}{}
@@ -72,8 +72,13 @@ func TestConcurrentRequests(t *testing.T) {
 			t.Errorf("request %d receives %q, %v", i, line, err)
 		}
 	}
-	if _, err := site.Broker.Open(t.Context(), call); !api.Conflict.In(err) || !strings.Contains(err.Error(), "serves 4") {
+	_, err := site.Broker.Open(t.Context(), call)
+	if !api.Conflict.In(err) || !strings.Contains(err.Error(), "already has 4 readers") {
 		t.Errorf("the fifth request gets %v", err)
+	}
+	diagnosis := remote.Call{Host: "worker-0", Request: api.RemoteRequest{DiskUsage: true}}
+	if _, err := site.Broker.Open(t.Context(), diagnosis); err != nil {
+		t.Errorf("a diagnosis beside four journals gets %v", err)
 	}
 	leave()
 	<-stopped

@@ -51,7 +51,7 @@ type Poller struct {
 func (p *Poller) Run(ctx context.Context) error {
 	var group sync.WaitGroup
 	defer group.Wait()
-	slots := make(chan struct{}, maxOfHost)
+	slots := make(chan struct{}, 2*maxOfKind)
 	for ctx.Err() == nil {
 		request, err := p.await(ctx)
 		if err != nil {
