@@ -53,7 +53,7 @@ func settingForms() map[string][]formField {
 		"ups": {
 			{"ups.driver", "NUT driver", "Such as usbhid-ups or snmp-ups. To remove the UPS, empty all fields."},
 			{"ups.port", "Network card or serial device", ""}, {"ups.options", "Options of the driver, as YAML", ""},
-			{"ups.server", "Another NUT server, instead of a driver", ""}, {"ups.username", "User name", ""},
+			{"ups.server", "Another NUT server, instead of a driver", ""}, {"ups.username", "SNMPv3 user", ""},
 			{"ups.password", "Password or SNMP community", keeps},
 			{"ups.reserve", "Runtime at which the site shuts down", ""},
 			{"ups.recharge", "Longest wait for the battery after an outage", ""},

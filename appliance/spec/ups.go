@@ -22,10 +22,9 @@ type UPS struct {
 	// Options are further settings of the driver, from its manual page. A flag has an empty value.
 	Options map[string]string `json:"options,omitempty" example:"{vendorid: '051d'}"`
 	// Server is a UPS of another NUT server, such as a NAS, as NAME@HOST or NAME@HOST:PORT. That protocol is neither
-	// encrypted nor signed, so use a trusted network.
+	// encrypted nor signed, so use a trusted network. The site only reads this UPS, and never switches it off.
 	Server string `json:"server,omitempty" example:"ups@nas.example"`
-	// Username selects SNMPv3 with SHA and AES. With server, it is a user who may switch the UPS off; without one, the
-	// site never does that.
+	// Username selects SNMPv3 with SHA and AES.
 	Username string `json:"username,omitempty" example:"roost"`
 	// Password is the password of that user, or else the SNMP community. It is never shown; omit it to keep the stored
 	// one.
@@ -118,11 +117,9 @@ func (u *UPS) validateAccount() error {
 	switch {
 	case !nutText.MatchString(u.Username) || !nutText.MatchString(u.Password):
 		return errors.New(`cannot use "ups": want a username and a password of up to 200 printable ASCII characters`)
-	case u.Username+u.Password != "" && u.Server == "" && u.Driver != SNMPDriver:
-		return fmt.Errorf(`cannot use "ups": the driver %s takes no username or password; remove them`, u.Driver)
-	case u.Server != "" && u.Username == "" && u.Password != "":
-		return errors.New(`cannot use "ups": it has a password; add the username`)
-	case u.Driver == SNMPDriver && u.Username != "" && u.Password != "" && len(u.Password) < minSNMPPassword:
+	case u.Username+u.Password != "" && !u.HasAccount():
+		return errors.New(`cannot use "ups": only the driver snmp-ups takes a username or password; remove them`)
+	case u.Username != "" && u.Password != "" && len(u.Password) < minSNMPPassword:
 		return errors.New(`cannot use "ups": SNMPv3 needs a password of at least 8 characters`)
 	}
 	return nil
@@ -145,7 +142,7 @@ func (u *UPS) validateOptions() error {
 }
 
 // HasAccount reports whether the section, which may be nil, needs a password.
-func (u *UPS) HasAccount() bool { return u != nil && (u.Username != "" || u.Driver == SNMPDriver) }
+func (u *UPS) HasAccount() bool { return u != nil && u.Driver == SNMPDriver }
 
 // WithoutPassword returns a copy of the section, which may be nil.
 func (u *UPS) WithoutPassword() *UPS {
@@ -162,8 +159,7 @@ func (u *UPS) keepPassword(have *UPS) (*UPS, error) {
 	if !u.HasAccount() || u.Password != "" {
 		return u, nil
 	}
-	if have == nil || have.Driver != u.Driver || have.Port != u.Port || have.Server != u.Server ||
-		have.Username != u.Username {
+	if have == nil || have.Driver != u.Driver || have.Port != u.Port || have.Username != u.Username {
 		return nil, errors.New(`cannot use "ups": want ups.password, with the user's password or the SNMP community`)
 	}
 	out := *u

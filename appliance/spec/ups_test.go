@@ -19,7 +19,7 @@ func TestUPSValidation(t *testing.T) {
 	const card = `"driver": "snmp-ups", "port": "10.0.0.5"`
 	for section, want := range map[string]string{
 		`{"driver": "usbhid-ups", "options": {"pollonly": ""}, "recharge": "0s"}`: "",
-		`{"server": "ups@[fd00::5]:3493", "username": "a", "password": "Winter"}`: "",
+		`{"server": "ups@[fd00::5]:3493"}`:                                        "",
 		`{` + card + `, "password": "Winter"}`:                                    "",
 
 		`{}`:                                   "either a driver",
@@ -34,8 +34,8 @@ func TestUPSValidation(t *testing.T) {
 		`{"driver": "a", "reserve": "3m"}`:     "4m to 1h",
 		`{"driver": "a", "recharge": "-1s"}`:   "0s to 4h",
 
-		`{"driver": "a", "password": "Winter"}`:              "takes no username",
-		`{"server": "ups@nas", "password": "Winter"}`:        "add the username",
+		`{"driver": "a", "password": "Winter"}`:              "only the driver snmp-ups",
+		`{"server": "ups@nas", "username": "a"}`:             "only the driver snmp-ups",
 		`{"driver": "a", "options": {"user": "root"}}`:       "the site sets it",
 		`{"driver": "a", "options": {"b": "c\nd"}}`:          "ups.options",
 		`{` + card + `, "password": "Winter\n"}`:             "printable ASCII",

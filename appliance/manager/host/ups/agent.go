@@ -30,7 +30,7 @@ const (
 type Device interface {
 	Reconcile(ctx context.Context, c *spec.UPS, retry bool) error
 	Read(ctx context.Context, c *spec.UPS) api.UPSStatus
-	Cycle(ctx context.Context, c *spec.UPS) error
+	Cycle(ctx context.Context) error
 }
 
 // Agent follows the UPS on one host.
@@ -156,7 +156,7 @@ func (a *Agent) readDevice(ctx context.Context, c *spec.UPS) api.UPSStatus {
 		own = unknown("cannot run the driver: " + err.Error())
 	}
 	if own.Source == api.OnBattery {
-		a.cycleIfDue(ctx, c)
+		a.cycleIfDue(ctx)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -165,13 +165,13 @@ func (a *Agent) readDevice(ctx context.Context, c *spec.UPS) api.UPSStatus {
 	return own
 }
 
-func (a *Agent) cycleIfDue(ctx context.Context, c *spec.UPS) {
+func (a *Agent) cycleIfDue(ctx context.Context) {
 	if order, _ := a.Shutdowns.Current(); !a.snapshot().shouldCycle(order) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, cycleTimeout)
 	defer cancel()
-	err := a.Device.Cycle(ctx, c)
+	err := a.Device.Cycle(ctx)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if err != nil {

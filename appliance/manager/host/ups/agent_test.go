@@ -39,7 +39,7 @@ func (f *fakeUPS) Read(context.Context, *spec.UPS) (u api.UPSStatus) {
 	return u
 }
 
-func (f *fakeUPS) Cycle(context.Context, *spec.UPS) error {
+func (f *fakeUPS) Cycle(context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.refuses {

@@ -11,6 +11,8 @@
 // until the mains are stable and the battery could bridge another shutdown. An empty battery then cuts off only hosts
 // that run nothing.
 //
+// The UPS of another server is never cycled, because that server may run on it.
+//
 // Promises: lost contact on mains never causes a shutdown, and neither does a low battery on mains. upsd listens only
 // on the loopback address, and its one command needs a password that only root can read. Hosts accept readings only
 // from the site's controllers.

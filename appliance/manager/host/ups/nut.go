@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
 	"roost/appliance/api"
@@ -45,7 +46,7 @@ func (n *NUT) Read(ctx context.Context, c *spec.UPS) api.UPSStatus {
 		commands, err := server.list("CMD")
 		_, offered := commands[cycleCommand]
 		u = statusOf(variables)
-		u.CanCycle = offered && (c.Server == "" || c.Username != "")
+		u.CanCycle = offered && c.Server == "" && !shortensDelays(variables) // another server may run on that UPS
 		return err
 	})
 	if err != nil {
@@ -53,6 +54,12 @@ func (n *NUT) Read(ctx context.Context, c *spec.UPS) api.UPSStatus {
 	}
 	u.Host = n.Host
 	return u
+}
+
+// shortensDelays reports whether the driver is snmp-ups with an APC card. In NUT 2.8.1, it sets a third of each delay,
+// and reports three times the card's value (drivers/apc-mib.c), so the power would be cut too early.
+func shortensDelays(variables map[string]string) bool {
+	return strings.HasPrefix(variables["driver.version.data"], "apcc MIB")
 }
 
 // explain translates the errors of RFC 9271 section 4.3.2 that a user can cause.
@@ -69,17 +76,11 @@ func explain(err error) string {
 	}[code], err.Error())
 }
 
-// Cycle has the UPS switch its output off after offDelay, and on again when the mains are back. It returns nil only if
-// the driver has confirmed that. It sends no command that would cut the power before the hosts are off.
-func (n *NUT) Cycle(ctx context.Context, c *spec.UPS) error {
-	err := n.connect(ctx, c, func(server *conn) error {
-		username := c.Username
-		password := c.Password
-		if c.Server == "" {
-			username = localUser
-			password = n.password()
-		}
-		if err := server.logIn(username, password); err != nil {
+// Cycle has the local driver's UPS switch its output off after offDelay, and on again when the mains are back. It
+// returns nil only if the driver has confirmed that, and sends no command that would cut the power too early.
+func (n *NUT) Cycle(ctx context.Context) error {
+	err := n.connectLocal(ctx, func(server *conn) error {
+		if err := server.logIn(localUser, n.password()); err != nil {
 			return err
 		}
 		if err := setDelays(ctx, server); err != nil {
@@ -123,8 +124,12 @@ func setDelays(ctx context.Context, server *conn) error {
 
 func (n *NUT) connect(ctx context.Context, c *spec.UPS, use func(*conn) error) error {
 	if c.Server == "" {
-		return connect(ctx, &net.Dialer{}, n.localAddress(), localName, use)
+		return n.connectLocal(ctx, use)
 	}
 	name, address := c.Remote()
 	return connect(ctx, n.Dialer, address, name, use)
+}
+
+func (n *NUT) connectLocal(ctx context.Context, use func(*conn) error) error {
+	return connect(ctx, &net.Dialer{}, n.localAddress(), localName, use)
 }

@@ -139,7 +139,7 @@ func TestDriver(t *testing.T) {
 	}
 	b.set("ups.status: OB LB RB\nbattery.charge: 9\nbattery.runtime: 60\n")
 	b.await(c, "on battery, 9 % charged, runtime 1m0s, load 30 %, battery low, battery worn")
-	if err := b.nut.Cycle(ctx, c); err == nil {
+	if err := b.nut.Cycle(ctx); err == nil {
 		t.Error("dummy-ups has no command to cycle, but it succeeds")
 	}
 
@@ -181,21 +181,22 @@ func (b *bench) outlet(offDelay int) *spec.UPS {
 func TestCycle(t *testing.T) {
 	b := newBench(t)
 	local := b.outlet(300)
-	remote := &spec.UPS{Server: localName + "@" + b.nut.address}
+	remote := &spec.UPS{Server: localName + "@" + b.nut.address, Username: localUser}
 	if !b.await(local, "on battery").CanCycle || b.await(remote, "on battery").CanCycle {
-		t.Error("the site needs a user to cycle the UPS of another server, and only then")
+		t.Error("the site must cycle its own UPS, and never that of another server")
 	}
 	b.await(&spec.UPS{Server: "typo@" + b.nut.address}, "has no UPS of that name")
 
-	remote.Username = localUser
-	remote.Password = `a "wrong" one`
-	if err := b.nut.Cycle(t.Context(), remote); err == nil || !strings.Contains(err.Error(), "ACCESS-DENIED") {
+	password := b.nut.password()
+	must(t, os.WriteFile(b.nut.path(passwordFile), []byte(`a "wrong" one`), 0o600))
+	if err := b.nut.Cycle(t.Context()); err == nil || !strings.Contains(err.Error(), "ACCESS-DENIED") {
 		t.Errorf("with a wrong password: %v", err)
 	}
+	must(t, os.WriteFile(b.nut.path(passwordFile), []byte(password), 0o600))
 	if b.nut.Read(t.Context(), local).Forced {
 		t.Fatal("the UPS cycles for a wrong password")
 	}
-	must(t, b.nut.Cycle(t.Context(), local))
+	must(t, b.nut.Cycle(t.Context()))
 	if u := b.await(local, "on battery"); !u.Forced { // clone sets this flag with its timer
 		t.Errorf("after the command the status is %+v", u)
 	}
@@ -208,7 +209,7 @@ func TestCycle(t *testing.T) {
 func TestShortDelay(t *testing.T) {
 	b := newBench(t)
 	c := b.outlet(20)
-	err := b.nut.Cycle(t.Context(), c)
+	err := b.nut.Cycle(t.Context())
 	if err == nil || !strings.Contains(err.Error(), `is "20"`) || b.nut.Read(t.Context(), c).Forced {
 		t.Errorf("the UPS cycles, or the error is %v", err)
 	}
@@ -222,7 +223,7 @@ func TestDelaysAreSet(t *testing.T) {
 	c := &spec.UPS{Driver: "dummy-ups", Port: b.nut.path("ups.dev")}
 	must(t, b.nut.Reconcile(t.Context(), c, false))
 	b.await(c, "on battery")
-	if err := b.nut.Cycle(t.Context(), c); err == nil || !strings.Contains(err.Error(), "CMD-NOT-SUPPORTED") {
+	if err := b.nut.Cycle(t.Context()); err == nil || !strings.Contains(err.Error(), "CMD-NOT-SUPPORTED") {
 		t.Errorf("the error is %v", err)
 	}
 	must(t, b.nut.connect(t.Context(), c, func(server *conn) error {
@@ -254,6 +255,22 @@ func TestSecretsAreOnlyInPrivateFiles(t *testing.T) {
 	}
 }
 
+// card runs a real SNMP agent with the lines of snmpd.conf(5), and returns its address.
+func (b *bench) card(lines string) string {
+	socket, err := net.ListenPacket("udp", "127.0.0.1:0")
+	must(b.t, err)
+	socket.Close()
+	address := socket.LocalAddr().String()
+	must(b.t, os.WriteFile(b.nut.path("snmpd.conf"), []byte("agentaddress "+address+"\n"+lines), 0o600))
+	must(b.t, os.Symlink(b.programs+"/usr/sbin/snmpd", b.nut.path("snmpd")))
+	ready := b.nut.path("snmpd.pid") // written when it listens
+	b.run("snmpd", "snmpd", "-f", "-C", "-c", b.nut.path("snmpd.conf"), "-Le", "-I", "-smux", "-p", ready)
+	for end := time.Now().Add(scenario.Stretch(time.Minute)); !linux.Exists(ready) && time.Now().Before(end); {
+		sleep.For(b.t.Context(), 20*time.Millisecond)
+	}
+	return address
+}
+
 // TestNetworkCard reads the UPS-MIB (RFC 1628) of a real SNMP agent.
 func TestNetworkCard(t *testing.T) {
 	const password = "Winter#2027"
@@ -271,22 +288,34 @@ override .1.3.6.1.2.1.33.1.4.1.0 integer 5
 	} {
 		t.Run("user "+username, func(t *testing.T) {
 			b := newBench(t)
-			socket, err := net.ListenPacket("udp", "127.0.0.1:0")
-			must(t, err)
-			socket.Close()
-			c := &spec.UPS{Driver: spec.SNMPDriver, Port: socket.LocalAddr().String(), Username: username}
-			c.Password = password
-			must(t, os.WriteFile(b.nut.path("snmpd.conf"), []byte("agentaddress "+c.Port+"\n"+access+mib), 0o600))
-			must(t, os.Symlink(b.programs+"/usr/sbin/snmpd", b.nut.path("snmpd")))
-			ready := b.nut.path("snmpd.pid") // written when it listens
-			b.run("snmpd", "snmpd", "-f", "-C", "-c", b.nut.path("snmpd.conf"), "-Le", "-I", "-smux", "-p", ready)
-			for end := time.Now().Add(scenario.Stretch(time.Minute)); !linux.Exists(ready) && time.Now().Before(end); {
-				sleep.For(t.Context(), 20*time.Millisecond)
-			}
+			c := &spec.UPS{Driver: spec.SNMPDriver, Port: b.card(access + mib), Username: username, Password: password}
 			must(t, b.nut.Reconcile(t.Context(), c, false))
 			if u := b.await(c, "on battery, 20 % charged, runtime 4m0s, battery low"); u.Model != "Acme Card" {
 				t.Errorf("the card is %+v", u)
 			}
 		})
+	}
+}
+
+// TestAPCCard has a card that offers the command to cycle, but would get a third of the delay.
+func TestAPCCard(t *testing.T) {
+	b := newBench(t)
+	c := &spec.UPS{Driver: spec.SNMPDriver, Password: "public", Options: map[string]string{"mibs": "apcc"}}
+	c.Port = b.card(`rocommunity public 127.0.0.1
+override .1.3.6.1.4.1.318.1.1.1.1.1.1.0 octet_str "Smart-UPS"
+override .1.3.6.1.4.1.318.1.1.1.4.1.1.0 integer 3
+override .1.3.6.1.4.1.318.1.1.1.6.1.1.0 integer 1
+`)
+	must(t, b.nut.Reconcile(t.Context(), c, false))
+	b.await(c, "on battery")
+	must(t, b.nut.connect(t.Context(), c, func(server *conn) error {
+		commands, err := server.list("CMD")
+		if _, offered := commands[cycleCommand]; !offered {
+			t.Errorf("the card has only the commands %v", commands)
+		}
+		return err
+	}))
+	if u := b.await(c, "on battery"); u.CanCycle {
+		t.Errorf("the card is %+v", u)
 	}
 }

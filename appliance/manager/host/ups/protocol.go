@@ -104,9 +104,6 @@ func (c *conn) logIn(username, password string) error {
 		return err
 	}
 	_, err := c.ask("SET TRACKING ON")
-	if errors.As(err, new(refusal)) {
-		return errors.New("the NUT server is older than 2.8, and cannot confirm a command")
-	}
 	return err
 }
 
