@@ -25,6 +25,8 @@ type Host struct {
 	State    Files
 	Kept     time.Duration               // time that this boot spent on the snapshot of component state
 	Ready    func(context.Context) error // blocks until the update engine may restart the host; may be nil
+	// HeldUntil returns the last uptime at which workloads were kept from running, given the current one. May be nil.
+	HeldUntil func(uptime time.Duration) time.Duration
 
 	stopping atomic.Bool
 }
@@ -78,7 +80,11 @@ func (h *Host) Facts(context.Context) (updater.Facts, error) {
 	if err != nil {
 		return updater.Facts{}, err
 	}
-	uptime -= h.Kept // the snapshot does not count against the gates' time limit
+	excused := h.Kept // neither the snapshot nor a power outage counts against the gates' time limit
+	if h.HeldUntil != nil {
+		excused = max(excused, h.HeldUntil(uptime))
+	}
+	uptime -= excused
 	return updater.Facts{
 		Boot: id, Uptime: uptime, Architecture: runtime.GOARCH, RootHash: h.RootHash, Started: started,
 	}, nil

@@ -3,10 +3,13 @@ package software
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/linux"
 	"roost/images/durable"
+	"roost/updater/boot"
 )
 
 // TestCrashNotes tells records of this failure from those that were there before.
@@ -38,6 +41,27 @@ func TestCrashNotes(t *testing.T) {
 		if found, err := h.Evidence(t.Context(), "none"); err != nil || len(found.Pstore) != 1 ||
 			found.Pstore[0] != "a new panic" {
 			t.Errorf("after the crash: %q %v", found.Pstore, err)
+		}
+	}
+}
+
+// TestGatesDoNotCountAnOutage checks the uptime that the update engine compares with the time limit of the gates.
+func TestGatesDoNotCountAnOutage(t *testing.T) {
+	root := t.TempDir()
+	for name, text := range map[string]string{
+		"proc/sys/kernel/random/boot_id": "b1",
+		"proc/uptime":                    "1000 0",
+		"proc/1/stat":                    "1 (systemd) S" + strings.Repeat(" 0", 49),
+	} {
+		if err := linux.Replace(filepath.Join(root, name), []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h := &Host{Machine: linux.Machine{Root: root}, Vars: boot.Variables{Dir: root}, Kept: 10 * time.Second}
+	for held, want := range map[time.Duration]time.Duration{0: 990 * time.Second, 15 * time.Minute: 100 * time.Second} {
+		h.HeldUntil = func(time.Duration) time.Duration { return held }
+		if facts, err := h.Facts(t.Context()); err != nil || facts.Uptime != want {
+			t.Errorf("held until %v: the uptime is %v, want %v: %v", held, facts.Uptime, want, err)
 		}
 	}
 }

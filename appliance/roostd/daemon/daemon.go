@@ -387,6 +387,7 @@ func (d *daemon) runHost(ctx context.Context, id *trust.Identity, p *parts) erro
 	if err != nil {
 		return err
 	}
+	p.host.HeldUntil = power.HeldUntil
 	probes := d.probes(id.Assignment.Host)
 	gauges := &usage.Agent{Root: d.root, Hardware: d.inventory, Clusters: byFamily[usage.Cluster](components)}
 	agent := &host.Agent{

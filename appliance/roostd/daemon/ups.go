@@ -17,7 +17,7 @@ func (d *daemon) ups(id *trust.Identity, restarts *host.Restarts) (*ups.Agent, e
 		return nil, err
 	}
 	agent := &ups.Agent{
-		Root: d.root, Boot: d.bootID, Files: d.state, Shutdowns: d.shutdowns, Log: d.log,
+		Root: d.root, Boot: d.bootID, Files: d.state, Shutdowns: d.shutdowns, Uptime: d.machine.Uptime, Log: d.log,
 		Peers: ups.Peers{Transport: transport, URLs: func() []string { return host.Controllers(id, d.identity) }}.Read,
 		Config: func() *spec.UPS {
 			if c := d.inUse.Load(); c != nil {

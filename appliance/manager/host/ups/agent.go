@@ -42,6 +42,7 @@ type Agent struct {
 	Device    Device           // nil except on a controller
 	Peers     func(context.Context) []api.UPSStatus
 	Shutdowns *host.SiteShutdowns
+	Uptime    func() (time.Duration, error)
 	Log       *slog.Logger
 
 	recovered chan struct{} // closed when workloads may start
@@ -51,13 +52,17 @@ type Agent struct {
 	own     api.UPSStatus // last reading of Device
 	reading api.UPSStatus // last reading of any controller
 	cycled  bool          // this controller has made the UPS cycle
+	waited  time.Duration // uptime at which workloads have started again in this boot
 	failure string        // last error that was logged
 }
 
-// outageRecord is persisted when a shutdown for an outage begins, and cleared when workloads start again.
+// outageRecord is persisted when a shutdown for an outage begins, and replaced when workloads start again.
 type outageRecord struct {
 	Boot string `json:"boot,omitempty"` // ID of the boot that the shutdown ends
 	recovery
+
+	Resumed string        `json:"resumed,omitempty"` // ID of the boot in which workloads have started again
+	Waited  time.Duration `json:"waited,omitempty"`  // uptime at that moment
 }
 
 // Load determines whether an outage has ended an earlier boot.
@@ -73,8 +78,21 @@ func (a *Agent) Load() error {
 		a.state = state{phase: recovering, recovery: record.recovery}
 		return nil
 	}
+	if record.Resumed == a.Boot {
+		a.waited = record.Waited
+	}
 	close(a.recovered)
 	return nil
+}
+
+// HeldUntil returns the last uptime at which an outage has kept workloads from running, given the current one.
+func (a *Agent) HeldUntil(uptime time.Duration) time.Duration {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.state.phase != running {
+		return uptime
+	}
+	return a.waited
 }
 
 // AfterRecovery returns a loop that begins only when workloads may start.
@@ -205,14 +223,12 @@ func (a *Agent) decide() time.Duration {
 		a.Log.Info("the UPS supplies the hosts", "state", now.String())
 	}
 	if before.phase == recovering && a.state.phase == running {
-		a.Log.Info("starting workloads after a power outage")
-		a.storeLocked(outageRecord{})
-		close(a.recovered)
+		a.resumeLocked()
 	}
 	alone := order.ID == "" && a.state.overdue()
 	if a.state.phase != stopping && (order.Outage || alone) {
 		a.state.phase = stopping
-		a.storeLocked(outageRecord{a.Boot, a.state.nextBoot()})
+		a.storeLocked(outageRecord{Boot: a.Boot, recovery: a.state.nextBoot()})
 	}
 	if alone {
 		a.Log.Warn("shutting down without an order of the site", "ups", a.state.last.String())
@@ -224,6 +240,15 @@ func (a *Agent) decide() time.Duration {
 	return interval
 }
 
+func (a *Agent) resumeLocked() {
+	a.Log.Info("starting workloads after a power outage")
+	uptime, err := a.Uptime()
+	a.logOnceLocked("a release on trial may be rolled back", err)
+	a.waited = uptime
+	a.storeLocked(outageRecord{Resumed: a.Boot, Waited: uptime})
+	close(a.recovered)
+}
+
 // MayPowerOff is called at the end of a shutdown for an outage. It reports whether the UPS will cycle its output, and
 // so start this host again. Otherwise the host must restart.
 func (a *Agent) MayPowerOff(ctx context.Context) bool {
@@ -232,7 +257,7 @@ func (a *Agent) MayPowerOff(ctx context.Context) bool {
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.storeLocked(outageRecord{a.Boot, a.state.nextBoot()})
+	a.storeLocked(outageRecord{Boot: a.Boot, recovery: a.state.nextBoot()})
 	return a.state.cycling
 }
 

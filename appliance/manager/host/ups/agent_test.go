@@ -73,6 +73,7 @@ func (f *fakeUPS) boot(t *testing.T, dir, id string, controller bool) *machine {
 	ctx, cancel := context.WithCancel(t.Context())
 	log := slog.New(slog.DiscardHandler)
 	m := &machine{ended: make(chan string, 1), works: make(chan struct{})}
+	booted := time.Now()
 	restarts := &host.Restarts{Files: files, Boot: id, Log: log}
 	restarts.PowerOff = func(ctx context.Context) error {
 		how := "restart"
@@ -90,7 +91,7 @@ func (f *fakeUPS) boot(t *testing.T, dir, id string, controller bool) *machine {
 		Stop: func(context.Context) []string { return nil }}
 	m.agent = &Agent{
 		Root: dir, Boot: id, Files: files, Config: func() *spec.UPS { return &spec.UPS{} }, Peers: f.peers,
-		Shutdowns: shutdowns, Log: log,
+		Shutdowns: shutdowns, Log: log, Uptime: func() (time.Duration, error) { return time.Since(booted), nil },
 	}
 	must(t, errors.Join(restarts.Load(), shutdowns.Load(), m.agent.Load()))
 	if controller {
@@ -147,4 +148,32 @@ func TestOutageWithoutQuorum(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestHoldOfWorkloads follows the time that the health gates of a trial must not count.
+func TestHoldOfWorkloads(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		check := func(when string, m *machine, uptime, want time.Duration) {
+			t.Helper()
+			if got := m.agent.HeldUntil(uptime); (got - want).Abs() > 5*time.Second {
+				t.Errorf("%s: held until %v, want %v", when, got, want)
+			}
+		}
+		f := &fakeUPS{status: "OB 300"}
+		m := f.boot(t, dir, "1", true)
+		check("before the outage", m, time.Hour, 0)
+		<-time.After(time.Minute)
+		check("during the shutdown", m, time.Hour, time.Hour)
+		<-m.ended
+
+		f.change(func() { f.status = "OL LB 60" })
+		m = f.boot(t, dir, "2", true)
+		<-time.After(10 * time.Minute)
+		check("while the battery recharges", m, 10*time.Minute, 10*time.Minute)
+		<-m.works
+		check("afterward", m, time.Hour, 15*time.Minute)
+		check("after a restart of the daemon", f.boot(t, dir, "2", false), time.Hour, 15*time.Minute)
+		check("in a later boot", f.boot(t, dir, "3", false), time.Hour, 0)
+	})
 }
