@@ -30,7 +30,7 @@ func (c *core) newBaseManagers(ctx context.Context) {
 	})
 	c.host = host.New(host.Config{
 		Store: c.store, Active: c.config.hostID(), Interval: c.config.Heartbeat, Offline: c.config.Offline,
-		Now: c.config.Now, Log: c.config.Log,
+		Now: c.config.Now, UPS: c.readUPS, Log: c.config.Log,
 	})
 	c.components = component.New(component.Config{
 		Store: c.store, Authorities: authorities(c.config.Authority), Site: c.configs.Components, Now: c.config.Now,

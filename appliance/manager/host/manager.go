@@ -49,6 +49,7 @@ type Config struct {
 	// Now measures the time since a host's last report, so it must not jump. If nil, it is time.Now, which is
 	// monotonic.
 	Now func() time.Time
+	UPS func() api.UPSStatus // returns the state of the UPS; required if that can shut the site down
 	Log *slog.Logger
 }
 

@@ -73,6 +73,7 @@ func (m *Manager) Report(ctx context.Context, id string, report *api.Report) (*a
 	}
 	out := orders(h, config, report, sleep.AlignToSecond(m.config.Now(), m.config.Interval))
 	orderShutdown(out, shutdown, h, now)
+	orderOutage(out, shutdown, h, m.config.UPS, now)
 	out.Peers = peers
 	out.NetworkAfter = waitsFor
 	out.UpdateRate = rate

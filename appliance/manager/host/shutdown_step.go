@@ -15,6 +15,8 @@ const (
 	// shutdownExpiry is the time after its deadline at which a shutdown ends. Hosts have acted on their timers by then.
 	shutdownExpiry    = time.Minute
 	shutdownHeartbeat = time.Second
+	// cycleLimit is the time from the start of a stage within which a UPS accepts the command to cycle, if at all.
+	cycleLimit = 20 * time.Second
 )
 
 // planShutdown returns the hosts of a shutdown in order, and its blockers.
@@ -133,5 +135,21 @@ func orderShutdown(out *api.Orders, s *api.SiteShutdown, h *api.Host, now time.T
 	left := min(max(s.Deadline.Sub(now), 0), api.MaxShutdownTimeout)
 	out.SiteShutdown = &api.ShutdownOrder{
 		ID: s.ID, Stage: s.Stage, SecondsLeft: int(left / time.Second), Outage: s.By == api.UPSActor,
+	}
+}
+
+// orderOutage decides for a host of release 0.4 how a shutdown for an outage ends its boot, as later releases do
+// themselves. It restarts unless the UPS will cycle its output, because nothing else would power it on again.
+func orderOutage(out *api.Orders, s *api.SiteShutdown, h *api.Host, ups func() api.UPSStatus, now time.Time) {
+	if out.Shutdown == nil || out.SiteShutdown == nil || !out.SiteShutdown.Outage || h.IsCurrent() {
+		return
+	}
+	switch u := ups(); {
+	case u.Cycling:
+	case u.Source == api.OnBattery && u.CanCycle && now.Sub(s.Since) < cycleLimit:
+		out.Shutdown = nil
+	default:
+		out.Restart = out.Shutdown
+		out.Shutdown = nil
 	}
 }

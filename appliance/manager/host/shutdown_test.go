@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/images"
 )
 
 // siteOfSix has three voters, a host with Ceph, and two workers.
@@ -107,6 +108,47 @@ func answerReport(s *api.SiteShutdown, h *api.Host, now time.Time) *api.Orders {
 	out := orders(h, nil, &api.Report{}, defaultInterval)
 	orderShutdown(out, s, h, now)
 	return out
+}
+
+// TestOutageWithEarlierRelease checks that a host of release 0.4 powers off only if the UPS will power it on again.
+func TestOutageWithEarlierRelease(t *testing.T) {
+	able := api.UPSStatus{Source: api.OnBattery, CanCycle: true}
+	for name, test := range map[string]struct {
+		by    string
+		level images.Level
+		ups   api.UPSStatus
+		after time.Duration
+		want  string
+	}{
+		"the UPS cycles":      {api.UPSActor, 0, api.UPSStatus{Source: api.OnBattery, Cycling: true}, 0, "off"},
+		"it may still cycle":  {api.UPSActor, 0, able, time.Second, ""},
+		"it has refused":      {api.UPSActor, 0, able, cycleLimit, "restart"},
+		"it cannot cycle":     {api.UPSActor, 0, api.UPSStatus{Source: api.OnBattery}, 0, "restart"},
+		"the mains are back":  {api.UPSActor, 0, api.UPSStatus{Source: api.OnMains, CanCycle: true}, 0, "restart"},
+		"a current host":      {api.UPSActor, images.CurrentLevel, api.UPSStatus{}, 0, "off"},
+		"an operator's order": {"ann", 0, api.UPSStatus{}, 0, "off"},
+	} {
+		site := siteOfSix()
+		s := shutdownOf(site)
+		s.By = test.by
+		s.Stage = api.PowerOffWorkers
+		s.Since = noon
+		h := site.hosts[0]
+		h.Level = test.level
+		now := noon.Add(test.after)
+		out := answerReport(s, h, now)
+		orderOutage(out, s, h, func() api.UPSStatus { return test.ups }, now)
+		got := ""
+		if out.Restart != nil {
+			got += "restart"
+		}
+		if out.Shutdown != nil {
+			got += "off"
+		}
+		if got != test.want {
+			t.Errorf("%s: the order is %q, want %q", name, got, test.want)
+		}
+	}
 }
 
 // TestShutdownOrder lets hosts report in any order.

@@ -35,7 +35,7 @@ func (m *Manager) Status(tx *store.Tx) *api.UPSStatus {
 	if m.config(tx).UPS == nil {
 		return nil
 	}
-	return new(readView(m.Root).Site)
+	return new(SiteReading(m.Root))
 }
 
 func (m *Manager) config(tx *store.Tx) *spec.Config {

@@ -34,6 +34,9 @@ func (v view) write(root string) error {
 	return linux.Replace(filepath.Join(root, viewFile), text, 0o644)
 }
 
+// SiteReading returns the reading of any controller, as the agent below root last saw it.
+func SiteReading(root string) api.UPSStatus { return readView(root).Site }
+
 func readView(root string) (v view) {
 	file := filepath.Join(root, viewFile)
 	info, err := os.Stat(file)
