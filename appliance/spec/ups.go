@@ -33,7 +33,7 @@ type UPS struct {
 	// hosts to power off.
 	Reserve string `json:"reserve,omitempty" default:"6m" example:"10m"`
 	// Recharge is how long workloads wait after an outage for the battery to regain that reserve, at most 4h. With 0s
-	// they start sooner, but a second outage may cut their power.
+	// they wait only for stable mains, or for two minutes without contact, and may lose their power.
 	Recharge string `json:"recharge,omitempty" default:"15m" example:"5m"`
 }
 

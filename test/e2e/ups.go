@@ -50,7 +50,7 @@ func (u UPS) ConnectCycling(ctx context.Context, timeout time.Duration) error {
 
 func (u UPS) configure(ctx context.Context, timeout time.Duration, setting *spec.UPS) error {
 	setting.Reserve = (timeout + 3*time.Minute).String()
-	setting.Recharge = "0s"
+	setting.Recharge = "1s" // 0s would also shorten the wait without contact
 	if err := u.Set(ctx, "OL", time.Hour); err != nil {
 		return err
 	}

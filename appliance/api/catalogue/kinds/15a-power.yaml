@@ -26,7 +26,7 @@
       remedy:
         - do: Wait, because they start by themselves.
           run: roost site status
-        - do: If the mains are back, you can skip the wait for the battery.
+        - do: If you know that the mains are back, skip the waits, and restore the setting afterward.
           run: roost site config set ups.recharge=0s
       service: major
       holds: updates

@@ -35,6 +35,7 @@ const (
 	lacks
 	refuses
 	ignores // it accepts the command, and does nothing
+	served  // another server has it, which demands a shutdown from a low battery until it loses its own power
 )
 
 type modelHost struct {
@@ -73,6 +74,7 @@ type model struct {
 	capacity, energy           float64 // runtime at full load
 	output                     bool
 	cutAt, restoreAt           int
+	demanded                   map[*modelHost]int // boots whose workloads ran when the server began its demand
 
 	active   int // index of the active controller
 	shutdown api.ShutdownOrder
@@ -94,7 +96,7 @@ func (m *model) failf(format string, args ...any) {
 
 func newModel(seed uint64) *model {
 	m := &model{random: rand.New(rand.NewPCG(seed, 0)), config: &spec.UPS{}, output: true, seen: map[string]bool{}}
-	m.kind = upsKind(m.between(0, 3))
+	m.kind = upsKind(m.between(0, 4))
 	m.hasRuntime = m.between(0, 4) > 0
 	m.capacity = float64(m.between(8*minute, 25*minute))
 	m.energy = m.capacity
@@ -161,7 +163,7 @@ func (m *model) load() (load float64) {
 // stepUPS returns what the driver reports.
 func (m *model) stepUPS() api.UPSStatus {
 	out := within(m.outages, m.now)
-	u := api.UPSStatus{Source: api.OnMains, CanCycle: m.kind != lacks}
+	u := api.UPSStatus{Source: api.OnMains, CanCycle: m.kind != lacks && m.kind != served}
 	if out {
 		u.Source = api.OnBattery
 	} else {
@@ -191,6 +193,7 @@ func (m *model) stepUPS() api.UPSStatus {
 	} else {
 		low = *u.ChargePercent <= 50
 	}
+	u.Forced = m.stepDemand(out && u.Low)
 	lost := within(m.blind, m.now)
 	if !lost {
 		m.wasOut = out
@@ -202,6 +205,29 @@ func (m *model) stepUPS() api.UPSStatus {
 		return api.UPSStatus{Source: api.PowerUnknown}
 	}
 	return u
+}
+
+// stepDemand reports whether another server demands a shutdown.
+func (m *model) stepDemand(low bool) bool {
+	switch {
+	case m.kind != served || !m.output:
+		m.demanded = nil
+	case low && m.demanded == nil:
+		m.demanded = map[*modelHost]int{}
+		for _, h := range m.hosts {
+			if h.work > 0 {
+				m.demanded[h] = h.boot
+			}
+		}
+	}
+	for _, h := range m.hosts {
+		if boot, ran := m.demanded[h]; ran && boot == h.boot {
+			m.cause = m.now
+		} else if m.demanded != nil && h.work > 0 {
+			m.seen["a demand is left over"] = true
+		}
+	}
+	return m.demanded != nil
 }
 
 func (m *model) powerOn(h *modelHost) {
@@ -390,15 +416,19 @@ func (m *model) step() {
 	}
 }
 
-// run ends when all workloads run after the last outage.
+// run ends when all workloads have run for a minute after the last outage.
 func (m *model) run() error {
 	calm := m.outages[len(m.outages)-1].to
 	if len(m.blind) > 0 {
 		calm = max(calm, m.blind[len(m.blind)-1].to)
 	}
 	down := func(h *modelHost) bool { return !h.up() || h.state.phase != running || h.work == 0 }
-	for m.now = 1; m.err == nil && (m.now < calm+minute || m.cutAt > 0 || slices.ContainsFunc(m.hosts, down)); m.now++ {
+	settled := calm
+	for m.now = 1; m.err == nil && m.now < settled+minute; m.now++ {
 		m.step()
+		if m.cutAt > 0 || slices.ContainsFunc(m.hosts, down) {
+			settled = max(settled, m.now)
+		}
 		if m.now > calm+45*minute {
 			m.failf("workloads have not returned")
 		}
@@ -426,6 +456,7 @@ func TestOutages(t *testing.T) {
 	for _, event := range []string{
 		"no shutdown", "an ordered shutdown", "a shutdown without an order", "a restart", "a power-off", "a wake alarm",
 		"the mains return during a shutdown", "the battery is empty", "a shutdown on an almost empty battery",
+		"a demand is left over",
 	} {
 		if counts[event] < 10 {
 			t.Errorf("only %d outages have %s", counts[event], event)

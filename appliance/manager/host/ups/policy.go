@@ -45,6 +45,8 @@ const (
 	// Bounds of the time for which workloads wait without contact.
 	minBlindWait = 10 * time.Minute
 	maxBlindWait = time.Hour
+	// shortBlindWait replaces that time if the site does not wait for the battery. It spans the start of a controller.
+	shortBlindWait = 2 * time.Minute
 )
 
 // phase is the part of an outage that a host is in.
@@ -66,7 +68,7 @@ type state struct {
 	strain   time.Duration
 	critical bool          // the strain is growing
 	steady   time.Duration // time on mains without an interruption
-	unforced bool          // the server's demand for a shutdown was absent in this boot, so one is new
+	unforced bool          // the server's demand for a shutdown was absent while workloads ran, so one is new
 
 	cycling  bool          // the UPS has accepted the command to cycle during this shutdown
 	announce time.Duration // remainder of announceTime, if this host has sent the command
@@ -78,7 +80,8 @@ type state struct {
 type recovery struct {
 	// Cycle is the time in which the UPS may still cut its output.
 	Cycle time.Duration `json:"cycle,omitempty"`
-	// Blind is the time without contact after which the mains must be back, because the battery would be empty.
+	// Blind is the time without contact after which the mains are presumably back, because the battery would be empty.
+	// A large one outlasts maxBlindWait, but a broken cable must not keep the site down.
 	Blind time.Duration `json:"blind,omitempty"`
 }
 
@@ -132,22 +135,25 @@ func (s state) stepRecovering(c *spec.UPS) state {
 	if s.waitReason(c) == "" {
 		s.phase = running
 		s.last = api.UPSStatus{Source: api.PowerUnknown} // an old reading on battery must not cause the next shutdown
+		s.unforced = false                               // nor must a demand from this outage
 	}
 	return s
 }
 
-// waitReason returns what the workloads of a recovering host wait for, or "".
+// waitReason returns what the workloads of a recovering host wait for, or "". A recharge time of zero also skips the
+// waits that are only precautions.
 func (s state) waitReason(c *spec.UPS) string {
+	cautious := c.RechargeTime() > 0
 	switch {
-	case s.recovery.Cycle > 0:
+	case s.recovery.Cycle > 0 && (cautious || s.last.Cycling):
 		return "the UPS may still switch its output off"
-	case s.lost > s.recovery.Blind:
+	case s.lost > s.recovery.Blind || !cautious && s.lost > shortBlindWait:
 		return ""
 	case s.lost > 0:
 		return "the UPS does not respond, and may be on battery"
 	case s.steady < stableTime:
 		return "the mains are not stable yet"
-	case s.last.Forced && s.steady < forcedLimit:
+	case cautious && s.last.Forced && s.steady < forcedLimit:
 		return "the NUT server demands a shutdown"
 	case isLow(s.last, c) && !isFull(s.last) && s.steady < c.RechargeTime():
 		return "the battery is recharging"

@@ -16,7 +16,7 @@ func reading(text string) api.UPSStatus {
 }
 
 // play steps through a script such as "10s OL 900, 1m lost". It returns the first time at which done is true, or 0.
-func play(t *testing.T, s state, script string, done func(state) bool) (at time.Duration) {
+func play(t *testing.T, s state, c *spec.UPS, script string, done func(state) bool) (at time.Duration) {
 	t.Helper()
 	for part := range strings.SplitSeq(strings.TrimSuffix(script, ", "), ", ") {
 		length, text, _ := strings.Cut(part, " ")
@@ -26,7 +26,7 @@ func play(t *testing.T, s state, script string, done func(state) bool) (at time.
 		}
 		for u, end := reading(text), at+d; at < end; {
 			at += tick
-			s = s.step(u, &spec.UPS{})
+			s = s.step(u, c)
 			if done(s) {
 				return at
 			}
@@ -55,11 +55,13 @@ func TestShutdownIsDue(t *testing.T) {
 		"the server demands it":        {"1s OL 900, 1h FSD OL 900", 2 * time.Second},
 		"a demand is left over":        {"1h FSD OL 900", 0},
 	} {
-		if got := play(t, state{}, test.script, state.due); got != test.want {
+		if got := play(t, state{}, &spec.UPS{}, test.script, state.due); got != test.want {
 			t.Errorf("%s: due after %v, want %v", name, got, test.want)
 		}
 	}
 }
+
+func isRunning(s state) bool { return s.phase == running }
 
 func TestWorkloadsStartAgain(t *testing.T) {
 	for name, test := range map[string]struct {
@@ -75,13 +77,35 @@ func TestWorkloadsStartAgain(t *testing.T) {
 		"no contact":              {0, "1h lost", 601 * time.Second},
 		"the UPS may cycle":       {onDelay, "1h OL 900", onDelay},
 		"a demand is left over":   {0, "1h FSD OL 900", 10 * time.Minute},
+		"a late one is left over": {0, "1m OB 300, 1m FSD OB LB 60, 1h FSD OL 900", 12 * time.Minute},
+		"it is seen only later":   {0, "1m OB 300, 20m lost, 1h FSD OL 900", 661 * time.Second},
 	} {
 		s := state{phase: recovering, recovery: recovery{Cycle: test.cycle, Blind: minBlindWait}}
-		if got := play(t, s, test.script, func(s state) bool { return s.phase == running }); got != test.want {
+		if got := play(t, s, &spec.UPS{}, test.script, isRunning); got != test.want {
 			t.Errorf("%s: workloads start after %v, want %v", name, got, test.want)
 		}
-		if got := play(t, s, test.script, state.due); got != 0 {
+		if got := play(t, s, &spec.UPS{}, test.script, state.due); got != 0 {
 			t.Errorf("%s: the site shuts down again after %v", name, got)
 		}
+	}
+}
+
+// TestWaitsAreSkipped applies the remedy of the alarm ups-recovering.
+func TestWaitsAreSkipped(t *testing.T) {
+	c := &spec.UPS{Recharge: "0s"}
+	s := state{phase: recovering, recovery: recovery{Cycle: onDelay, Blind: maxBlindWait}}
+	for script, want := range map[string]time.Duration{
+		"2h OL LB 60":   stableTime,
+		"2h FSD OL 900": stableTime,
+		"2h lost":       121 * time.Second,
+		"2h OB 900":     0,
+	} {
+		if got := play(t, s, c, script, isRunning); got != want {
+			t.Errorf("%s: workloads start after %v, want %v", script, got, want)
+		}
+	}
+	s = s.step(api.UPSStatus{Source: api.OnMains, Cycling: true}, c)
+	if got := play(t, s, c, "2h lost", isRunning); got != onDelay {
+		t.Errorf("the UPS has accepted the command, and workloads start after %v", got)
 	}
 }
