@@ -44,7 +44,7 @@ var unguardedClients = map[string]string{
 	"appliance/linux/proxy.Responds":                     "the backends of the site's own proxies",
 	"appliance/linux/proxy.open":                         "the backends of the site's own proxies",
 	"appliance/linux/proxy.var":                          "the backends of the site's own proxies",
-	"appliance/manager/host/ups.connect":                 "this host's upsd; another NUT server has a guarded dialer",
+	"appliance/manager/host/ups.connectLocal":            "this host's upsd",
 	"appliance/manager/config.connect":                   "the site's hosts",
 	"appliance/manager/config.ping":                      "the site's hosts and gateways",
 	"appliance/manager/fault/probe.queryNameServer":      "a fixed query to a name server, which may be link-local",
