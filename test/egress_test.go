@@ -40,6 +40,7 @@ var unguardedClients = map[string]string{
 	"appliance/control.connectTarget":                    "this host's own ports",
 	"appliance/fleet/link.NewClient":                     "a stream inside the link to the hub",
 	"appliance/fleet/link.outer":                         "the hub of the signed charter, which may run on this host",
+	"appliance/manager/fault/shell.Serve":                "a Unix socket",
 	"appliance/linux/proxy.Listens":                      "the backends of the site's own proxies",
 	"appliance/linux/proxy.Responds":                     "the backends of the site's own proxies",
 	"appliance/linux/proxy.open":                         "the backends of the site's own proxies",

@@ -116,7 +116,8 @@ func isModule(dir string) bool {
 func TestWriters(t *testing.T) {
 	wrote := map[string]bool{}
 	for _, s := range sources(t) {
-		if s.test || s.pkg == "appliance/store" {
+		isFake := strings.HasSuffix(s.pkg, "test")
+		if s.test || isFake || s.pkg == "appliance/store" {
 			continue
 		}
 		ast.Inspect(s.file, func(n ast.Node) bool {

@@ -25,7 +25,7 @@ const (
 type CaptureRequest struct {
 	Interface string `json:"interface,omitempty"` // name of a network interface; the default is any, for all
 	Filter    string `json:"filter,omitempty"`    // expression in the syntax of pcap-filter(7); at most 1024 bytes
-	Packets   int    `json:"packets,omitempty"`   // the capture ends after this many, at most 50000; the default is 1000
+	Packets   int    `json:"packets,omitempty"`   // number of packets to capture, at most 50000; the default is 1000
 	Seconds   int    `json:"seconds,omitempty"`   // the capture ends after this time, at most 600; the default is 60
 	Text      bool   `json:"text,omitempty"`      // return a line of text for each packet, instead of a pcap file
 }

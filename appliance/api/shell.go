@@ -41,7 +41,7 @@ func (r *ShellRequest) Validate() error {
 	case len(r.Command) > 4096 || strings.ContainsRune(r.Command, 0):
 		return Invalid.Errorf("cannot run the command: want at most 4096 bytes of text")
 	case !terminalName.MatchString(r.Terminal):
-		return Invalid.Errorf("cannot open a shell for the terminal %.80q: set TERM to a name such as xterm", r.Terminal)
+		return Invalid.Errorf("cannot use the terminal %.80q: set TERM to a name such as xterm", r.Terminal)
 	}
 	return nil
 }

@@ -70,7 +70,8 @@ func serveJournal(t *testing.T, root *trust.Authority, key *ecdsa.PrivateKey, ur
 			return io.NopCloser(strings.NewReader(`{"MESSAGE":"the fan stopped","PRIORITY":"3"}` + "\n")), nil
 		},
 	}
-	poller := &remote.Poller{Site: hostClient(t, root, key, url), Serve: agent.Serve, Log: slog.New(slog.DiscardHandler)}
+	site := hostClient(t, root, key, url)
+	poller := &remote.Poller{Site: site, Serve: agent.Serve, Log: slog.New(slog.DiscardHandler)}
 	ended := make(chan error)
 	go func() { ended <- poller.Run(t.Context()) }()
 	t.Cleanup(func() { <-ended })

@@ -114,7 +114,8 @@ func (s *diagnosed) ping() {
 		s.t.Fatal(err)
 	}
 	defer listener.Close()
-	s.succeeds("host ping worker-0 --mtu 1500 "+listener.Addr().String(), "address of this host", "answered", "connected")
+	s.succeeds("host ping worker-0 --mtu 1500 "+listener.Addr().String(),
+		"address of this host", "answered", "connected")
 	s.expects([]string{"127.0.0.2 is not the address of a machine"}, "host", "ping", "worker-0", "127.0.0.2")
 	s.expects([]string{"want a name or an address"}, "host", "ping", "worker-0", "https://nas.example")
 }

@@ -65,7 +65,7 @@ func TestInspection(t *testing.T) {
 	if err != nil || strings.Contains(string(text), "hunter2") || !inOrder(string(text),
 		"pods.json", "db-0", "postgres:17", "PGPASS", "1Gi", `"periodSeconds":7`, "data-db-0", `"restartCount":3`,
 		"PostStartHookError", `"exitCode":1`, "a-ready", "events.json", "FailedScheduling", "BackOff",
-		"Liveness probe failed") {
+		"Unhealthy") {
 		t.Errorf("%v: %s", err, text)
 	}
 }

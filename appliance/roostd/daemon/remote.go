@@ -15,6 +15,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/linux"
 	"roost/appliance/linux/egress"
+	"roost/appliance/linux/transient"
 	"roost/appliance/manager/fault/diagnosis"
 	"roost/appliance/manager/fault/diskusage"
 	"roost/appliance/manager/fault/journal"
@@ -27,7 +28,7 @@ func (d *daemon) remoteRequests(a *api.Assignment, site remote.Site) *remote.Pol
 	shells := &shell.Agent{Root: d.root, Host: a.Host, Name: a.Name, Reconcile: d.faults.Reconcile}
 	shells.Report()
 	agent := &diagnosis.Agent{
-		Command: linux.TransientCommand, Allow: egress.RequireRoutable,
+		Command: transient.Command, Allow: egress.RequireRoutable,
 		Journal: new(journal.Agent).Serve, Shell: shells.Serve,
 	}
 	return &remote.Poller{Site: site, Serve: agent.Serve, Log: d.log}

@@ -37,7 +37,8 @@ func (s *site) prints(ctx context.Context, args []string, want ...string) (strin
 	command.Stdout = io.MultiWriter(&out, s.Output())
 	command.Stderr = command.Stdout
 	err := s.Run(command)
-	if err != nil || slices.ContainsFunc(want, func(text string) bool { return !strings.Contains(out.String(), text) }) {
+	isMissing := func(text string) bool { return !strings.Contains(out.String(), text) }
+	if err != nil || slices.ContainsFunc(want, isMissing) {
 		return "", errors.Join(err, fmt.Errorf("roost %q prints %q, want %q in it", args, out.String(), want))
 	}
 	return out.String(), nil
@@ -64,12 +65,12 @@ func (s *site) pingFromHost(ctx context.Context) error {
 		return err
 	}
 	listener.Close()
-	return errors.Join(
-		s.Refused(ctx, []string{"cannot reach"}, ping(listener.Addr().String())...),
-		s.Refused(ctx, []string{"cannot reach"}, ping(lab.Gateway, "--mtu", "9000")...),
-		s.Refused(ctx, []string{"cannot reach"}, ping("nas.invalid")...),
-		s.Refused(ctx, []string{"loopback"}, ping("localhost:22")...),
-	)
+	for _, args := range [][]string{{listener.Addr().String()}, {lab.Gateway, "--mtu", "9000"}, {"nas.invalid"}} {
+		if err := s.Refused(ctx, []string{"cannot reach"}, ping(args...)...); err != nil {
+			return err
+		}
+	}
+	return s.Refused(ctx, []string{"loopback"}, ping("localhost:22")...)
 }
 
 // capturePings captures the pings that the worker sends, and checks the user of tcpdump meanwhile.

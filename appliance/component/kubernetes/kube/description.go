@@ -3,7 +3,6 @@ package kube
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -154,12 +153,10 @@ type EventDescription struct {
 	} `json:"series,omitzero"`
 }
 
-// MarshalJSON omits the details of a probe or a hook, which can be its command, its URL or its output.
+// MarshalJSON omits the message of a probe or a hook, which can have its command, its URL or its output.
 func (e EventDescription) MarshalJSON() ([]byte, error) {
 	switch e.Reason {
-	case "Unhealthy", "ProbeWarning":
-		e.Message, _, _ = strings.Cut(e.Message, ":")
-	case "FailedPostStartHook", "FailedPreStopHook":
+	case "Unhealthy", "ProbeWarning", "FailedPostStartHook", "FailedPreStopHook":
 		e.Message = ""
 	}
 	type plain EventDescription

@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"os/exec"
 
-	"roost/appliance/linux"
+	"roost/appliance/linux/transient"
 )
 
 // sandbox returns a command that runs as a transient unit: as a user of its own, with no network, with limits, and with
@@ -23,5 +23,5 @@ func (im *Importer) sandbox(ctx context.Context, file string, args ...string) *e
 		"MemoryMax=1G", "TasksMax=128", "LimitCORE=0", "RuntimeMaxSec=1d", "TimeoutStopSec=5", "Nice=10",
 		"OOMScoreAdjust=1000",
 	}
-	return linux.TransientCommand(ctx, "roost-vm-image-"+rand.Text(), properties, args...)
+	return transient.Command(ctx, "roost-vm-image-"+rand.Text(), properties, args...)
 }

@@ -18,7 +18,7 @@ import (
 
 // Agent is the host side. All fields are required.
 type Agent struct {
-	// Command returns a command that runs as a transient unit; see linux.TransientCommand.
+	// Command returns a command that runs as a transient unit; see transient.Command.
 	Command func(ctx context.Context, unit string, properties []string, args ...string) *exec.Cmd
 	// Allow checks the target of a ping.
 	Allow   func(netip.Addr) error

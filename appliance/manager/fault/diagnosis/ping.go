@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"roost/appliance/api"
+	"roost/appliance/linux/egress"
 )
 
 const (
@@ -55,7 +56,7 @@ func (a *Agent) ping(ctx context.Context, request *api.PingRequest) (*api.PingRe
 	}
 	result.Reachable = add(echo(ctx, address, request.MTU))
 	if port != 0 {
-		result.Reachable = add(connect(ctx, netip.AddrPortFrom(address, port)))
+		result.Reachable = add(a.connect(ctx, netip.AddrPortFrom(address, port)))
 	}
 	return result, nil
 }
@@ -139,12 +140,12 @@ func echo(ctx context.Context, address netip.Addr, mtu int) api.PingStep {
 }
 
 // connect opens a TCP connection, and closes it without sending data.
-func connect(ctx context.Context, to netip.AddrPort) api.PingStep {
+func (a *Agent) connect(ctx context.Context, to netip.AddrPort) api.PingStep {
 	began := time.Now()
-	conn, err := (&net.Dialer{Timeout: connectTimeout}).DialContext(ctx, "tcp", to.String())
+	conn, err := egress.Guard{Allow: a.Allow, Timeout: connectTimeout}.Dialer().DialContext(ctx, "tcp", to.String())
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return failed("tcp", "port %d refuses connections; nothing listens there, or a firewall rejects them", to.Port())
+		return failed("tcp", "port %d refuses connections; it is closed, or a firewall rejects them", to.Port())
 	case errors.Is(err, syscall.EHOSTUNREACH):
 		return failed("tcp", "no machine answers at %s, or a router rejects the connection", to.Addr())
 	case os.IsTimeout(err):

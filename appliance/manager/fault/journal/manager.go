@@ -97,7 +97,8 @@ func (m Manager) relay(exchange *remote.Exchange, each func([]byte, bool) error)
 	for {
 		if line == nil {
 			var err error
-			if line, err = exchange.Next(); err == io.EOF {
+			line, err = exchange.Next()
+			if err == io.EOF {
 				return nil
 			} else if err != nil {
 				return err

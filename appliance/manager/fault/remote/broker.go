@@ -51,7 +51,7 @@ type Call struct {
 	Audit func(*store.Tx, *api.Host)
 }
 
-// readsJournal reports whether a request is for the system's journal. A host of release 0.4 takes every request for one.
+// readsJournal reports whether a request is for the system's journal. Release 0.4 takes every request for that.
 func readsJournal(r *api.RemoteRequest) bool {
 	return !r.Recordings && !r.DiskUsage && r.Ping == nil && r.Capture == nil && r.Shell == nil
 }

@@ -1,4 +1,5 @@
-package linux
+// Package transient runs programs as transient units of systemd. Unlike package linux, it compiles on all systems.
+package transient
 
 import (
 	"context"
@@ -6,9 +7,9 @@ import (
 	"time"
 )
 
-// TransientCommand returns a command that runs a program as a transient unit, outside the caller's sandbox, with the
+// Command returns a command that runs a program as a transient unit, outside the caller's sandbox, with the
 // command's standard streams. Each property is an assignment, such as User=nobody. The unit is stopped when ctx ends.
-func TransientCommand(ctx context.Context, unit string, properties []string, args ...string) *exec.Cmd {
+func Command(ctx context.Context, unit string, properties []string, args ...string) *exec.Cmd {
 	unit += ".service"
 	flags := []string{"--quiet", "--collect", "--wait", "--pipe", "--expand-environment=no", "--unit=" + unit}
 	for _, property := range properties {
