@@ -113,6 +113,7 @@ func formats(t *testing.T) map[string]format {
 		"site configuration": {site, append(sharedBases(), "fencing: {}", "updates: {}",
 			"{services: {a: {}}, ceph: {copies: 1, disks: [{path: /dev/sdb}]}}",
 			"updates: {window: {from: '01:00', to: '02:00', additional: [{from: '12:00', to: '13:00'}]}}",
+			"ups: {driver: usbhid-ups}", "ups: {driver: snmp-ups, port: a.example}", "ups: {server: a@a.example}",
 			"backup: {directory: /var/lib/roost/control/a}",
 			"backup: {s3: {endpoint: 'https://a.example', bucket: abc, accessKey: a}}",
 			"backup: {smb: {server: a, share: a, username: a}}",
@@ -289,7 +290,11 @@ func TestDefaults(t *testing.T) {
 
 		"diskEncryption": shared.DiskEncryption,
 
+		"ups.reserve":  strings.TrimSuffix(new(spec.UPS).ReserveTime().String(), "0s"),
+		"ups.recharge": strings.TrimSuffix(new(spec.UPS).RechargeTime().String(), "0s"),
+
 		// These are applied elsewhere.
+		"ups.port":                                "auto",         // by package ups
 		"firewall.rules.NAME.action":              "allow",        // by package firewall
 		"kubernetes.kubelet.maxPods":              110,            // by the kubelet
 		"kubernetes.kubelet.containerLogMaxSize":  "10Mi",         // by the kubelet

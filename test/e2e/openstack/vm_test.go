@@ -20,6 +20,7 @@ import (
 // TestVMs uses the verbs of roost vm and the console's pages. Its guests are a boot sector, and at last Debian.
 func TestVMs(t *testing.T) {
 	s := start(t, "openstack/vms")
+	s.Name = s.Name[:7] // the hub's lab appends a number
 	s.Build("1", "cloud-ceph")
 	s.MakeSingle(lab.Spec{Disks: []int64{20 << 30}, ExtraNICs: 1},
 		"--personality", "all-in-one", "--openstack", "--ceph", s.Disk(1), "--ceph-copies", "1")
