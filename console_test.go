@@ -27,7 +27,7 @@ var shownOnPage = map[string]string{
 	"ceph restart-osd": "/services/ceph/repair", "ceph reset-monitor": "/services/ceph/repair",
 	"ceph prune": "/services/ceph/repair", "vm top": "/workloads/vms/{vm}",
 
-	"release key list": "/updates", "host capture": "/hosts/{host}/diagnosis",
+	"release key list": "/updates",
 
 	"operation show": "/events/operations", "operation wait": "/events/operations",
 
@@ -108,7 +108,6 @@ var routesNotInConsole = map[string]string{
 	"POST /v1/hosts/{}/config/revisions/{}/plan": preview,
 
 	"POST /v1/hosts/{}/shell": rootShell, "POST /v1/hosts/{}/shell/recordings": rootShell,
-	"POST /v1/hosts/{}/capture": "the page of the network tests calls it, besides the ping in its footer",
 
 	"DELETE /v1/hosts/{}": "the console uses POST /v1/hosts/{host}/forget, which does the same",
 }

@@ -232,7 +232,9 @@ func TestTrialLimit(t *testing.T) {
 // TestReleasedLock checks that a lock made by a released version still answers the parts that users include. A part
 // gains a package by "recommends", which leaves the digest unchanged, or by an optional include, which a build omits.
 func TestReleasedLock(t *testing.T) {
-	newer := func(file string) bool { return strings.HasSuffix(file, "parts/ups.yaml") }
+	newer := func(file string) bool {
+		return strings.HasSuffix(file, "parts/ups.yaml") || strings.HasSuffix(file, "parts/capture.yaml")
+	}
 	r, err := recipe.Loader{Shipped: recipes.FS(), SkipOptional: newer}.Load(recipe.Shipped + "edge.yaml")
 	if err != nil {
 		t.Fatal(err)

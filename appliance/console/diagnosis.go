@@ -37,6 +37,12 @@ func diagnosisRoute() route {
 	}
 }
 
+func captureEquivalent() Equivalent {
+	return Equivalent{
+		diagnosisRoute().path + "/download", "roost host capture {host} --write FILE", "POST /v1/hosts/{host}/capture",
+	}
+}
+
 // diagnosis is the data of the pages Disk usage and Network tests. They have no panels, which would repeat the work
 // by themselves.
 type diagnosis struct {
@@ -146,7 +152,7 @@ func (b *captureBuffer) Flush()              {}
 
 // diagnose responds to a form of the page Network tests with that page and the result.
 func (c *Console) diagnose(w http.ResponseWriter, r *http.Request) {
-	who := c.requireSessionForRepeatable(w, r)
+	who := c.requireSession(w, r)
 	if who == nil {
 		return
 	}
@@ -156,7 +162,11 @@ func (c *Console) diagnose(w http.ResponseWriter, r *http.Request) {
 		c.fail(w, r, who, err)
 		return
 	}
-	c.write(w, r, http.StatusOK, p, "diagnosis.html")
+	status := http.StatusOK
+	if problem := p.Data.(*diagnosis).Problem; problem != nil {
+		status = max(problem.Status, http.StatusBadRequest)
+	}
+	c.write(w, r, status, p, "diagnosis.html")
 }
 
 // downloadCapture sends a capture as a pcap file.

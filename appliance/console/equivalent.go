@@ -20,6 +20,7 @@ func Equivalents() []Equivalent {
 		{"/sessions/{session}/end", "roost session end ID", "POST /v1/sessions/{session}/end"},
 	}
 	all = append(all, backupEquivalents()...)
+	all = append(all, captureEquivalent())
 	for _, r := range routes() {
 		all = append(all, Equivalent{r.path, r.verb, cmp.Or(r.method, http.MethodGet) + " " + r.call})
 	}

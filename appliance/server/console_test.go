@@ -211,7 +211,7 @@ func TestOtherSitesCannotUseCertificates(t *testing.T) {
 // TestConsoleStreamsNeedTheRole: journals and backups have the same authorization in a browser as in the API.
 func TestConsoleStreamsNeedTheRole(t *testing.T) {
 	o := newOffice(t)
-	const allowed, denied = "not polling for journal requests", "it needs the role operator"
+	const allowed, denied = "not polling for requests", "it needs the role operator"
 	for _, c := range [][3]string{
 		{"reader", "", denied}, {"admin", "reader", denied}, {"operator", "", allowed},
 	} {

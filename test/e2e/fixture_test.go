@@ -21,11 +21,7 @@ func TestLocks(t *testing.T) {
 	}
 	w := &builder.Builder{Shipped: recipes.FS()}
 	for _, lock := range locks {
-		r, err := w.Load(lock[:len(lock)-len(".lock")] + ".yaml")
-		if err == nil {
-			_, err = w.ReadLock(r)
-		}
-		if err != nil {
+		if _, _, err := w.LoadLocked(strings.TrimSuffix(lock, ".lock") + ".yaml"); err != nil {
 			t.Error(err)
 		}
 	}

@@ -195,7 +195,9 @@ func (s *diagnosed) diagnoseInConsole() {
 		}
 		page, err := io.ReadAll(response.Body)
 		response.Body.Close()
-		if err != nil || response.StatusCode != http.StatusOK || !strings.Contains(string(page), step.want) {
+		isRefused := step.form.Get("target") == "<b>"
+		if err != nil || (response.StatusCode != http.StatusOK) != isRefused ||
+			!strings.Contains(string(page), step.want) {
 			s.t.Errorf("%s %v: %v, %s, want %q in %s", step.path, step.form, err, response.Status, step.want, page)
 		}
 	}

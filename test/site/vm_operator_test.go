@@ -221,7 +221,7 @@ func TestConsoleOfVMOperator(t *testing.T) {
 			}
 		}
 	}
-	if len(seen) != 8 { // also the list, the VM, its log, and stop, restart and reset
+	if len(seen) != 9 { // also the list, the VM, its log, and stop, power-off, restart and reset
 		t.Errorf("the pages link to %v", seen)
 	}
 	carl.confirm("/vms/till/reset", url.Values{}, http.StatusSeeOther)

@@ -71,6 +71,7 @@ func networkBases() (bases []string) {
 	const ip = "dhcp4: true, dhcp4-overrides: {}, nameservers: {}, routes: [{to: 198.51.100.0/24}]"
 	const other = "dhcp4: true, dhcp6: true, dhcp6-overrides: {}, routes: [{to: 198.51.100.0/24, via: 10.77.0.1}]"
 	for _, section := range []string{
+		"ups: {driver: usbhid-ups}", "ups: {driver: snmp-ups, port: a.example}", "ups: {server: a@a.example}",
 		"ethernets: {a: {match: {}, IP}}",
 		"ethernets: {eno1: {}, eno2: {}}, bonds: {a: {interfaces: [eno1], parameters: {mode: active-backup}, IP}}",
 		"ethernets: {bond0: {mtu: 65535}}, vlans: {a: {id: 1, link: bond0, IP}}",
@@ -113,7 +114,6 @@ func formats(t *testing.T) map[string]format {
 		"site configuration": {site, append(sharedBases(), "fencing: {}", "updates: {}",
 			"{services: {a: {}}, ceph: {copies: 1, disks: [{path: /dev/sdb}]}}",
 			"updates: {window: {from: '01:00', to: '02:00', additional: [{from: '12:00', to: '13:00'}]}}",
-			"ups: {driver: usbhid-ups}", "ups: {driver: snmp-ups, port: a.example}", "ups: {server: a@a.example}",
 			"backup: {directory: /var/lib/roost/control/a}",
 			"backup: {s3: {endpoint: 'https://a.example', bucket: abc, accessKey: a}}",
 			"backup: {smb: {server: a, share: a, username: a}}",

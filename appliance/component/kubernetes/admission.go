@@ -44,9 +44,11 @@ func platformPorts() (list []images.Port) {
 	return list
 }
 
-// resolverPorts is like [platformPorts], for the loopback interface.
-func resolverPorts() []images.Port {
-	return []images.Port{{Number: 53, Protocol: "tcp"}, {Number: 53, Protocol: "udp"}}
+// platformLoopbackPorts is like [platformPorts], for the loopback interface: the resolver and upsd.
+func platformLoopbackPorts() []images.Port {
+	return []images.Port{
+		{Number: 53, Protocol: "tcp"}, {Number: 53, Protocol: "udp"}, {Number: 3493, Protocol: "tcp"},
+	}
 }
 
 // balancerPorts returns the ports that a LoadBalancer service cannot have at the hosts' addresses.
@@ -97,7 +99,7 @@ func (p plan) policyFiles() []component.File {
 		action = "Deny"
 	}
 	values := strings.NewReplacer("{{ranges}}", portRanges(append(platformPorts(), p.takenPorts...)),
-		"{{loopback}}", portRanges(append(resolverPorts(), p.loopbackPorts...)),
+		"{{loopback}}", portRanges(append(platformLoopbackPorts(), p.loopbackPorts...)),
 		"{{action}}", action, "{{protected}}", strconv.FormatBool(p.protected))
 	return []component.File{
 		{Path: validatingDir + "/roost.yaml", Mode: 0o644, Text: values.Replace(validatingPolicies)},

@@ -215,7 +215,7 @@ func TestPlatformPorts(t *testing.T) {
 		}
 	}
 	slices.SortStableFunc(want, func(a, b images.Port) int { return strings.Compare(a.Protocol, b.Protocol) })
-	if !slices.Equal(resolverPorts(), loopback) {
+	if !slices.Equal(platformLoopbackPorts(), loopback) {
 		t.Errorf("the loopback interface has the ports %v", loopback)
 	}
 	protected := plan{protection: protection{protected: true}}

@@ -65,7 +65,7 @@ func (p plan) refusesPort(port containerPort) bool {
 	}
 	refused := append(platformPorts(), p.takenPorts...)
 	if ip := port.HostIP; ip == "" || strings.HasPrefix(ip, "0.") || strings.HasPrefix(ip, "127.") {
-		refused = slices.Concat(refused, resolverPorts(), p.loopbackPorts)
+		refused = slices.Concat(refused, platformLoopbackPorts(), p.loopbackPorts)
 	}
 	return slices.ContainsFunc(refused, func(own images.Port) bool {
 		first, last := own.Range()
