@@ -56,6 +56,7 @@ syslog: {server: a.example}
 alarms: {cpu-busy: {}}
 firewall: {rules: {a: {from: [any]}}}
 `, "kubernetes: {audit: {rules: [{level: None}]}}", "openstack: {networks: {a: {physical: a}}}",
+		"ups: {driver: usbhid-ups}", "ups: {driver: snmp-ups, port: a.example}", "ups: {server: a@a.example}",
 		"openstack: {physical: {outside: eth1}, tunnel: {physical: outside, address: 10.99.0.2/24}}", `
 processors: {platform: 0, machines: 1-7}
 hugePages: [{size: 1Gi, count: 1}]
@@ -71,7 +72,6 @@ func networkBases() (bases []string) {
 	const ip = "dhcp4: true, dhcp4-overrides: {}, nameservers: {}, routes: [{to: 198.51.100.0/24}]"
 	const other = "dhcp4: true, dhcp6: true, dhcp6-overrides: {}, routes: [{to: 198.51.100.0/24, via: 10.77.0.1}]"
 	for _, section := range []string{
-		"ups: {driver: usbhid-ups}", "ups: {driver: snmp-ups, port: a.example}", "ups: {server: a@a.example}",
 		"ethernets: {a: {match: {}, IP}}",
 		"ethernets: {eno1: {}, eno2: {}}, bonds: {a: {interfaces: [eno1], parameters: {mode: active-backup}, IP}}",
 		"ethernets: {bond0: {mtu: 65535}}, vlans: {a: {id: 1, link: bond0, IP}}",
