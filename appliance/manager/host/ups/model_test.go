@@ -32,7 +32,7 @@ type upsKind int
 
 const (
 	cycles upsKind = iota
-	lacks
+	cannotCycle
 	refuses
 	ignores // it accepts the command, and does nothing
 	served  // another server has it, which demands a shutdown from a low battery until it loses its own power
@@ -163,7 +163,7 @@ func (m *model) load() (load float64) {
 // stepUPS returns what the driver reports.
 func (m *model) stepUPS() api.UPSStatus {
 	out := within(m.outages, m.now)
-	u := api.UPSStatus{Source: api.OnMains, CanCycle: m.kind != lacks && m.kind != served}
+	u := api.UPSStatus{Source: api.OnMains, CanCycle: m.kind != cannotCycle && m.kind != served}
 	if out {
 		u.Source = api.OnBattery
 	} else {
