@@ -176,6 +176,10 @@ func (c *Console) downloadCapture(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p := c.page(r, who, route{})
+	if !p.May("admin") {
+		c.fail(w, r, who, p.denied("admin"))
+		return
+	}
 	in, err := p.enteredCapture()
 	if err != nil {
 		c.fail(w, r, who, err)
