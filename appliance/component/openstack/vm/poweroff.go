@@ -59,15 +59,16 @@ func (m *Manager) hostOf(ctx context.Context, s *server) (host *api.Host, err er
 	return host, err
 }
 
-// checkPowerOff returns why a host, which may be nil, cannot power its VM off.
+// checkPowerOff returns why a host, which may be nil, cannot power its VM off. Like all errors of this verb, it omits
+// the host's name, because operators of single VMs read it.
 func checkPowerOff(s *server, host *api.Host) error {
 	switch {
 	case host == nil:
 		return conflict("roost vm show "+s.ref()+" has its state", "it is on no host of the site")
 	case host.Availability == api.Offline:
-		return conflict("run roost host health "+host.Name, "its host %s is offline", host.Name)
+		return conflict("retry when the host has returned", "its host is offline")
 	case !host.IsCurrent():
-		return conflict("update that host, or stop the VM without --force", "its host %s runs Roost 0.4", host.Name)
+		return conflict("update that host, or stop the VM without --force", "its host runs Roost 0.4")
 	}
 	return nil
 }
@@ -81,8 +82,7 @@ func (m *Manager) powerOff(ctx context.Context, c *client, s *server, host *api.
 	limited, cancel := context.WithTimeout(ctx, powerOffTimeout)
 	defer cancel()
 	if _, err := m.hypervisors.Call(limited, host.ID, s.ID); err != nil {
-		return fmt.Errorf("its host %s has not confirmed that: %w; nova continues with an ordinary shutdown",
-			host.Name, err)
+		return fmt.Errorf("its host has not confirmed that: %w; nova continues with an ordinary shutdown", err)
 	}
 	return c.awaitState(ctx, s.ID, "stopped")
 }

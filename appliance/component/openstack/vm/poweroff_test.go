@@ -76,7 +76,7 @@ func TestPowerOffEndsAShutdown(t *testing.T) {
 func TestPowerOffReportsItsHost(t *testing.T) {
 	s := newSiteWithTill(t, errors.New("libvirt hangs"))
 	op := s.await(s.PowerOff(t.Context(), alice, "till"))
-	if op.State != api.Failed || !strings.Contains(op.Error, "c1 has not confirmed that: libvirt hangs") {
+	if op.State != api.Failed || !strings.Contains(op.Error, "its host has not confirmed that: libvirt hangs") {
 		t.Errorf("got %+v", op)
 	}
 }
@@ -94,9 +94,9 @@ func TestRefusedPowerOffs(t *testing.T) {
 	}
 	refused("it is on no host")
 	s.addHypervisor(func(h *api.Host) { h.Level = 0 })
-	refused("its host c1 runs Roost 0.4")
+	refused("its host runs Roost 0.4")
 	s.addHypervisor(func(h *api.Host) { h.Availability = api.Offline })
-	refused("its host c1 is offline")
+	refused("its host is offline")
 	s.addHypervisor(func(*api.Host) {})
 	s.mu.Lock()
 	s.find("servers", "t")["OS-EXT-STS:task_state"] = "migrating"
