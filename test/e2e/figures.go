@@ -46,6 +46,10 @@ func Megabytes(n int64) string { return fmt.Sprintf("%.1f MB", float64(n)/1e6) }
 
 func seconds(ms int64) float64 { return float64(ms) / 1000 }
 
+// DaemonMemory is the limit of roostd's resident memory, in MB. About 45 MB of that are clean pages of the program,
+// which a host's other units share, and which grow with its code.
+const DaemonMemory = 64
+
 // CheckMemory demands that a unit's first process takes no more than a limit in MB; 0 demands that there is none.
 func (s *Site) CheckMemory(ctx context.Context, m *lab.Machine, unit string, limit int) error {
 	const resident = `p=$(systemctl show --value -p MainPID %s); [ "$p" = 0 ] && echo 0 || sed -n 's/^VmRSS:[^0-9]*\([0-9]*\) kB/\1/p' /proc/$p/status`

@@ -116,7 +116,7 @@ func (s *site) registerBMCs(ctx context.Context) error {
 	if err := s.CheckMemory(ctx, s.Controller, "roost-control.service", 150); err != nil {
 		return err
 	}
-	return s.CheckMemory(ctx, s.Worker, "roostd.service", 60)
+	return s.CheckMemory(ctx, s.Worker, "roostd.service", e2e.DaemonMemory)
 }
 
 func (s *site) failFan(ctx context.Context) error {

@@ -13,6 +13,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/images/sleep"
+	"roost/test/e2e"
 )
 
 var watchTime = flag.Duration("duration", 25*time.Minute, "how long each phase of TestEndurance lasts")
@@ -49,7 +50,8 @@ func (s *site) rest(ctx context.Context, length time.Duration) error {
 	for name, limit := range limits {
 		m := s.MachineOf(name)
 		errs = append(errs, s.CheckNoRestart(ctx, m, start),
-			s.CheckMemory(ctx, m, "roostd.service", 60), s.CheckMemory(ctx, m, "roost-control.service", limit))
+			s.CheckMemory(ctx, m, "roostd.service", e2e.DaemonMemory),
+			s.CheckMemory(ctx, m, "roost-control.service", limit))
 	}
 	return errors.Join(errs...)
 }

@@ -43,8 +43,8 @@ func (s *site) lookInside(ctx context.Context) error {
 		machine *lab.Machine
 		limits  map[string]int
 	}{
-		{s.Controller, map[string]int{"roostd.service": 60, "roost-control.service": 150}},
-		{s.Worker, map[string]int{"roostd.service": 60, "roost-control.service": 0}},
+		{s.Controller, map[string]int{"roostd.service": e2e.DaemonMemory, "roost-control.service": 150}},
+		{s.Worker, map[string]int{"roostd.service": e2e.DaemonMemory, "roost-control.service": 0}},
 	} {
 		m := host.machine
 		state, err := s.Exec(ctx, m, "systemctl is-system-running --wait || true; systemctl list-units --failed --plain --no-legend")
