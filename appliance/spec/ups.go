@@ -85,7 +85,10 @@ func (u *UPS) validateSource() error {
 	name, address := u.Remote()
 	host, port, _ := net.SplitHostPort(address)
 	switch {
-	case (u.Driver == "") == (u.Server == ""):
+	case u.Driver != "" && u.Server != "":
+		return errors.New(`cannot use "ups": want either a driver or a server; to change from one to the other, set ` +
+			`the entire section, such as 'ups={server: ups@nas.example}'`)
+	case u.Driver == "" && u.Server == "":
 		return errors.New(`cannot use "ups": want either a driver, such as usbhid-ups, or a server`)
 	case u.Server != "" && (!nutName.MatchString(name) || !isServer(host, port)):
 		return fmt.Errorf("cannot use %q as ups.server: want NAME@HOST or NAME@HOST:PORT, such as ups@nas.example",

@@ -120,7 +120,7 @@ func guestPeers(
 	}
 	if len(peers) == 0 {
 		return nil, cmp.Or(refusal, conflict("its address is unknown",
-			"wait until it has booted, or install QEMU's guest agent in it"))
+			"roost vm show has the cause; wait until it has booted, or install QEMU's guest agent in it"))
 	}
 	return peers[:min(len(peers), maxPeers)], nil
 }

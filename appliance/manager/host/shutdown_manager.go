@@ -49,7 +49,11 @@ func (m *Manager) ShutDownSite(
 			out.Deadline = deadline
 		}
 		tx.SetShutdown(out)
-		tx.Audit(by, "shut down site", "site", "timeout "+timeout.String()+", although "+api.Reasons(out.Blockers))
+		detail := "timeout " + timeout.String()
+		if overridden := out.Blockers[:len(out.Blockers)-1]; len(overridden) > 0 { // the last demands a confirmation
+			detail += ", although " + api.Reasons(overridden)
+		}
+		tx.Audit(by, "shut down site", "site", detail)
 		return nil
 	})
 	return out, err

@@ -92,7 +92,7 @@ func (e *evidence) diagnose(nic *api.VMNIC) *api.VMNICDiagnosis {
 	case t == nil:
 		return e.notMeasured()
 	case t.Complete && t.Sent == api.NICCounters{}:
-		return e.neverSent(t)
+		return e.neverSent(nic)
 	case t.Complete && t.Sent.Packets > 0 && t.Received == api.NICCounters{} && e.uptime() >= bootTime:
 		return &api.VMNICDiagnosis{
 			Kind: api.NICNoReplies, Text: "The guest sends packets, but none has arrived for it.",
@@ -124,14 +124,19 @@ func (e *evidence) notMeasured() *api.VMNICDiagnosis {
 	return d
 }
 
-func (e *evidence) neverSent(t *api.VMTraffic) *api.VMNICDiagnosis {
+func (e *evidence) neverSent(nic *api.VMNIC) *api.VMNICDiagnosis {
+	t := nic.Traffic
 	d := &api.VMNICDiagnosis{
 		Kind: api.NICNeverSent, Text: "The guest has never sent a packet on this NIC " + t.Period() + ".",
 		Remedy: "On its screen, check that it has booted, has a driver for this " +
 			strings.TrimSpace(t.Model+" NIC") + ", and brings the interface up.",
 		Next: "roost vm console " + e.ref,
 	}
-	if e.uptime() < bootTime {
+	switch {
+	case slices.ContainsFunc(nic.Leases, func(l api.VMLease) bool { return l.Server == api.LeaseOfSite }):
+		d.Text = "The guest had sent no packet at the last measurement. Its lease is newer, or from an earlier boot."
+		d.Remedy = "Try again in half a minute. " + d.Remedy
+	case e.uptime() < bootTime:
 		d.Text += " It may still be booting."
 	}
 	return d

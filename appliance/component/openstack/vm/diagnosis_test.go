@@ -44,6 +44,7 @@ func changes() map[string]func(*api.VM, *evidence) {
 		"offline":     func(_ *api.VM, e *evidence) { e.host.Availability = api.Offline },
 		"0.4":         func(_ *api.VM, e *evidence) { e.host.Level = 0 },
 		"addressless": func(vm *api.VM, _ *evidence) { vm.NICs[0].Addresses = nil },
+		"leased":      func(vm *api.VM, _ *evidence) { vm.NICs[0].Leases = []api.VMLease{{Server: api.LeaseOfSite}} },
 		"down":        func(vm *api.VM, _ *evidence) { vm.NICs[0].Port = api.PortDown },
 		"disabled":    func(vm *api.VM, _ *evidence) { vm.NICs[0].Port = api.PortDisabled },
 		"stopped":     func(vm *api.VM, _ *evidence) { vm.State = api.VMStopped },
@@ -60,6 +61,7 @@ func TestDiagnoses(t *testing.T) {
 			"has a driver for this virtio NIC, and brings the interface up. roost vm console till",
 		"silent":                     neverSent + "10m0s", // the address is from an earlier boot
 		"silent young":               neverSent + "20s since the VM started. It may still be booting.",
+		"silent young leased":        "never-sent: The guest had sent no packet at the last measurement. Its lease is",
 		"silent migrated":            "",
 		"silent stopped":             "",
 		"silent paused":              "",
@@ -119,7 +121,7 @@ func TestDiagnosesClaimOnlyWhatIsKnown(t *testing.T) {
 		switch {
 		case vm.State == api.VMStopped && (nic.Traffic != nil || text != ""),
 			vm.Task != "" && text != "",
-			strings.Contains(text, "never sent") && (!counted || sent != api.NICCounters{}),
+			strings.Contains(text, "never sent") && (!counted || sent != api.NICCounters{} || len(nic.Leases) > 0),
 			strings.Contains(text, "sends packets") && (!counted || sent.Packets == 0),
 			strings.Contains(text, "no lease") && len(nic.Addresses) > 0:
 			t.Fatalf("seed %d: %q for %+v with %+v", seed, text, vm, e.sample)
