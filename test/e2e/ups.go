@@ -38,6 +38,9 @@ func (u UPS) Connect(ctx context.Context, timeout time.Duration) error {
 // ConnectCycling is like [UPS.Connect], but puts NUT's driver clone in between, which accepts the command to cycle.
 // After the next boot of the controller, contact is lost until [UPS.Connect].
 func (u UPS) ConnectCycling(ctx context.Context, timeout time.Duration) error {
+	if err := u.Set(ctx, "OL", time.Hour); err != nil { // dummy-ups exits without its file
+		return err
+	}
 	err := u.Site.Script(ctx, u.Cable, `systemd-run --unit lab-ups --uid nut --setenv NUT_STATEPATH=/run/roost-ups \
 		--property RuntimeDirectory=roost-ups --property RuntimeDirectoryPreserve=yes \
 		--property RuntimeDirectoryMode=0700 /usr/lib/nut/dummy-ups -F -s lab -x port=`+upsFile)
