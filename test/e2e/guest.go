@@ -78,12 +78,18 @@ func (s *Site) withInit(ctx context.Context, pkg string) (kernel, initrd []byte,
 
 // WithPowerButton adds the driver to an initrd of [Site.Guest] with which it powers off on request.
 func (s *Site) WithPowerButton(ctx context.Context, initrd []byte) ([]byte, error) {
+	path, module, err := s.PowerButtonDriver(ctx)
+	return appendFile(initrd, path, module), err
+}
+
+// PowerButtonDriver returns the kernel module for the ACPI power button, and its path in the initrd of a guest.
+func (s *Site) PowerButtonDriver(ctx context.Context) (path string, module []byte, err error) {
 	cmd, err := s.Stock(ctx, "sh", "-c", "cat /usr/lib/modules/*/kernel/drivers/acpi/button.ko")
 	if err != nil {
-		return nil, err
+		return "", nil, err
 	}
-	module, err := cmd.Output()
-	return appendFile(initrd, "lib/modules/button.ko", module), err
+	module, err = cmd.Output()
+	return "lib/modules/button.ko", module, err
 }
 
 // appendFile appends an archive with one file to an initrd; a later file replaces an earlier one (kernel:

@@ -23,7 +23,11 @@ type till struct {
 // writeDisk writes a disk with one EFI system partition. The guest keeps its data before that, where a GPT would be.
 func (t *till) writeDisk(ctx context.Context) error {
 	const sector, start, size = 512, 1 << 20, 128 << 20
-	program, err := t.MinimalUKI(ctx, "./test/guest", "name", []byte("till"))
+	path, driver, err := t.PowerButtonDriver(ctx)
+	if err != nil {
+		return err
+	}
+	program, err := t.MinimalUKI(ctx, "./test/guest", path, driver)
 	if err != nil {
 		return err
 	}
