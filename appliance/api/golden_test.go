@@ -27,7 +27,6 @@ func TestGolden(t *testing.T) {
 		"Administration":      &AdminRequest{},
 		"Adoption":            &Adoption{},
 		"Alarm":               &Alarm{},
-		"Applications":        &Applications{},
 		"Approval":            &Approval{},
 		"Assignment":          &Assignment{},
 		"AuthorityRequest":    &AuthorityRequest{},

@@ -30,7 +30,6 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/data"
 	"roost/appliance/backup/dump"
-	"roost/appliance/component/application"
 	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/registry"
 	"roost/appliance/control/member"
@@ -132,8 +131,6 @@ type Control struct {
 	recovery *recovery.Manager
 	ups      *ups.Manager
 	hub      hubLink
-
-	applications *application.Manager
 
 	provisioner     *provisioner // nil without a Unit
 	predecessor     predecessor

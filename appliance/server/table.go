@@ -50,7 +50,6 @@ func (s *Server) table() []route {
 		s.bind(VerificationRoutes(nil)),
 		[]route{s.checklistRoute()},
 		s.registryRoutes(),
-		s.bind(ApplicationRoutes(nil)),
 		s.bind(VMImageRoutes(nil, nil)),
 		s.bind(VMRoutes(nil, nil)),
 		s.bind(DataBackupRoutes(nil)),

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -121,14 +120,11 @@ func (p *Plan) Delivering(ctx context.Context, hub *hubclient.Client) (running [
 
 // Question returns what the user must confirm before the orders are signed.
 func (p *Plan) Question() string {
-	question := fmt.Sprintf("Sign orders for %d sites", len(p.Orders))
-	if names := p.removedApplications(); len(names) > 0 {
-		question += ", which remove the application " + strings.Join(names, " and ")
-	}
 	if ids := p.Contradicted(); len(ids) > 0 {
-		question += ", and abort campaign " + display.SomeNames(ids)
+		return fmt.Sprintf("Sign orders for %d sites, and abort campaign %s?", len(p.Orders),
+			cli.Printable(display.SomeNames(ids)))
 	}
-	return cli.Printable(question) + "?"
+	return fmt.Sprintf("Sign orders for %d sites?", len(p.Orders))
 }
 
 // Start signs and uploads the orders, and then replaces the contradicted campaigns with theirs.
@@ -174,9 +170,9 @@ func (p *Plan) Write(hub *hubclient.Client) (err error) {
 func (p *Plan) sign(hub *hubclient.Client, o plannedOrder) (_ *api.SignedDocument, err error) {
 	order := &api.SiteOrder{
 		DocumentHeader: o.header, Site: o.admission.Site, Name: o.admission.Name, Group: o.admission.Group,
-		Overwrite: p.Overwrite, Now: p.Now, PasswordTag: o.tag,
+		Overwrite: p.Overwrite, PasswordTag: o.tag,
 	}
-	want := o.patch(p.files)
+	want := p.files.For(o.admission.Group, o.Name)
 	if o.tag == nil {
 		order.Config, err = json.Marshal(want)
 	} else {

@@ -2,7 +2,6 @@ package pages
 
 import (
 	"cmp"
-	"fmt"
 	"html/template"
 	"strings"
 	"time"
@@ -12,7 +11,7 @@ import (
 
 type badge struct{ Class, Icon, Word string }
 
-// stateBadge returns the badge for the state of a site, a host, an application, a campaign or a site in a campaign.
+// stateBadge returns the badge for the state of a site, a host, a campaign or a site in a campaign.
 func stateBadge(state any) badge {
 	var word string
 	switch s := state.(type) {
@@ -20,35 +19,24 @@ func stateBadge(state any) badge {
 		word = string(s)
 	case api.TaskState:
 		word = string(s)
-	case api.ApplicationState:
-		word = string(s)
 	case string:
 		word = s
 	}
 	switch word {
-	case "connected", "done", "available", "ready":
+	case "connected", "done", "available":
 		return badge{"good", "circle-check", word}
-	case "running", "staging", "updating", "soaking", "installing", "rolling-back", "restoring", "removing":
+	case "running", "staging", "updating", "soaking":
 		return badge{"busy", "circle-play", word}
 	case "silent":
 		return badge{"major", "circle-question-mark", word}
 	case api.SiteNoQuorum:
 		return badge{"critical", "octagon-alert", word}
-	case "stopped", "failed", "lost", "degraded", "unready":
+	case "stopped", "failed", "lost", "degraded":
 		return badge{"major", "triangle-alert", word}
-	case "rolled-back", "unlisted":
-		return badge{"minor", "triangle-alert", word}
 	case "paused":
 		return badge{"quiet", "circle-pause", word}
 	}
 	return badge{"quiet", "circle-dashed", word}
-}
-
-// countedBadge returns the badge for a number of sites at which an application has a state.
-func countedBadge(n int, state api.ApplicationState) badge {
-	b := stateBadge(state)
-	b.Word = fmt.Sprint(n, " ", b.Word)
-	return b
 }
 
 // maxNames is the number of sites that a list names before it links to the rest.
@@ -76,8 +64,6 @@ func ownFuncs() template.FuncMap {
 		"sum":        sum[api.TaskState],
 		"sites":      sum[string],
 		"verdict":    verdict,
-		"conditions": api.ApplicationConditions,
-		"counted":    countedBadge,
 		"siteStates": func() []string {
 			return []string{
 				api.SiteConnected, api.SiteNoQuorum, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned,

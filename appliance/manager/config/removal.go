@@ -29,8 +29,7 @@ func sharedRemovals(have, next *spec.Shared) removals {
 	}
 }
 
-// siteRemovals is [sharedRemovals] with the applications and the backup targets. A target is also lost if another
-// place replaces it.
+// siteRemovals is [sharedRemovals] with the backup targets. A target is also lost if another place replaces it.
 func siteRemovals(have, next *spec.SiteConfig) removals {
 	lost := sharedRemovals(&have.Shared, &next.Shared)
 	if have.Backup != nil && !have.Backup.OnlyReads() {
@@ -39,9 +38,6 @@ func siteRemovals(have, next *spec.SiteConfig) removals {
 	if have.SavesData() {
 		place := have.DataBackup().Target().Place()
 		lost["backup.data"] = !next.SavesData() || next.DataBackup().Target().Place() != place
-	}
-	for _, name := range removedApplications(have, next) {
-		lost["applications."+name] = true
 	}
 	return lost
 }
