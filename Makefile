@@ -73,9 +73,10 @@ analyze:
 	go vet ./...
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 
-# It compiles all packages and their tests into Go's cache, and links nothing.
+# It compiles all packages and their tests into Go's cache, and the Helm that tests run. It links nothing.
 compile:
 	go list -export -test ./... >/dev/null
+	go -C test/tools/helm list -export tool >/dev/null
 
 fuzz: runner ## run each fuzz target for FUZZTIME=5s [NAME=regexp]
 	@out/runner fuzz '$(value NAME)' '$(FUZZTIME)'

@@ -64,6 +64,8 @@ var verbsNotInConsole = map[string]string{
 
 	"registry import": files, "registry proxy": local, "vm import": files, "backup export": files,
 
+	"app pack": local, "app push": files,
+
 	"release diff": unsigned, "release vulnerabilities": unsigned,
 
 	"console": credentials, "operator renew": credentials, "ceph access": credentials,

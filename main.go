@@ -89,8 +89,9 @@ func commands(stdout io.Writer) *cobra.Command {
 		command.Release(), command.Update())
 	cli.Group(root, "Monitor", command.Console(), command.Alarm(), command.Event(), command.Operation(),
 		command.Receiver(), command.Support())
-	cli.Group(root, "Workloads", command.Workload(), command.VM(), command.Kubernetes(), command.OpenStack(),
-		command.Ceph(), command.Service(), command.Volume(), command.Registry(), command.Backup(export.Reader{}))
+	cli.Group(root, "Workloads", command.Workload(), command.App(), command.VM(), command.Kubernetes(),
+		command.OpenStack(), command.Ceph(), command.Service(), command.Volume(), command.Registry(),
+		command.Backup(export.Reader{}))
 	cli.Group(root, "Access", command.Operator(), command.Session(), command.Audit())
 	cli.Group(root, "Fleet", command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign())
 	cli.Group(root, "Lab", labCommand())

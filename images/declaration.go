@@ -43,6 +43,8 @@ type Series struct {
 const (
 	// FeatureSupplicant means that hosts can authenticate NICs by IEEE 802.1X.
 	FeatureSupplicant = "supplicant"
+	// FeatureHelm means that controllers can install applications.
+	FeatureHelm = "helm"
 	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
 	// later version than the cluster's, it starts no daemon until an operator has confirmed the upgrade.
 	FeatureCephUpgrade = "ceph-upgrade"
@@ -64,6 +66,9 @@ func Declare(components []Component) *Declaration {
 		}
 		if c.Name == "8021x" { // recipes/parts/8021x.yaml
 			d.Features = append(d.Features, FeatureSupplicant)
+		}
+		if c.Name == "helm" { // recipes/parts/helm.yaml
+			d.Features = append(d.Features, FeatureHelm)
 		}
 	}
 	if s := d.Of(Ceph); s != nil && CephName(s.Name) != "" {

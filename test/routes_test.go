@@ -57,6 +57,7 @@ var routeClasses = map[string]pathClasses{
 			addDiskToVM addNICToVM cancelVMOperation createVM deleteSnapshotOfVM deleteVM migrateVM
 			removeDiskOfVM removeNICOfVM resizeVM restartVM revertVM startVM stopVM takeSnapshotOfVM powerOffVM
 			commitVMImport importVM writeChunkOfImportedDisk backUpData restoreData verifyDataBackups
+			rollBackApplication retryApplication restoreApplication
 			forgetDamagedDataBackups pingFromHost capturePackets openShell readShellRecordings
 			openTunnelToBMC openTunnelToOpenStack openTunnelToService openTunnelToVM
 			cancelBackupJob undoUpdate unlockHost unshelveAlarm upgradeCeph uploadDisks uploadOpenStackDump verifySite
@@ -75,7 +76,7 @@ var routeClasses = map[string]pathClasses{
 			abortCampaign acknowledgeAlarm answerCall callSite importReport issueTicket labelSite pauseCampaign
 			removeReceiver removeRelease report requestDelta resetRetired returnDocuments sendHeartbeat setReceiver
 			shelveAlarm skipSites testReceiver uploadBackup cancelOperation endSession unshelveAlarm uploadOrders
-			answerDiagnosticCall sendDiagnosticHeartbeat`,
+			answerDiagnosticCall sendDiagnosticHeartbeat removeApplicationPackage`,
 	},
 }
 

@@ -48,6 +48,8 @@ var mayWrite = map[string]string{
 	"ServiceGroups": "appliance/manager/service/group",
 	"Votes":         "appliance/manager/service/quorum",
 	"Placements":    "appliance/manager/service",
+
+	"ApplicationRemovals": "appliance/manager/config",
 }
 
 // source is one Go file of ours.

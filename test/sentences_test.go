@@ -54,6 +54,7 @@ var foreignTexts = map[string]string{
 var ownTexts = map[string]string{
 	"command.auditText":        "it omits the name of a host that another column shows",
 	"command.checkResult":      "it omits an error that only repeats the cancellation",
+	"command.explainRefusal":   "it shows the hub's problem instead of the JSON that a registry's client quotes",
 	"command.installationStep": "it omits a state that the reason repeats",
 	"document.Locate":          "it adds the line of the setting that an error names",
 	"host.findingOf":           "it replaces the advice to run the command that the reader has just run",

@@ -20,9 +20,9 @@ type ConfigPlan struct {
 
 	// Update that waits for its window and that the change releases. The change then needs confirmUpdate.
 	Releases *ReleasedUpdate `json:"releases,omitempty"`
-	// What the site or a host loses: a component, a backup target, the last SSH key, or some or all of the protection
-	// by the firewall or by disk encryption; or a setting of Kubernetes, or a bridge's stp: false, that the request
-	// omits. The change then needs confirmRemoval.
+	// What the site or a host loses: a component, an application, a backup target, the last SSH key, or some or all of
+	// the protection by the firewall or by disk encryption; or a setting of Kubernetes, or a bridge's stp: false, that
+	// the request omits. The change then needs confirmRemoval.
 	Removes []string `json:"removes,omitempty"`
 	// Why the site would refuse the change from this caller, such as for its role. A reader's plan never has it.
 	Refusal string `json:"refusal,omitempty"`
@@ -53,6 +53,9 @@ func (p *ConfigPlan) DescribeRemovals() string {
 			text += " and "
 		default:
 			text += ", "
+		}
+		if application, ok := strings.CutPrefix(name, "applications."); ok {
+			words[name] = "the application " + Sanitize(application, 64)
 		}
 		text += cmp.Or(words[name], Sanitize(name, 64))
 	}

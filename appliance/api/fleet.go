@@ -151,6 +151,7 @@ type SiteOrder struct {
 	Group     string          `json:"group"`               // group of the site, likewise
 	Config    json.RawMessage `json:"config"`              // merge patch (RFC 7386) of the site configuration
 	Overwrite bool            `json:"overwrite,omitempty"` // apply it even if the site has drifted from its last order
+	Now       bool            `json:"now,omitempty"`       // change applications outside the site's update window, too
 
 	// The patch with its passwords, encrypted for the site's sealing key; absent if it has none. With it, config
 	// has the field sealedPasswords, which is not a setting.
@@ -235,7 +236,7 @@ type FleetMembership struct {
 	Allow []string `json:"allow,omitempty" enum:"update,configure,people,reach,backup"`
 	// Interval of heartbeats, from 10 to 600; the default is 60.
 	HeartbeatSeconds int `json:"heartbeatSeconds,omitempty"`
-	// Bandwidth limit for releases and backups, such as 2Mbit; the default is none.
+	// Bandwidth limit for releases, packages and backups, such as 2Mbit; the default is none.
 	Rate    spec.Rate `json:"rate,omitempty"`
 	Offline bool      `json:"offline,omitempty"` // the site has no link; orders and reports travel as files
 	// URLs of earlier charters, which the site tries until one of the present charter has worked; set by the site.

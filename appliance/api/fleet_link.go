@@ -26,6 +26,8 @@ type FleetReport struct {
 	Alarms []FleetAlarm     `json:"alarms,omitempty"` // the 50 most severe of them
 	// Backups of data; absent without the setting backup.data.
 	DataBackup *DataBackupSummary `json:"dataBackup,omitempty"`
+	// Applications, at most 60; absent in release 0.4.
+	Applications []FleetApplication `json:"applications,omitempty"`
 
 	Allow            []string         `json:"allow,omitempty"`            // permissions of the hub
 	HeartbeatSeconds int              `json:"heartbeatSeconds,omitempty"` // interval of heartbeats
@@ -135,6 +137,8 @@ type TaskStatus struct {
 	Window bool      `json:"window,omitempty"` // the site waits for its update window
 	Queued bool      `json:"queued,omitempty"` // the site waits only for the hub, other sites or another task
 	Hosts  int       `json:"hosts,omitempty"`  // number of hosts that the site's present update has finished
+	// Share of the package that the site is copying, in percent and in steps of 10.
+	Copied int `json:"copied,omitempty"`
 	// The change was rolled back because the site could not reach the hub with it.
 	Uplink bool `json:"uplink,omitempty"`
 	// The hub was unreachable after that rollback, too, so the change may be sound.

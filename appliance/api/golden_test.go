@@ -27,6 +27,7 @@ func TestGolden(t *testing.T) {
 		"Administration":      &AdminRequest{},
 		"Adoption":            &Adoption{},
 		"Alarm":               &Alarm{},
+		"Applications":        &Applications{},
 		"Approval":            &Approval{},
 		"Assignment":          &Assignment{},
 		"AuthorityRequest":    &AuthorityRequest{},

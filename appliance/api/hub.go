@@ -150,6 +150,14 @@ type HubRelease struct {
 	Level images.Level `json:"level,omitempty"`
 }
 
+// HubPackage is the package of an application in the hub's depot.
+type HubPackage struct {
+	Package string    `json:"package"`           // name and digest, as in a configuration
+	Version string    `json:"version,omitempty"` // version of its chart; absent if the package is damaged
+	Size    int64     `json:"size"`              // bytes of its chart and its images
+	Pushed  time.Time `json:"pushed"`            // time of its last push
+}
+
 // LabelChange is a change of a site's labels.
 type LabelChange struct {
 	Set    map[string]string `json:"set,omitempty"`    // labels to add or change

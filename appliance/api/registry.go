@@ -17,6 +17,8 @@ const (
 type RegistryImages struct {
 	Items   []RegistryImage `json:"items"`   // sorted by repository and tag
 	Enabled bool            `json:"enabled"` // nodes pull from the registry
+	// The registry accepts the packages of applications, which that of release 0.4 does not.
+	Packages bool `json:"packages,omitempty"`
 	// Bytes that the images may use: the quota, or less if the active controller's disk is nearly full.
 	Limit int64 `json:"limit"`
 	Used  int64 `json:"used"` // bytes of all images, with shared layers counted once
@@ -35,8 +37,10 @@ type RegistryImage struct {
 	Size       int64         `json:"size"`           // compressed bytes of the stored platforms
 	// How it arrived: by a push, by a pull, or by a pull with a pod's pull secret, which later pulls need too.
 	Source string `json:"source" enum:"pushed,cached,private"`
-	InUse  bool   `json:"inUse"`  // a pod refers to it
-	Copies int    `json:"copies"` // reachable controllers that have all of it; 0 while it is being downloaded
+	// It is an application's package, or was pushed only as a part of packages. It is deleted with the last of them.
+	Packaged bool `json:"packaged,omitempty"`
+	InUse    bool `json:"inUse"`  // a pod refers to it, or an application to its package
+	Copies   int  `json:"copies"` // reachable controllers that have all of it; 0 while it is being downloaded
 	// Time of its last push or pull, accurate to an hour.
 	LastUsed time.Time `json:"lastUsed"`
 }

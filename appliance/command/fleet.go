@@ -21,11 +21,11 @@ import (
 // Fleet returns the roost fleet command.
 func Fleet() *cobra.Command {
 	c := cli.Noun("fleet", "Show and manage all sites of a fleet through its hub")
-	cli.Group(c, "Monitor", fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetFindCommand(),
-		fleetOperationCommand())
+	cli.Group(c, "Monitor", fleetStatusCommand(), fleetSitesCommand(), fleetShowCommand(), fleetAppsCommand(),
+		fleetFindCommand(), fleetOperationCommand())
 	cli.Group(c, "Alarms", fleetAlarmsCommand(), fleetAcknowledgeCommand(), fleetShelveCommand(),
 		fleetUnshelveCommand(), fleetReceiverCommand())
-	cli.Group(c, "Manage sites", fleetApplyCommand(), fleetLabelCommand(), fleetReleaseCommand(),
+	cli.Group(c, "Manage sites", fleetApplyCommand(), fleetLabelCommand(), fleetReleaseCommand(), fleetPackageCommand(),
 		fleetBackupsCommand(), fleetImportCommand(), fleetRemoveCommand(), fleetReadmitCommand())
 	cli.Group(c, "Install", fleetMediumCommand(), fleetMachinesCommand(), fleetConfirmCommand(), fleetRootKeyCommand())
 	cli.Group(c, "Access", fleetPersonCommand(), fleetSessionCommand(), fleetAuditCommand())
@@ -210,6 +210,13 @@ func reportRows(r *api.FleetReport) [][]string {
 			rows = append(rows, []string{[]string{"last update", "last order"}[i],
 				string(task.State) + " " + task.Reason})
 		}
+	}
+	for _, a := range r.Applications {
+		text := fmt.Sprintf("%s, %s", a.Condition(), a.Running)
+		if a.Reason != "" {
+			text += ": " + a.Reason
+		}
+		rows = append(rows, []string{"application " + a.Name, text})
 	}
 	for _, h := range r.Hosts {
 		text := h.State

@@ -27,7 +27,10 @@ func fleetApplyCommand() *cobra.Command {
 			"orders, and is then replaced in one step. If the files can be read but not applied, it is only " +
 			"paused.\n\n" +
 			"An order owns the fields that it names, and the site keeps the others. A site that has changed an " +
-			"owned field is skipped, unless you use --overwrite; the command fails if that withholds a change.",
+			"owned field is skipped, unless you use --overwrite; the command fails if that withholds a change.\n\n" +
+			"An order that changes an application waits for the site's update window, after the site has copied its " +
+			"package from the hub. The site rolls the entire order back if the application fails. To remove an " +
+			"application, write null as its entry.",
 		Example: "  roost fleet apply fleet --dry-run\n  roost fleet apply fleet --select group=shops --wait",
 		Args:    cli.Exact(1),
 	}
@@ -37,6 +40,7 @@ func fleetApplyCommand() *cobra.Command {
 	f.BoolVar(&dryRun, "dry-run", false, "only show the changes")
 	f.BoolVar(&plan.Yes, "yes", false, "do not ask for confirmation")
 	f.BoolVar(&plan.Overwrite, "overwrite", false, "also configure sites that have drifted, and discard their changes")
+	f.BoolVar(&plan.Now, "now", false, "change applications without waiting for the sites' update windows")
 	f.BoolVar(&plan.SkipChecks, "skip-validation", false,
 		"leave validation to the sites when they get their orders, as for files that refer to settings which they "+
 			"do not own")

@@ -128,7 +128,8 @@ func siteOrderCommand() *cobra.Command {
 		Use:   "order FILE",
 		Short: "Apply an order from a file",
 		Long: "Apply an order that roost fleet apply --out has written, with the fleet's documents in it. The site " +
-			"verifies it as if the hub had delivered it.",
+			"verifies it as if the hub had delivered it, and applies it at once. If it changes an application, send " +
+			"the package with roost app push first, and follow the installation with roost app list.",
 		Args: cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			var documents api.FleetDocuments

@@ -32,8 +32,9 @@ func registryListCommand() *cobra.Command {
 		Use:     "list",
 		Aliases: []string{"ls"},
 		Short:   "List the container images in the site's registry",
-		Long: "List the container images in the site's registry. The source of an image is pushed, cached, or private " +
-			"if it was cached with a pod's pull secret. COPIES counts the controllers that have all of it.",
+		Long: "List the container images in the site's registry. The source of an image is pushed, cached, private " +
+			"if it was cached with a pod's pull secret, or package if it belongs to an application's package. COPIES " +
+			"counts the controllers that have all of it.",
 		Example: "  roost registry list -o wide",
 		Args:    cli.Exact(0),
 	}
@@ -81,13 +82,17 @@ func imageTable(list *api.RegistryImages) cli.Table {
 		if len(i.Tags) > 1 {
 			name += "," + strings.Join(i.Tags[1:], ",")
 		}
+		source := i.Source
+		if i.Packaged {
+			source = "package"
+		}
 		if list.Error != "" {
 			inUse = "unknown"
 		} else if i.InUse {
 			inUse = "yes"
 		}
 		t.Rows = append(t.Rows, []string{
-			name, i.Source, bytesize.Binary(i.Size), inUse, fmt.Sprint(i.Copies), day(i.LastUsed), i.ID,
+			name, source, bytesize.Binary(i.Size), inUse, fmt.Sprint(i.Copies), day(i.LastUsed), i.ID,
 			string(i.Digest),
 		})
 	}
@@ -100,7 +105,8 @@ func registryDeleteCommand() *cobra.Command {
 		Aliases: []string{"remove", "rm"},
 		Short:   "Delete a container image from the site's registry",
 		Long: "Delete a container image with all its tags, unless a pod uses it. IMAGE is a name with a tag or digest, " +
-			"or an ID. Cached images need no deletion: the registry evicts unused ones when it needs space.",
+			"or an ID. Cached images need no deletion: the registry evicts unused ones when it needs space. A " +
+			"package is deleted with its images, unless an application needs it.",
 		Example: "  roost registry delete registry.example/shop/web:1.1",
 		Args:    cli.Exact(1),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -34,7 +34,7 @@ type action struct {
 func actions() []action {
 	groups := slices.Concat(forgetActions(), powerActions(), bmcActions(), groupActions(), followActions(),
 		receiverActions(), operatorActions(), releaseActions(), skipActions(), stageActions(), vmActions(),
-		dataBackupActions(), encryptionActions(), secretActions())
+		dataBackupActions(), encryptionActions(), secretActions(), applicationActions())
 	return append(groups, []action{
 		handoverAction(),
 		hostRestoreAction(),

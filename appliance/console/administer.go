@@ -22,6 +22,8 @@ func (p *page) typed() (want, got string) {
 		if b, err := p.DataBackup(); err == nil { // otherwise the effect has failed too
 			want = b.ItemName()
 		}
+	} else if name := p.request.PathValue("application"); name != "" {
+		want = name
 	} else if p.request.PathValue("host") == "" {
 		want = p.SiteName()
 	} else if h, err := p.Host(); err == nil { // otherwise the effect has failed too

@@ -372,6 +372,8 @@ func site(hosts []*api.Host, alarms []*api.Alarm, update *api.Update) *harbour {
 	h.answers["GET /v1/services"] = &api.List[*api.ServiceGroup]{}
 	h.answers["GET /v1/workloads"] = workloads()
 	h.answers["GET /v1/registry/images"] = registryImages()
+	h.answers["GET /v1/applications"] = &api.Applications{Items: []api.Application{*failedApplication()}}
+	h.answers["GET /v1/applications/feeds"] = failedApplication()
 	answerVMImages(h)
 	answerVMs(h)
 	answerOperations(h)

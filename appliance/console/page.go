@@ -173,6 +173,10 @@ func (p *page) loadSubject() error {
 		g, err := p.Group()
 		p.route.title = g.Name
 		return err
+	case "application":
+		a, err := p.Application()
+		p.route.title = a.Name
+		return err
 	case "vm", "vmlog":
 		return p.loadVM()
 	case "vmscreen":
@@ -322,6 +326,7 @@ func (p *page) fill(text string, escape func(string) string) string {
 	for _, name := range []string{
 		"host", "service", "alarm", "update", "release", "revision", "field", "receiver", "operator", "fingerprint",
 		"kind", "pool", "image", "digest", "vm", "disk", "nic", "snapshot", "operation", "backup", "signer",
+		"application", "snapshots",
 	} {
 		text = strings.ReplaceAll(text, "{"+name+"}", escape(p.request.PathValue(name)))
 	}

@@ -136,7 +136,7 @@ func sections() []section {
 				verb: "roost workload list", call: "/v1/workloads",
 				keywords: "pods containers",
 			},
-		}, vmRoutes(), []route{registryRoute(), repairsRoute()})},
+		}, applicationRoutes(), vmRoutes(), []route{registryRoute(), repairsRoute()})},
 		{Name: "Services", Key: "v", routes: []route{
 			{
 				path: "/services", title: "Services", template: "services",

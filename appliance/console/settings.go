@@ -86,7 +86,7 @@ func settings(c *spec.SiteConfig) (groups []settingGroup) {
 		{"Time and maintenance", []string{"timeZone", "ntp", "ptp", "updates", "backup", "fencing", "ups"}},
 		{"Networking", []string{"dns", "searchDomains", "hosts", "proxy", "addresses", "network", "firewall"}},
 		{"Access and monitoring", []string{"authorizedKeys", "certificateAuthorities", "syslog", "alarms"}},
-		{"Services", []string{"kubernetes", "ceph", "openstack", "services"}},
+		{"Services", []string{"kubernetes", "ceph", "openstack", "services", "applications"}},
 		{"Kernel and resources", siteSchema().PropertyOrder},
 	} {
 		group := settingGroup{Name: g.name}
@@ -476,6 +476,8 @@ func siteEffect(c api.FieldChange) string {
 	switch top, _, _ := strings.Cut(c.Field, "."); top {
 	case "services", "fencing":
 		return "Takes effect at once: instances may start, stop or move."
+	case "applications":
+		return "Takes effect at once: Helm changes the application, and its pods may restart."
 	case "updates":
 		return "Takes effect at once, also for an update in progress."
 	case "backup":

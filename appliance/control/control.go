@@ -30,6 +30,7 @@ import (
 	"roost/appliance/backup"
 	"roost/appliance/backup/data"
 	"roost/appliance/backup/dump"
+	"roost/appliance/component/application"
 	"roost/appliance/component/openstack/session"
 	"roost/appliance/component/registry"
 	"roost/appliance/control/member"
@@ -131,6 +132,8 @@ type Control struct {
 	recovery *recovery.Manager
 	ups      *ups.Manager
 	hub      hubLink
+
+	applications *application.Manager
 
 	provisioner     *provisioner // nil without a Unit
 	predecessor     predecessor

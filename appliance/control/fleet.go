@@ -55,6 +55,7 @@ func (c *Control) fleetModule() module {
 		Site:    images.DigestOf(c.config.Authority.Root().Raw).Hex(),
 		Records: fleetRecords{c}, Updates: fleetUpdates{c}, Releases: fleetReleases{c, c.registry},
 		Configs: fleetConfigs{c}, Paths: fleetPaths{c}, Observe: c.observe, Raise: c.raiseFleetAlarms,
+		Packages: fleetPackages{c.images}, Applications: c.applications.List,
 		Backup: c.backupForHub, Sign: c.config.Authority.Sign,
 		Certificate: func() (*tls.Certificate, error) { return c.config.Authority.Link(time.Now()) },
 		Connect: func(ctx context.Context, target string) (net.Conn, error) {

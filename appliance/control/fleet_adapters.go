@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/registry"
+	"roost/appliance/component/registry/pack"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/link"
 	"roost/appliance/manager/software"
@@ -171,6 +173,17 @@ func (c fleetConfigs) Show(ctx context.Context) (*spec.SiteConfig, error) {
 	return c.configs.ShowSite(ctx, 0)
 }
 
+func (c fleetConfigs) Stored(ctx context.Context) (*spec.SiteConfig, error) {
+	out := &spec.SiteConfig{}
+	err := c.store.View(ctx, func(tx *store.Tx) error {
+		if site := c.configs.Site(tx); site != nil {
+			*out = *site.Config
+		}
+		return nil
+	})
+	return out, err
+}
+
 func (c fleetConfigs) Change(ctx context.Context, by fleet.Actor, want *spec.SiteConfig, dryRun bool) (int64, error) {
 	if dryRun {
 		_, err := c.configs.PlanSite(ctx, want)
@@ -185,6 +198,14 @@ func (c fleetConfigs) Change(ctx context.Context, by fleet.Actor, want *spec.Sit
 
 func (c fleetConfigs) Restore(ctx context.Context, by fleet.Actor, revision int64) error {
 	return c.configs.UndoTo(ctx, store.Actor(by), revision)
+}
+
+type fleetPackages struct{ *registry.Registry }
+
+func (p fleetPackages) Copy(
+	ctx context.Context, by fleet.Actor, ref pack.Ref, from pack.Source, progress func(done, total int64),
+) error {
+	return p.CopyPackage(ctx, store.Actor(by), ref, from, progress)
 }
 
 type fleetPaths struct{ *Control }

@@ -49,6 +49,7 @@ func (c *Control) controllerModules() []module {
 		c.fenceModule(),
 		c.migrationModule(),
 		c.registryModule(),
+		c.applicationModule(),
 		c.dataBackupModule(),
 		c.diskEncryptionModule(),
 		c.secretModule(),

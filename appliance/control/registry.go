@@ -14,7 +14,7 @@ import (
 func (c *Control) registryModule() module {
 	config := registry.Config{
 		Store: c.store, Dir: filepath.Join(c.config.Dir, "registry"), Host: c.config.hostID(), Egress: c.config.egress,
-		Now: c.config.Now, Log: c.config.Log,
+		Packages: c.applicationPackages, Now: c.config.Now, Log: c.config.Log,
 	}
 	if peers := c.config.peers; peers != nil {
 		config.Self = peers.Self

@@ -6,7 +6,8 @@
 //
 // Promises: a site without a membership does nothing and contacts no one. A task is recorded before it begins, and
 // then finishes without the hub. A change that leaves the site unable to reach the hub is undone, by whichever way it
-// has arrived, unless the link was down before it.
+// has arrived, unless the link was down before it. An order begins only when the site has its packages, and is rolled
+// back if one of its applications fails.
 //
 // A controller without quorum runs a [DiagnosticLink] instead of the [Manager].
 //
@@ -38,11 +39,14 @@ type Config struct {
 	Releases    Releases
 	Configs     Configs
 	Paths       Paths
+	Packages    Packages
 	Certificate func() (*tls.Certificate, error) // issues the certificate of a link
 	// Sign signs a document with a CA of the site.
 	Sign func(kind string, document []byte) (*trust.Signature, error)
 	// Observe returns a report with the hosts and alarms of the site.
 	Observe func(context.Context) (*api.FleetReport, error)
+	// Applications returns the state of the site's applications.
+	Applications func(context.Context) (*api.Applications, error)
 	// Raise receives the complete set of problems, by kind of alarm, whenever it changes.
 	Raise func(ctx context.Context, problems map[string]string) error
 	// Connect connects to one of [api.CallTargets].
@@ -94,9 +98,11 @@ type Manager struct {
 	update  lane
 	order   lane
 	trial   trial
+	staged  stagedOrder // used only by the loop of the orders
 
 	hasLinked atomic.Bool
 
+	copying   chan struct{}   // has an element while packages are copied
 	working   sync.Mutex      // held while a task or a move begins, a move ends, or an order changes the site
 	uploading sync.Mutex      // held while a backup is uploaded
 	outgoing  *outgoingBackup // guarded by uploading; nil unless an upload has failed
@@ -120,6 +126,7 @@ func New(config Config) *Manager {
 		config.Log = slog.New(slog.DiscardHandler)
 	}
 	m := &Manager{config: config, changed: newSignal(), report: newSignal(), moving: newSignal()}
+	m.copying = make(chan struct{}, 1)
 	m.update.wake = newSignal()
 	m.order.wake = newSignal()
 	return m
@@ -167,6 +174,7 @@ func (m *Manager) serve(ctx context.Context) {
 	loops.Go(func() { m.runLane(serving, &m.update, m.reconcileUpdate) })
 	loops.Go(func() { m.runLane(serving, &m.order, m.reconcileOrder) })
 	loops.Go(func() { m.watch(serving) })
+	loops.Go(func() { m.keepPackages(serving) })
 	loops.Go(func() { m.dropFormerURLs(serving) })
 	var moved *testedMove
 	loops.Go(func() {

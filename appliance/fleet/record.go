@@ -52,6 +52,11 @@ type Task struct {
 	Applied int64               `json:"applied,omitempty"` // revision that it created; 0 until then
 	// Confirmed has the confirmed values of the settings that were on trial in the revision before.
 	Confirmed Settings `json:"confirmed,omitempty"`
+
+	Effect
+	Ready    bool                   `json:"ready,omitempty"`    // the order's applications have succeeded
+	Undoing  bool                   `json:"undoing,omitempty"`  // they have failed, so the order is rolled back
+	Failures []api.FleetApplication `json:"failures,omitempty"` // those that have failed
 }
 
 func (t *Task) busy() bool { return t != nil && (t.State == api.TaskUpdating || t.Revert) }

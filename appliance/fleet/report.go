@@ -44,6 +44,11 @@ func (m *Manager) reportOf(ctx context.Context, r *Record) (*api.FleetReport, er
 		return nil, err
 	}
 	report.SealedURLs = true
+	applications, err := m.config.Applications(ctx)
+	if err != nil {
+		return nil, err
+	}
+	report.Applications = reportedApplications(applications, r.Configure)
 	report.Alarms = slices.DeleteFunc(report.Alarms, func(a api.FleetAlarm) bool { return a.Kind == unreachable })
 	report.Active = map[api.Severity]int{}
 	for _, a := range report.Alarms {
@@ -63,14 +68,19 @@ func (m *Manager) reportOf(ctx context.Context, r *Record) (*api.FleetReport, er
 	return report, nil
 }
 
-// encodeReport omits hosts until a report fits.
+// encodeReport omits the events of applications until a report fits, and then hosts.
 func encodeReport(report *api.FleetReport) ([]byte, error) {
 	for {
 		text, err := json.Marshal(report)
 		if err != nil || len(text) <= api.MaxReportBytes || len(report.Hosts) == 0 {
 			return text, err
 		}
-		report.Hosts = report.Hosts[:len(report.Hosts)*9/10] // controllers come first
+		i := slices.IndexFunc(report.Applications, func(a api.FleetApplication) bool { return a.Events != nil })
+		if i >= 0 {
+			report.Applications[i].Events = nil
+		} else {
+			report.Hosts = report.Hosts[:len(report.Hosts)*9/10] // controllers come first
+		}
 	}
 }
 

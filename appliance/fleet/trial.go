@@ -24,6 +24,8 @@ const (
 	trialDeadline = 10 * time.Minute // default of [Timing.Deadline]
 	// undoneFor is how long the site reports an undone change, unless another one follows.
 	undoneFor = 7 * day
+
+	cutReason = "the site could not reach the hub with the new configuration"
 )
 
 // TrialWarnings announces the trial of a change between two configurations, if it gets one. r may be nil.
@@ -46,8 +48,9 @@ func (r *Record) TrialWarnings(before, after any) []string {
 
 // trial is the state of a trial that need not survive a failover.
 type trial struct {
-	mu    sync.Mutex // held while settings are observed or undone; guards since
+	mu    sync.Mutex // held while settings are observed or undone; guards the times
 	since time.Time  // time of the last change that this process has seen or made
+	began time.Time  // time at which this process has applied an order, or has become active
 }
 
 // Undone describes the last change that the site has undone.
@@ -118,6 +121,14 @@ func (m *Manager) restartTrial() {
 	m.trial.mu.Lock()
 	defer m.trial.mu.Unlock()
 	m.trial.since = time.Now()
+	m.trial.began = m.trial.since
+}
+
+// trialAge returns for how long this process has had an order on trial.
+func (m *Manager) trialAge() time.Duration {
+	m.trial.mu.Lock()
+	defer m.trial.mu.Unlock()
+	return time.Since(m.trial.began)
 }
 
 // reviewTrial confirms or undoes what is on trial, once that is due.
@@ -127,7 +138,7 @@ func (m *Manager) reviewTrial(ctx context.Context) error {
 	since := m.trial.since
 	m.trial.mu.Unlock()
 	if err != nil || time.Since(since) < m.config.Timing.Confirm ||
-		len(before.Path.onTrial(tested.Active)) == 0 && !before.Configure.onTrial() {
+		len(before.Path.onTrial(tested.Active)) == 0 && !before.Configure.needsLink() {
 		return err
 	}
 	cut := Probe(ctx, &before.FleetMembership, m.config.Route())
@@ -143,7 +154,8 @@ func (m *Manager) reviewTrial(ctx context.Context) error {
 	case cut != nil:
 		return m.undo(ctx, r, now.Active, cut)
 	}
-	if r.Configure.onTrial() && (tested.Applied || tested.Refused || tested.Holding) {
+	if r.Configure.needsLink() && !r.Configure.awaitsApplications() &&
+		(tested.Applied || tested.Refused || tested.Holding) {
 		if err := m.confirmOrder(ctx, *r.Configure); err != nil {
 			return err
 		}
@@ -171,10 +183,10 @@ func (m *Manager) reviewTrial(ctx context.Context) error {
 func (m *Manager) undo(ctx context.Context, r *Record, active string, cause error) error {
 	var order *Task
 	changed := r.Path.replaced().in(SiteScope, active) // with the values to return to
-	if r.Configure.onTrial() {
+	if r.Configure.needsLink() {
 		order = new(*r.Configure)
 		maps.Copy(changed, order.Confirmed.in(SiteScope, active)) // the rollback brings back untested ones
-		if err := m.rollBackOrder(ctx, order); err != nil {
+		if err := m.rollBackOrder(ctx, order, cutReason); err != nil {
 			return err
 		}
 	}

@@ -122,11 +122,15 @@ func (m *Manager) blocker(ctx context.Context, release api.ReleaseRef) (reason s
 	case note != "": // the update would wait, or put an unhealthy host on trial without a person
 		return note, start.After(plan.Started)
 	case start.After(plan.Started):
-		return "the update window opens at " + start.UTC().Format("2006-01-02 15:04 MST"), true
+		return windowReason(start), true
 	case start.IsZero():
 		return "the update is blocked", false
 	}
 	return "", false
+}
+
+func windowReason(opens time.Time) string {
+	return "the update window opens at " + opens.UTC().Format("2006-01-02 15:04 MST")
 }
 
 // stage copies a release to the site's depot, unless it is there.

@@ -23,7 +23,8 @@ func (h *Hub) checkSpace(size int64) error {
 	}
 	if free := int64(s.Bavail) * s.Bsize; free-h.config.Reserve < size {
 		return api.Conflict.Errorf("the hub's disk is nearly full: %d MiB are free, and %d MiB are reserved; "+
-			"enlarge it, or run roost fleet release remove", free>>20, h.config.Reserve>>20)
+			"enlarge it, or run roost fleet release remove or roost fleet package remove",
+			free>>20, h.config.Reserve>>20)
 	}
 	return nil
 }

@@ -366,5 +366,6 @@ func (h *Hub) tidy(ctx context.Context) error {
 	h.trimUploads(now)
 	err := errors.Join(h.alarms.Trim(ctx, active), h.trimCampaigns(ctx), h.trimParts(ctx), h.trimBackups(now))
 	h.mu.Unlock()
+	err = errors.Join(err, h.trimPackages(ctx))
 	return errors.Join(err, h.db.TrimAudit(ctx, auditID(now.Add(-auditRetention).UnixNano())), h.depot.sweep())
 }

@@ -9,11 +9,14 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/registry/pack/packtest"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/charter"
+	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
 	"roost/images"
+	"roost/images/depot"
 )
 
 // chooseSteps returns the steps of one sequence. Each kind gets a random weight, which may be zero, because most faults
@@ -43,12 +46,29 @@ func (m *model) configure() {
 	), "--site", "hub:"+pick(m, m.shops...).Name)...)
 }
 
+// pushPackages gives the hub two good versions of an application, and a broken one.
+func (m *model) pushPackages(f *hubtest.Fleet) {
+	route := m.network.route("ann", func(string) bool { return true })
+	admin, _, err := hubclient.Connect(m.t.Context(), hubclient.LoginOf(f.Charter), f.Admin, route)
+	check(m.t, err)
+	defer admin.Close()
+	to := must(depot.Open(m.t.Context(), "docker://"+link.Host, depot.Options{Transport: admin.Transport()}))
+	for _, version := range []string{"1.0.0", "1.1.0", brokenChart} {
+		p := packtest.New(m.t, packtest.Spec{Version: version})
+		check(m.t, p.Push(m.t.Context(), to))
+		m.packages = append(m.packages, p.Ref().String())
+	}
+}
+
+func (m *model) broken() string { return m.packages[len(m.packages)-1] }
+
 func (m *model) commit() {
 	proxy := "proxy: {url: '" + rightProxy + "', username: u, password: "
 	m.commits = append(m.commits, commit{m.newName("ntp") + ".example", pick(m,
 		"", "", "dns: ["+rightDNS+"]", "dns: [192.0.2.35]", proxy+rightPassword+"}", proxy+"wrong}",
 		"proxy: null\ndns: null\nhosts: null",
-	)})
+	) + pick(m, "", "", "\napplications: {feeds: {package: "+pick(m, m.packages...)+"}}",
+		"\napplications: {feeds: null}")})
 	m.apply(pick(m, "--overwrite", "") + pick(m, " --soak 1s", "") + pick(m, "", "", " --select !frozen"))
 }
 

@@ -1,6 +1,7 @@
 package hub_test
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -79,6 +80,7 @@ type model struct {
 	restored bool     // the hub was restored, so a paused campaign may have been aborted before
 	commits  []commit // the present one last
 	applied  []string // time servers of all commits that were applied
+	packages []string // references of the packages at the hub; the last is broken
 	files    int      // number of names that newName has returned
 	// reverted has the time servers that the directory no longer has, each with the sites that had it by then.
 	reverted map[string][]string
@@ -103,10 +105,12 @@ func newModel(t *testing.T, random *rand.Rand) *model {
 	write(t, "wrong", "wrong")
 	check(t, hubclient.LoginOf(f.Charter).Save())
 	m.startHub()
+	m.pushPackages(f)
 	for i := range 3 {
 		s := &shop{root: must(f.NewSite(t.Context(), fmt.Sprint("shop-", i), "shops", api.ReleaseRef{}))}
 		s.Site = s.root.Copy(controller(s.root, "first").Authority)
 		s.Route = m.network.route(s.Name, func(name string) bool { return resolves(present(s.Site), name) })
+		s.With(func(state *hubtest.State) { state.ChartFaults = map[string]hubtest.Fault{brokenChart: "probe"} })
 		server := s.serveAPI()
 		t.Cleanup(func() { server.Close() })
 		m.network.set(s.Name, true)
@@ -200,7 +204,7 @@ func (m *model) interruptHub(d time.Duration) {
 	m.startHub()
 }
 
-// wait lets time pass, and checks that no reverted value has spread.
+// wait lets time pass, and checks that no reverted value has spread, and that no broken chart has passed.
 func (m *model) wait(d time.Duration) {
 	time.Sleep(d)
 	synctest.Wait()
@@ -209,6 +213,12 @@ func (m *model) wait(d time.Duration) {
 			if s.hasHad(ntp) && !slices.Contains(had, s.Name) {
 				m.t.Fatalf("the reverted value %s has reached %s", ntp, s.Name)
 			}
+		}
+	}
+	for _, s := range m.shops {
+		applied := s.Record().Documents.Order
+		if applied != nil && bytes.Contains(applied.Document, []byte(m.broken())) {
+			m.t.Fatalf("%s has completed an order with the broken chart", s.Name)
 		}
 	}
 }

@@ -15,6 +15,7 @@ tags:
 parameters:
   site: {description: Name of the site.}
   campaign: {description: "ID of the campaign, or `latest`."}
+  application: {description: Name of the application.}
   alarm: {description: ID of the alarm.}
   session: {description: ID of the session.}
   receiver: {description: Name of the receiver.}
@@ -133,7 +134,23 @@ operations:
 
   listReleases: {tag: Campaigns, summary: List the releases in the depot, description: "By name, newest first."}
   removeRelease: {tag: Campaigns, summary: Remove a release, description: Its packages can still be searched.}
+  listApplicationPackages:
+    tag: Campaigns
+    summary: List the packages of applications
+    description: By name, newest first. The hub removes a package 30 days after its push, unless an order names it.
+  removeApplicationPackage:
+    tag: Campaigns
+    summary: Remove the package of an application
+    description: Refused while the order of a site or of an unfinished campaign names it.
   findPackages: {tag: Campaigns, summary: Find the sites that have a package, description: Searches the SBOMs.}
+  listApplications:
+    tag: Sites
+    summary: List the applications of the sites
+    description: Counts the sites for each application and running version, from their last reports.
+  listSitesOfApplication:
+    tag: Sites
+    summary: List the sites of an application
+    description: Those with a failure come first, with its reason and the events of the pods.
   listCampaigns: {tag: Campaigns, summary: List campaigns, description: "Those that include your sites, newest first."}
   startCampaign: {tag: Campaigns, summary: Start a campaign, description: It needs either `version` or `orders`.}
   listOrders:

@@ -178,18 +178,8 @@ func (u partUses) add(o *order) {
 // trimParts deletes the parts that no site, campaign or upload refers to.
 func (h *Hub) trimParts(ctx context.Context) error {
 	uses := partUses{}
-	for _, s := range h.sites {
-		uses.add(s.Order)
-	}
-	for _, r := range h.campaigns {
-		for _, o := range r.orders {
-			uses.add(o)
-		}
-	}
-	for _, u := range h.uploads {
-		for _, o := range u.orders {
-			uses.add(o.order)
-		}
+	for _, o := range h.storedOrders(h.campaigns) {
+		uses.add(o)
 	}
 	stored, err := h.db.IDs(ctx, database.OrderParts)
 	if err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/hub/database"
+	"roost/appliance/hub/packagestore"
 	"roost/appliance/manager/software"
 	"roost/images"
 	"roost/images/depot"
@@ -34,6 +35,8 @@ type releaseDepot struct {
 	*depot.Depot
 	path     string
 	registry *depot.Registry
+	packages *packagestore.Store
+	incoming int64 // bytes of the running uploads of packages; guarded by the hub's mutex
 	queue    chan api.DeltaRequest
 	scratch  string                         // directory for the delta that is being made
 	deltas   map[api.DeltaRequest]time.Time // end of the last attempt, or zero during it; guarded by the hub's mutex
@@ -48,6 +51,10 @@ func (h *Hub) releaseRoutes() []*route {
 		on(http.MethodDelete, "/v1/releases/{release}", admin, "removeRelease", h.removeRelease).
 			audited("remove release").allGroups().withKey(),
 		on(http.MethodGet, "/v1/packages", reader, "findPackages", h.findPackages).reads("q", "select"),
+		on(http.MethodGet, "/v1/application-packages", reader, "listApplicationPackages", h.listApplicationPackages).
+			reads("after", "limit").allGroups().withoutLock(),
+		on(http.MethodDelete, "/v1/application-packages/{package}", admin, "removeApplicationPackage",
+			h.removeApplicationPackage).audited("remove package").allGroups().withKey().withoutLock(),
 		on(http.MethodPost, "/v1/link/deltas", member, "requestDelta", h.requestDelta),
 	}
 }
@@ -64,6 +71,7 @@ func (h *Hub) openDepot(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	d.packages = packagestore.New(d.Depot)
 	h.depot = d
 	d.registry, err = depot.NewRegistry(d.path, depot.RegistryConfig{
 		Allow:   func(*http.Request, bool, string) error { return nil }, // serveRegistry has authorized it
@@ -79,30 +87,45 @@ func (h *Hub) openDepot(ctx context.Context) (err error) {
 	return h.indexReleases(ctx)
 }
 
-// sweep deletes data that belongs to no release.
+// sweep deletes data that belongs to no release or package.
 func (d *releaseDepot) sweep() error {
 	_, err := depot.Prune(d.path, 24*time.Hour)
 	return err
 }
 
-// serveRegistry lets sites, readers and machines that an admin has called pull, and admins push. Sites verify each
-// release with their own keys.
+// serveRegistry lets sites, readers and machines that an admin has called pull, admins push releases, and operators
+// push the packages of applications. Sites verify each release with their own keys, and each package with its order.
 func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	c := &call{ctx: r.Context(), request: r, peer: peerOf(r)}
 	need := &route{access: reader, keyOnly: true}
-	if r.Method != http.MethodGet && r.Method != http.MethodHead {
+	ref, isPackage := parsePackagePush(r.URL.Path)
+	switch isRead := r.Method == http.MethodGet || r.Method == http.MethodHead; {
+	case isRead && c.peer.site != "":
+		need.access = member
+	case isRead:
+	case isPackage && (ref.Digest == "" || r.Method == http.MethodPut):
+		need.access = operator
+		c.action = pushPackage
+	default:
 		need.access = admin
 		need.global = true
 		c.action = "push release"
-	} else if c.peer.site != "" {
-		need.access = member
 	}
 	h.mu.Lock()
 	if m := h.machines[c.peer.key]; m != nil && len(m.callers) > 0 && c.action == "" {
 		need.access = anyone
 	}
 	err := h.authorize(c, need)
-	if err == nil && c.action != "" && r.Method != http.MethodDelete {
+	if err == nil && revealsPackages(c) {
+		err = api.NotFound.Errorf("cannot find a package without its digest")
+	}
+	if err == nil && c.action == pushPackage && r.Method != http.MethodDelete {
+		err = h.checkPackageSpace(r.ContentLength)
+		if err == nil {
+			h.depot.incoming += r.ContentLength
+			defer h.endPackageUpload(r.ContentLength)
+		}
+	} else if err == nil && c.action != "" && r.Method != http.MethodDelete {
 		err = h.checkSpace(max(r.ContentLength, 0))
 	}
 	if err == nil && c.action != "" && strings.Contains(r.URL.Path, "/manifests/") &&
@@ -112,6 +135,10 @@ func (h *Hub) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	h.mu.Unlock()
 	if err != nil {
 		h.refuse(c, w, err)
+		return
+	}
+	if c.action == pushPackage && ref.Digest != "" {
+		h.putPackage(c, w, ref)
 		return
 	}
 	h.depot.registry.ServeHTTP(w, r)

@@ -53,6 +53,10 @@ func sanitize(site string, r *api.FleetReport) error {
 			Text: api.Sanitize(a.Text, maxText), Remedy: api.Sanitize(a.Remedy, maxText), Raised: a.Raised.UTC(),
 		}
 	}
+	r.Applications = r.Applications[:min(len(r.Applications), api.MaxReportApplications)]
+	for i, a := range r.Applications {
+		r.Applications[i] = a.Bounded()
+	}
 	for severity, n := range r.Active {
 		if severity.Rank() == 0 || n <= 0 || n > 100_000 {
 			delete(r.Active, severity)

@@ -77,7 +77,7 @@ func (h *Hub) routes() []*route {
 	return slices.Concat(h.documentRoutes(), h.siteRoutes(), h.linkRoutes(), h.callRoutes(), h.alarmRoutes(),
 		h.releaseRoutes(), h.campaignRoutes(), h.backupRoutes(), h.receiverRoutes(), h.statusRoutes(),
 		h.archiveRoutes(), h.machineRoutes(), h.operationRoutes(), h.sessionRoutes(), h.orderRoutes(),
-		h.diagnosticRoutes(), []*route{openAPI})
+		h.diagnosticRoutes(), h.applicationRoutes(), []*route{openAPI})
 }
 
 // OpenAPI returns the OpenAPI 3.1 document that a hub serves at /v1/openapi.json.

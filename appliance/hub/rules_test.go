@@ -10,6 +10,7 @@ import (
 	"roost/appliance/console/web/webtest"
 	"roost/appliance/hub/hubtest"
 	"roost/appliance/hub/pages"
+	"roost/appliance/spec"
 )
 
 // spiedAPI calls a hub as its admin, through a spy. Any cookie is a session.
@@ -53,6 +54,9 @@ func TestRules(t *testing.T) {
 				s.Alarms = []api.FleetAlarm{{ID: "a1", Kind: "no-time", Severity: api.Minor, Raised: f.config.Now()}}
 			})
 			f.awaitAlarm("no-time")
+			entry := spec.Application{Package: f.pushChart("1.0.0")}
+			edit(sites[1], func(c *spec.SiteConfig) { c.Applications = map[string]spec.Application{"feeds": entry} })
+			f.awaitVersion("1.0.0", api.ApplicationReady, 1)
 		}),
 		after("running", func() {
 			f.post("/v1/campaigns/latest/resume", api.CampaignResumption{AcceptFailures: true})

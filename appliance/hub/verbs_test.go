@@ -35,7 +35,7 @@ func (f *fixture) roost(line string, want ...string) string {
 	line, fails := strings.CutPrefix(line, "! ")
 	root := &cobra.Command{Use: "roost", SilenceUsage: true}
 	out := &strings.Builder{}
-	root.AddCommand(command.Hub(), command.Fleet(), command.Campaign(), command.Site())
+	root.AddCommand(command.Hub(), command.Fleet(), command.Campaign(), command.Site(), command.App())
 	root.SetOut(out)
 	root.SetErr(out)
 	root.SetArgs(strings.Fields(line))

@@ -20,6 +20,8 @@
 //	roostd vm-hook OP     decide, as libvirt's hook, whether a VM may start
 //	roostd disk-usage     measure what uses the state partition, for roost host disk-usage
 //	roostd shell          run and record a root shell, for roost host shell
+//	roostd helm           run Helm for an application, in the sandbox that the control plane has started
+//	roostd post-render    pin the images of that application, and protect its claims, as Helm's post-renderer
 //	roostd stop-vms       shut the VMs of this host down
 //
 // When invoked as roost, it provides the verbs with which users and scripts on a host raise alarms and log events.
@@ -40,6 +42,7 @@ import (
 
 	"roost/appliance/cli"
 	"roost/appliance/command/onhost"
+	"roost/appliance/component/application/helm"
 	"roost/appliance/control"
 	"roost/appliance/linux"
 	"roost/appliance/roostd/daemon"
@@ -47,7 +50,7 @@ import (
 
 const usage = "usage: roostd run | control [alone] | guard | state | render | kernel | devices | grow | gate | address | " +
 	"level | encrypt | latency | poweroff TIME | front FILE | proxy FILE | relay FILE | vm-hook OP | stop-vms | " +
-	"directory | release-services | disk-usage | shell"
+	"directory | release-services | disk-usage | shell | helm | post-render"
 
 func main() {
 	runtime.MemProfileRate = 0 // etcd links the profiler, whose samples would take megabytes
@@ -140,6 +143,10 @@ func run(args []string, stdout, stderr io.Writer) int {
 		err = daemon.PrintDiskUsage(ctx, stdout)
 	case "shell":
 		err = daemon.Shell(ctx, os.Stdin, stdout)
+	case "helm":
+		err = helm.Serve(helm.WorkDir, []string{"/usr/bin/roostd", "post-render"}, os.Stdin, stdout)
+	case "post-render":
+		err = helm.PostRender(os.Stdin, stdout)
 	case "release-services":
 		err = daemon.ReleaseServices()
 	case "stop-vms":

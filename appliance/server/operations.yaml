@@ -1088,6 +1088,38 @@ operations:
     description: Deletes an image with all its tags from the site's registry. It fails if a pod uses the image.
     parameters:
       image: {description: The `id` of the image.}
+  listApplications:
+    tag: Services
+    summary: List applications
+    description: Returns the versions and the state of each entry of `applications` in the site configuration.
+  getApplication:
+    tag: Services
+    summary: Get an application
+    description: Returns the versions and the state of an application, with its last failure and its snapshots.
+    parameters:
+      name: {description: The name of the application.}
+  rollBackApplication:
+    tag: Services
+    summary: Roll an application back
+    description: >-
+      Changes the application's entry in the site configuration to the running version, if it has another one, and
+      otherwise to the previous version. The entry gets the values and secrets of that version. Claims keep their data.
+    parameters:
+      name: {description: The name of the application.}
+  retryApplication:
+    tag: Services
+    summary: Install an application again
+    description: Installs the configured version once more, whether it has failed or runs.
+    parameters:
+      name: {description: The name of the application.}
+  restoreApplication:
+    tag: Services
+    summary: Return an application's claims to snapshots
+    description: >-
+      Stops the application, replaces its claims by the snapshots from before an upgrade, and starts it again. All later
+      writes are lost. The package that ran before that upgrade must be running.
+    parameters:
+      name: {description: The name of the application.}
   listVMImages:
     tag: Services
     summary: List the images of VMs

@@ -31,14 +31,15 @@ func (s *Server) servesImages(r *http.Request) bool {
 }
 
 // serveImages protects the registry of container images: hosts pull, controllers replicate, and admins push. A push
-// needs that role because, like a mirror, it can replace the images of privileged pods.
+// needs that role because, like a mirror, it can replace the images of privileged pods. A package cannot, so operators
+// push those.
 func (s *Server) serveImages(c *call, w http.ResponseWriter) {
 	isRead := c.request.Method == http.MethodGet || c.request.Method == http.MethodHead
 	need := admin
 	isReplica := registry.IsReplica(c.request.URL.Path)
 	if isReplica || c.caller.Kind == "node" {
 		need = node
-	} else if isRead {
+	} else if isRead || registry.IsPackage(c.request.URL.Path) {
 		need = operator // a refused HEAD has no body, so the first write explains the missing role
 	}
 	if !isReplica {

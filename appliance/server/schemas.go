@@ -35,6 +35,7 @@ func siteSchemaExceptions() map[reflect.Type]string {
 	return map[reflect.Type]string{
 		reflect.TypeFor[api.AdminResult]():     "Administered",
 		reflect.TypeFor[api.Annotation]():      "Mark",
+		reflect.TypeFor[api.Applications]():    "ApplicationList",
 		reflect.TypeFor[api.Blocker]():         "Objection", // frozen: schema name
 		reflect.TypeFor[api.CPUInfo]():         "",
 		reflect.TypeFor[api.Credentials]():     "Material",
@@ -56,10 +57,12 @@ func siteSchemaExceptions() map[reflect.Type]string {
 		reflect.TypeFor[api.Workloads]():       "WorkloadList",
 		reflect.TypeFor[images.Declaration]():  "ReleaseDeclaration",
 		reflect.TypeFor[images.Series]():       "ComponentSeries",
+		reflect.TypeFor[spec.Application]():    "ApplicationSpec",
 		reflect.TypeFor[spec.CPUAllocation]():  "Processors", // frozen: schema name
 		reflect.TypeFor[spec.DPDK]():           "CloudDPDK",
 		reflect.TypeFor[spec.DataBackup]():     "DataBackupSpec",
 		reflect.TypeFor[spec.Device]():         "HostDevice",
+		reflect.TypeFor[spec.Secret]():         "ApplicationSecret",
 		reflect.TypeFor[spec.Service]():        "ServiceSpec",
 		reflect.TypeFor[spec.Tunnel]():         "CloudTunnel",
 	}

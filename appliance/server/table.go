@@ -50,6 +50,7 @@ func (s *Server) table() []route {
 		s.bind(VerificationRoutes(nil)),
 		[]route{s.checklistRoute()},
 		s.registryRoutes(),
+		s.bind(ApplicationRoutes(nil)),
 		s.bind(VMImageRoutes(nil, nil)),
 		s.bind(VMRoutes(nil, nil)),
 		s.bind(DataBackupRoutes(nil)),

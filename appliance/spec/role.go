@@ -13,7 +13,7 @@ import (
 // rights in a component, or secrets, or that can end the backups.
 func operatorSettings() map[reflect.Type]string {
 	return map[reflect.Type]string{
-		reflect.TypeFor[SiteConfig](): "schema revision services fencing updates addresses",
+		reflect.TypeFor[SiteConfig](): "schema revision services applications fencing updates addresses",
 		reflect.TypeFor[Config](): "schema revision hostname interfaces subnetAddresses provisioning pxe range vote " +
 			"devices siteAddresses",
 		reflect.TypeFor[Shared]():     "network networkDefaults dns searchDomains ntp hosts kernelAddons alarms",
@@ -32,6 +32,10 @@ func operatorSettings() map[reflect.Type]string {
 		reflect.TypeFor[Updates]():       "window rate",
 		reflect.TypeFor[Window]():        "days from to timeZone additional",
 		reflect.TypeFor[Period]():        "days from to",
+
+		// An application has an operator's rights in Kubernetes. See also [SiteConfig.adminOnlyApplication].
+		reflect.TypeFor[Application](): "package namespace values unset secretValues secrets timeout adopt",
+		reflect.TypeFor[Secret]():      "password",
 
 		reflect.TypeFor[Interface](): "mac dhcp addresses gateway mtu kept bridge",
 		reflect.TypeFor[Network](): "version renderer ethernets bonds vlans bridges dummy-devices virtual-ethernets " +
@@ -91,7 +95,7 @@ func (c *Config) AdminOnly(next *Config) string {
 
 // AdminOnly returns a setting that differs in next and that only an admin may change, or "" if there is none.
 func (s *SiteConfig) AdminOnly(next *SiteConfig) string {
-	return cmp.Or(s.Components.adminOnly(&next.Components), unlistedChange(s, next))
+	return cmp.Or(s.Components.adminOnly(&next.Components), s.adminOnlyApplication(next), unlistedChange(s, next))
 }
 
 func (c *Components) adminOnly(next *Components) string {

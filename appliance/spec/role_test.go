@@ -41,8 +41,8 @@ func TestAdminSettings(t *testing.T) {
 		}
 	}
 	slices.Sort(unlisted)
-	want := "auth authorizedKeys backup certificateAuthorities diskEncryption firewall modules oidc podSecurity " +
-		"proxy sysctl syslog ups"
+	want := "auth authorizedKeys backup certificateAuthorities clusterWide diskEncryption firewall modules oidc " +
+		"podSecurity proxy sysctl syslog ups"
 	if got := strings.Join(unlisted, " "); got != want {
 		t.Errorf("an admin is needed for %s, want %s", got, want)
 	}

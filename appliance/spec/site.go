@@ -22,6 +22,8 @@ type SiteConfig struct {
 
 	// Services are the service groups to run, by their names in the recipe.
 	Services map[string]Service `json:"services,omitzero" title:"Service groups"`
+	// Applications are the Helm charts to run, by the names of their releases.
+	Applications map[string]Application `json:"applications,omitempty" title:"Applications"`
 	// Backup is the destination for off-site copies of the backups. Set one of directory, s3 and smb. Without it,
 	// backups stay on the controllers. Only an admin can change it.
 	Backup *BackupTarget `json:"backup,omitempty" title:"Backups"`
@@ -104,7 +106,7 @@ func (s *SiteConfig) Validate() error {
 	_, rate := s.UpdateRate()
 	host := cmp.Or(s.Host().Validate(), s.Host().checkPoolUnused(s))
 	return errors.Join(host, s.Backup.validate(), s.DataBackup().validate(s.Backup), validateSiteAddresses(s.Addresses),
-		s.validateServices(), s.Fencing.validate(), rate)
+		s.validateServices(), s.validateApplications(), s.Fencing.validate(), rate)
 }
 
 // Public returns the configuration without its passwords, and without unknown settings, which may be secret.
@@ -112,6 +114,7 @@ func (s *SiteConfig) Public() *SiteConfig {
 	out := *s.Known()
 	out.Shared = s.Host().Public().Shared
 	out.Backup = s.Backup.public()
+	out.Applications = publicApplications(s.Applications)
 	return &out
 }
 
@@ -123,6 +126,10 @@ func (s *SiteConfig) KeepPasswords(have *SiteConfig) (*SiteConfig, error) {
 	}
 	out := *s
 	out.Shared = kept.Shared
+	out.Applications, err = keepApplicationPasswords(s.Applications, have.Applications)
+	if err != nil {
+		return nil, err
+	}
 	out.Backup, err = s.Backup.keepPassword(have.Backup)
 	return &out, err
 }

@@ -173,9 +173,23 @@ func export(ctx context.Context, file string, o CopyOptions, releases []copier) 
 		return errors.New("no release given")
 	}
 	return noSpace(ArchiveOutput().Write(file, 0o644, func(f *os.File) error {
-		w := &archiveWriter{tar: tar.NewWriter(f), done: map[images.Digest]bool{}}
-		return w.write(ctx, o, releases)
+		return writeArchive(f, func(w *archiveWriter) error { return w.copy(ctx, o, releases) })
 	}))
+}
+
+// WriteArchive writes an archive with what fill puts into one repository. The output is deterministic.
+func WriteArchive(out io.Writer, repository string, fill func(*Repository) error) error {
+	return writeArchive(out, func(w *archiveWriter) error { return fill(&Repository{repository, w}) })
+}
+
+// OpenArchive opens an archive by its path, which may have any characters.
+func OpenArchive(path string) (*Depot, error) {
+	a, err := openArchive(path)
+	if err != nil {
+		return nil, err
+	}
+	reference := Reference{Kind: KindArchive, Path: path}
+	return &Depot{reference: reference, storage: a, retry: newRetryPolicy(Options{})}, nil
 }
 
 // ArchiveOutput returns the kind of file that [Export] writes. It includes one whose copy was interrupted.
@@ -206,16 +220,24 @@ func (w *archiveWriter) file(name string, data []byte) error {
 	return err
 }
 
-func (w *archiveWriter) write(ctx context.Context, o CopyOptions, releases []copier) error {
-	if err := w.file(layoutFile, []byte(layoutContent)); err != nil {
-		return err
-	}
+func (w *archiveWriter) copy(ctx context.Context, o CopyOptions, releases []copier) error {
 	for _, c := range releases {
 		c.w = w
 		c.repository = c.from.Document.Name
 		if err := c.run(ctx, o); err != nil {
 			return c.from.explainThin(ctx, err, nil)
 		}
+	}
+	return nil
+}
+
+func writeArchive(out io.Writer, fill func(*archiveWriter) error) error {
+	w := &archiveWriter{tar: tar.NewWriter(out), done: map[images.Digest]bool{}}
+	if err := w.file(layoutFile, []byte(layoutContent)); err != nil {
+		return err
+	}
+	if err := fill(w); err != nil {
+		return err
 	}
 	index, err := w.index.Encode()
 	if err == nil {

@@ -234,9 +234,15 @@ func (s *remote) getOnce(ctx context.Context, q request, limit int64) ([]byte, h
 }
 
 func (s *remote) manifest(ctx context.Context, repository, reference string) ([]byte, error) {
+	return s.manifestAs(ctx, repository, reference)
+}
+
+// manifestAs accepts the media types of OCI, and some others.
+func (s *remote) manifestAs(ctx context.Context, repository, reference string, others ...string) ([]byte, error) {
+	accepted := append([]string{release.MediaTypeManifest, release.MediaTypeIndex}, others...)
 	data, _, err := s.get(ctx, request{
 		method: http.MethodGet, repository: repository, path: repository + "/manifests/" + reference,
-		header: http.Header{"Accept": {release.MediaTypeManifest, release.MediaTypeIndex}}, want: []int{http.StatusOK},
+		header: http.Header{"Accept": accepted}, want: []int{http.StatusOK},
 	}, maxManifest)
 	if err != nil {
 		return nil, err

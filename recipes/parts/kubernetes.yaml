@@ -3,7 +3,7 @@
 # and certificates, and starts the services that the site configuration assigns to the host.
 include: [backup.yaml]
 component: {name: kubernetes, of: kube}
-optionalIncludes: [containerd.yaml]
+optionalIncludes: [containerd.yaml, helm.yaml]
 packages:
   - containerd    # only for a lock without containerd 2
   - runc

@@ -26,7 +26,7 @@ func omitted() map[string][]string {
 			"build", "cache", "completion", "image", "keys", "lab", "lock", "pxe", "recipe", "schema",
 			"hub backup", "hub init", "hub restore", "operator export", "operator key", "receiver mib",
 			"release copy", "release delta", "site forget", "site init", "site medium", "site passphrase",
-			"fleet medium",
+			"fleet medium", "app pack",
 		},
 		changes: {
 			"alarm acknowledge", "alarm clear", "alarm disable", "alarm enable", "alarm log", "alarm raise",
@@ -42,7 +42,8 @@ func omitted() map[string][]string {
 			"fleet confirm", "fleet import", "fleet label", "fleet operation cancel", "fleet person add",
 			"fleet person remove", "fleet readmit", "fleet receiver add", "fleet receiver remove",
 			"fleet receiver test", "fleet release push", "fleet release remove", "fleet remove", "fleet root-key",
-			"fleet session end", "fleet shelve", "fleet unshelve", "hub console", "hub login",
+			"fleet session end", "fleet shelve", "fleet unshelve", "hub console", "hub login", "app push",
+			"fleet package remove",
 		},
 		endless: {"hub serve", "registry proxy", "site forward", "operation wait", "fleet operation wait"},
 		components: {

@@ -307,6 +307,10 @@
        shows: "a container: service, network policy, metrics, local volumes, power cut; the host's ports, a disabled
                add-on, a webhook that is down; a NodePort, an exhausted address pool; the site's registry;
                local volumes are backed up in use, and restored; the pod that fills the disk is named"}
+    - {name: applications, limit: 40m,
+       tests: [TestApplications],
+       shows: "a container: Helm installs, upgrades and adopts an application; bad values, hooks, probes, images and
+               rights are rolled back; so is an upgrade whose control plane crashes; no claim is deleted"}
     - {name: claims, limit: 50m, needs: [ceph-fuse, curl, s3cmd],
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume and its backup, ordered restarts, a refused version jump,
@@ -586,7 +590,8 @@
        needs: [chromium-headless-shell, fonts-dejavu-core, openssh-client],
        packages: [./test/e2e/kubernetes], tests: [TestThroughHub],
        shows: "kubectl, OpenSSH and Chromium reach a container site through the hub, and only while it runs; a tunnel
-               reaches a service, and SSH forwards nothing; the browser starts a campaign, whose canary fails"}
+               reaches a service, and SSH forwards nothing; two commands update an application at 301 sites, and a
+               broken chart stops at the canary; the browser starts a campaign, whose canary fails"}
     - {name: proxy, tier: soak, where: containers, limit: 60m, programs: [servers],
        packages: [./test/e2e/site], tests: [TestHub],
        shows: "a container site behind an HTTP proxy: calls, a campaign, a release that cuts the uplink"}

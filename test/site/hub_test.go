@@ -67,7 +67,7 @@ func (m *member) try(line string) (string, error) {
 	root.AddCommand(command.Hub(hubcommand.Verbs()...), command.Fleet(), command.Campaign(), command.Site(),
 		cli.Noun("keys", "", command.KeysRotate()),
 		command.Host(), command.Operator(), command.Update(), command.Audit(), command.Console(), command.Registry(),
-		command.VM(), command.Operation())
+		command.VM(), command.Operation(), command.App())
 	root.PersistentFlags().String("site", filepath.Join(m.dir, "context.json"), "")
 	var b bytes.Buffer
 	root.SetOut(&b)

@@ -38,6 +38,7 @@ var entities = map[string]string{
 	"receiver":          "a receiver of alarms",
 	"release":           "a release",
 	"update":            "an update",
+	"application":       "an application",
 	"ceph":              "the Ceph cluster",
 	"kubernetes":        "the Kubernetes cluster",
 	"kubernetes/pod":    "a pod",

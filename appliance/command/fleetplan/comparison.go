@@ -2,6 +2,7 @@ package fleetplan
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -32,6 +33,8 @@ type comparison struct {
 	changes  []line
 	warnings []line
 	err      error // prevents a new order
+
+	applications applicationChanges
 }
 
 // target is what the files make of a site's configuration.
@@ -51,6 +54,9 @@ type site struct {
 	version   api.DocumentVersion // version of its last order
 	sealer    string              // another person whose passwords are all that may differ from the last order
 
+	release04       bool // it or its hub runs release 0.4
+	hasApplications bool // its files name a package
+
 	last     comparison
 	previous *comparison // comparison after an abort of its campaign; nil if it has begun
 }
@@ -61,12 +67,16 @@ type comparer struct {
 	files    tree.Tree
 	targets  map[string]target // targets by [tree.Tree.Sources]
 	compared map[comparisonKey]comparison
+
+	now     bool                    // see [api.SiteOrder]
+	version func(ref string) string // describes a package
 }
 
 type comparisonKey struct {
-	sources string
-	config  [sha256.Size]byte // digest of the order's configuration
-	sealed  bool
+	sources   string
+	config    [sha256.Size]byte // digest of the order's configuration
+	sealed    bool
+	release04 bool
 }
 
 func newComparer(hub *hubclient.Client, files tree.Tree) *comparer {
@@ -84,7 +94,9 @@ func (c *comparer) site(listed *hubclient.SiteOrders) (s *site, err error) {
 		s.admission.Plan.Config = nil
 		s.Documents.Admission = nil
 	}
-	want := c.files.For(s.admission.Group, s.Name)
+	s.release04 = listed.SealingKey != nil && !listed.SealedURLs
+	want := s.patch(c.files)
+	s.hasApplications = namesPackage(want)
 	_, passwords := charter.Redact(want)
 	s.tag, err = charter.PasswordTag(c.hub.Key, s.admission.Site, passwords)
 	if err != nil {
@@ -93,7 +105,7 @@ func (c *comparer) site(listed *hubclient.SiteOrders) (s *site, err error) {
 	s.recipient = charter.Recipient{
 		Key: listed.SealingKey, Admission: s.admission, Retired: s.Retired, ShortForm: listed.SealedURLs,
 	}
-	s.tooOld = charter.HasSecretURL(want) && listed.SealingKey != nil && !listed.SealedURLs
+	s.tooOld = charter.HasSecretURL(want) && s.release04
 	s.target = c.target(s, want)
 	last, signer := c.verify(s, listed.Order)
 	s.version = last.Version
@@ -107,7 +119,19 @@ func (c *comparer) site(listed *hubclient.SiteOrders) (s *site, err error) {
 		previous, _ := c.verify(s, listed.Previous)
 		s.previous = new(c.compare(s, want, previous).withPasswords(previous, s.tag))
 	}
+	if listed.Pending && c.now && !last.Now && s.hasApplications { // the campaign must be replaced
+		s.last.changes = slices.Concat(s.last.changes, linesOf("no longer waits for the update window"))
+	}
 	return s, nil
+}
+
+// patch returns the patch of the site's order. Release 0.4 would refuse one that only removes applications.
+func (s *site) patch(files tree.Tree) patch.Object {
+	want := files.For(s.admission.Group, s.Name)
+	if s.release04 && !namesPackage(want) {
+		delete(want, applicationsField)
+	}
+	return want
 }
 
 // verify returns an order and its signer. It takes a missing or forged order for an empty one, because a forged one
@@ -139,7 +163,9 @@ func (c *comparer) target(s *site, want patch.Object) target {
 
 // compare compares an order with the files of a site, without the passwords.
 func (c *comparer) compare(s *site, want patch.Object, order *api.SiteOrder) comparison {
-	key := comparisonKey{c.files.Sources(s.admission.Group, s.Name), sha256.Sum256(order.Config), len(order.Sealed) > 0}
+	key := comparisonKey{
+		c.files.Sources(s.admission.Group, s.Name), sha256.Sum256(order.Config), len(order.Sealed) > 0, s.release04,
+	}
 	if known, found := c.compared[key]; found {
 		return known
 	}
@@ -147,9 +173,10 @@ func (c *comparer) compare(s *site, want patch.Object, order *api.SiteOrder) com
 	before, _ = charter.Redact(before)                // release 0.4 has left the credentials in URLs readable
 	public, _ := charter.Redact(want)
 	warnings, err := c.files.CheckBareKeys(s.admission.Group, s.Name, before)
+	applications, changes := compareApplications(before, public, tree.Changes(before, public), c.version)
 	c.compared[key] = comparison{
-		changes:  linesOf(tree.Changes(before, public)...),
-		warnings: linesOf(display.Lines(warnings, display.Warning)...), err: err,
+		changes: linesOf(changes...), warnings: linesOf(display.Lines(warnings, display.Warning)...),
+		err: cmp.Or(err, checkRemoval(want)), applications: applications,
 	}
 	return c.compared[key]
 }

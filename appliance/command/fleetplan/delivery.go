@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -120,11 +121,14 @@ func (p *Plan) Delivering(ctx context.Context, hub *hubclient.Client) (running [
 
 // Question returns what the user must confirm before the orders are signed.
 func (p *Plan) Question() string {
-	if ids := p.Contradicted(); len(ids) > 0 {
-		return fmt.Sprintf("Sign orders for %d sites, and abort campaign %s?", len(p.Orders),
-			cli.Printable(display.SomeNames(ids)))
+	question := fmt.Sprintf("Sign orders for %d sites", len(p.Orders))
+	if names := p.removedApplications(); len(names) > 0 {
+		question += ", which remove the application " + strings.Join(names, " and ")
 	}
-	return fmt.Sprintf("Sign orders for %d sites?", len(p.Orders))
+	if ids := p.Contradicted(); len(ids) > 0 {
+		question += ", and abort campaign " + display.SomeNames(ids)
+	}
+	return cli.Printable(question) + "?"
 }
 
 // Start signs and uploads the orders, and then replaces the contradicted campaigns with theirs.
@@ -170,9 +174,9 @@ func (p *Plan) Write(hub *hubclient.Client) (err error) {
 func (p *Plan) sign(hub *hubclient.Client, o plannedOrder) (_ *api.SignedDocument, err error) {
 	order := &api.SiteOrder{
 		DocumentHeader: o.header, Site: o.admission.Site, Name: o.admission.Name, Group: o.admission.Group,
-		Overwrite: p.Overwrite, PasswordTag: o.tag,
+		Overwrite: p.Overwrite, Now: p.Now, PasswordTag: o.tag,
 	}
-	want := p.files.For(o.admission.Group, o.Name)
+	want := o.patch(p.files)
 	if o.tag == nil {
 		order.Config, err = json.Marshal(want)
 	} else {

@@ -28,8 +28,8 @@ import (
 
 // Plan has the options of roost fleet apply, and the orders that result from them.
 type Plan struct {
-	Out                        string
-	Yes, Overwrite, SkipChecks bool
+	Out                             string
+	Yes, Overwrite, SkipChecks, Now bool
 	difference
 }
 
@@ -42,14 +42,16 @@ type difference struct {
 	// Deferred is an error that must not keep a revert from pausing campaigns.
 	Deferred error
 
-	files  tree.Tree
-	oldHub bool // the hub runs release 0.4
+	files    tree.Tree
+	packages *hubPackages
+	oldHub   bool // the hub runs release 0.4
 }
 
 type plannedOrder struct {
 	*site
 	header  api.DocumentHeader
-	ifBegun bool // see [api.UploadedOrder]
+	ifBegun bool     // see [api.UploadedOrder]
+	removes []string // names of the applications whose removal the user must confirm
 }
 
 // Compute compares a directory with the selected sites, and replaces any earlier result.
@@ -59,6 +61,7 @@ func (p *Plan) Compute(c *cobra.Command, hub *hubclient.Client, dir, selector st
 		return err
 	}
 	p.difference = difference{changes: map[string][]line{}, campaigns: map[string]bool{}, files: files}
+	p.packages = &hubPackages{hub: hub, read: map[string]readPackage{}}
 	sites, groups, err := p.readSites(c.Context(), hub, selector)
 	if err != nil {
 		return err
@@ -117,6 +120,8 @@ func (p *Plan) readSites(
 	ctx context.Context, hub *hubclient.Client, selector string,
 ) (sites []*site, groups map[string]string, err error) {
 	comparer := newComparer(hub, p.files)
+	comparer.now = p.Now
+	comparer.version = func(ref string) string { return new(p.packages.get(ctx, ref).version).String() }
 	add := func(listed *hubclient.SiteOrders) error {
 		s, err := comparer.site(listed)
 		if err != nil {
@@ -176,11 +181,13 @@ func (p *Plan) planSite(hub *hubclient.Client, s *site) error {
 		lines = linesOf("skipped, because " + obstacle)
 	default:
 		ifBegun = ifBegun && len(s.Drift) == 0
-		if err := cmp.Or(s.check(p.SkipChecks), s.last.err, compared.err); err != nil {
+		err := cmp.Or(s.check(p.SkipChecks), s.last.err, compared.err, p.checkPackages(compared.applications))
+		if err != nil {
 			return err
 		}
-		lines = slices.Concat(lines, linesOf(s.notes(running, compared, ifBegun)...), compared.warnings)
-		p.addOrder(hub, s, ifBegun)
+		notes := append(s.notes(running, compared, ifBegun), p.applicationNotes(compared.applications)...)
+		lines = slices.Concat(lines, linesOf(notes...), compared.warnings)
+		p.addOrder(hub, plannedOrder{site: s, ifBegun: ifBegun, removes: compared.applications.removed})
 	}
 	p.changes[s.Name] = lines
 	return nil
@@ -197,6 +204,9 @@ func (p *Plan) obstacle(s *site) string {
 		return "it may get no passwords before roost fleet confirm"
 	case s.State == api.SiteOffline && p.Out == "":
 		return "it has no link; see --out"
+	case s.release04 && s.hasApplications:
+		return "Roost 0.4 cannot run applications; update the site and the hub first, or write null for each " +
+			"application in the site's file"
 	case s.tooOld:
 		return "Roost 0.4 refuses a url with a password or a query; update the site and the hub first, or omit that " +
 			"url from its files"
@@ -218,13 +228,13 @@ func (s *site) notes(running string, compared comparison, ifBegun bool) (notes [
 	return notes
 }
 
-func (p *Plan) addOrder(hub *hubclient.Client, s *site, ifBegun bool) {
-	header := hub.Fleet.Header(s.version, time.Now())
-	p.Orders = append(p.Orders, plannedOrder{site: s, header: header, ifBegun: ifBegun})
-	if s.tag == nil {
+func (p *Plan) addOrder(hub *hubclient.Client, o plannedOrder) {
+	o.header = hub.Fleet.Header(o.version, time.Now())
+	p.Orders = append(p.Orders, o)
+	if o.tag == nil {
 		return
 	}
-	if _, err := s.recipient.VerifiedKey(); err != nil {
-		p.Deferred = fmt.Errorf("cannot configure site %s: %w", s.Name, err)
+	if _, err := o.recipient.VerifiedKey(); err != nil {
+		p.Deferred = fmt.Errorf("cannot configure site %s: %w", o.Name, err)
 	}
 }

@@ -39,7 +39,7 @@ func (p *Plan) askSites(ctx context.Context, hub *hubclient.Client) {
 	group.SetLimit(parallelPlans)
 	for i, o := range p.Orders {
 		group.Go(func() error {
-			texts, err := o.ask(ctx, hub, p.files.For(o.admission.Group, o.Name))
+			texts, err := o.ask(ctx, hub, o.patch(p.files))
 			lines[i] = linesOf(texts...)
 			errs[i] = err
 			return nil

@@ -114,6 +114,8 @@ func formats(t *testing.T) map[string]format {
 		"site configuration": {site, append(sharedBases(), "fencing: {}", "updates: {}",
 			"{services: {a: {}}, ceph: {copies: 1, disks: [{path: /dev/sdb}]}}",
 			"updates: {window: {from: '01:00', to: '02:00', additional: [{from: '12:00', to: '13:00'}]}}",
+			"applications: {a: {package: 'a@sha256:"+strings.Repeat("0", 64)+"', "+
+				"secretValues: {a: {}}, secrets: {a: {a: {}}}}}",
 			"backup: {directory: /var/lib/roost/control/a}",
 			"backup: {s3: {endpoint: 'https://a.example', bucket: abc, accessKey: a}}",
 			"backup: {smb: {server: a, share: a, username: a}}",
@@ -289,6 +291,8 @@ func TestDefaults(t *testing.T) {
 		"kubernetes.protectHosts": kubernetes.ProtectHosts, "kubernetes.strictIngress": kubernetes.StrictIngress,
 
 		"diskEncryption": shared.DiskEncryption,
+
+		"applications.NAME.timeout": strings.TrimSuffix(new(spec.Application).TimeLimit().String(), "0s"),
 
 		"ups.reserve":  strings.TrimSuffix(new(spec.UPS).ReserveTime().String(), "0s"),
 		"ups.recharge": strings.TrimSuffix(new(spec.UPS).RechargeTime().String(), "0s"),

@@ -139,6 +139,15 @@ func editable(
 	return out, nil
 }
 
+// rulesFrom returns a function that reads the rules of a binding's role.
+func rulesFrom(ctx context.Context, client *kube.Client) func(*binding) ([]permission, error) {
+	return func(b *binding) ([]permission, error) {
+		var role struct{ Rules []permission }
+		err := client.Get(ctx, b.rolePath(), &role)
+		return role.Rules, kube.IgnoreNotFound(err)
+	}
+}
+
 // bindOperators creates and deletes the RoleBindings of operators. It acts in the step's check, because a new
 // namespace must not make the component unready.
 func (r *reconciler) bindOperators(ctx context.Context) error {
@@ -162,14 +171,7 @@ func (r *reconciler) bindOperators(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		want, err := editable(namespaces.Items, pods, slices.Concat(local.Items, global.Items),
-			func(b *binding) ([]permission, error) {
-				var role struct{ Rules []permission }
-				if err := client.Get(ctx, b.rolePath(), &role); err != nil && !errors.Is(err, kube.ErrNotFound) {
-					return nil, err
-				}
-				return role.Rules, nil
-			})
+		want, err := editable(namespaces.Items, pods, slices.Concat(local.Items, global.Items), rulesFrom(ctx, client))
 		if err != nil {
 			return err
 		}

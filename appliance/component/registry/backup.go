@@ -121,7 +121,12 @@ func (r *Registry) addSaved(own repository, in Restoration, batch []*image) erro
 	for _, saved := range batch {
 		i := own.ensure(&image{
 			Repository: in.Repository, Digest: saved.Digest, Source: api.ImagePushed, LastUsed: saved.LastUsed,
+			Packaged: saved.Packaged,
 		})
+		i.Packaged = i.Packaged && saved.Packaged
+		if i.Packaged { // it must not expire before its package and the application are restored
+			i.LastUsed = r.config.Now().UTC()
+		}
 		for _, b := range saved.Blobs {
 			if r.files.size(b.Digest.Hex()) != b.Size {
 				return fmt.Errorf("the backup is missing blob %s of %s; use an earlier one", b.Digest, saved.name())

@@ -10,6 +10,9 @@
 // A repository is named with its upstream registry, as in a pod: docker.io/library/nginx. In a URL, an underscore
 // replaces the colon before a port.
 //
+// An application's package is a pushed image in a repository of its own. Its images are pushed images without tags, so
+// a package cannot change what a name means to other pods. They are deleted with their last package.
+//
 // Promises: a blob crosses the uplink once, and an interrupted download resumes; a tag follows its upstream registry
 // while that responds, and otherwise names the last complete image; a pushed tag overrides the upstream one; an image
 // that was pushed or that a pod refers to is never evicted; an image that needed a pod's pull secret is served only for

@@ -44,11 +44,15 @@ type files struct {
 	mu        sync.Mutex // guards the fields below
 	downloads map[string]*transfer
 	held      map[string]time.Time // blobs of pushes in progress
+	pinned    map[string]int       // number of running copies that need a blob, which is also held
 	swept     bool
 }
 
 func newFiles(config Config, start func(func(context.Context))) *files {
-	return &files{config: config, start: start, downloads: map[string]*transfer{}, held: map[string]time.Time{}}
+	return &files{
+		config: config, start: start, downloads: map[string]*transfer{}, held: map[string]time.Time{},
+		pinned: map[string]int{},
+	}
 }
 
 func (f *files) path(dir, key string) string { return filepath.Join(f.config.Dir, dir, key) }
@@ -121,11 +125,28 @@ func (f *files) hold(key string) {
 	f.held[key] = f.config.Now()
 }
 
+// pin holds a blob for as long as a copy takes. The holdTime begins with the call of unpin.
+func (f *files) pin(key string) (unpin func()) {
+	change := func(by int) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.held[key] = f.config.Now()
+		f.pinned[key] += by
+		if f.pinned[key] == 0 {
+			delete(f.pinned, key)
+		}
+	}
+	change(1)
+	return func() { change(-1) }
+}
+
 func (f *files) release(blobs []blob) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range blobs {
-		delete(f.held, b.Digest.Hex())
+		if f.pinned[b.Digest.Hex()] == 0 {
+			delete(f.held, b.Digest.Hex())
+		}
 	}
 }
 
@@ -134,15 +155,19 @@ func (f *files) sweep(list []*image) error {
 	wanted := measure(list).users
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.swept { // a push may have begun before this process
-		for key, written := range f.times(blobDir) {
+	if !f.swept { // a push or a copy may have begun before this process
+		times := f.times(partialDir)
+		maps.Copy(times, f.times(blobDir))
+		for key, written := range times {
 			if _, held := f.held[key]; wanted[key] == 0 && !held {
 				f.held[key] = written
 			}
 		}
 		f.swept = true
 	}
-	isExpired := func(_ string, since time.Time) bool { return f.config.Now().Sub(since).Abs() > holdTime }
+	isExpired := func(key string, since time.Time) bool {
+		return f.pinned[key] == 0 && f.config.Now().Sub(since).Abs() > holdTime
+	}
 	maps.DeleteFunc(f.held, isExpired)
 	var failures []error
 	for id, written := range f.times(uploadDir) { // package depot removes them only when the next upload begins

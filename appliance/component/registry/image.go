@@ -32,6 +32,9 @@ type image struct {
 	Blobs      []blob          `json:"blobs"`              // its manifest, and the content of the stored platforms
 	Secrets    []string        `json:"secrets,omitempty"`  // hashes of accepted pull secrets, oldest first
 	LastUsed   time.Time       `json:"lastUsed"`
+	// Packaged marks a pushed image that only packages have brought, and a package itself. Release 0.4 ignores the
+	// field, and so serves and keeps the image like any pushed one.
+	Packaged bool `json:"packaged,omitempty"`
 }
 
 // blob is a manifest, an image configuration or a layer.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-containerregistry/pkg/name"
 
+	"roost/appliance/component/registry/pack"
 	"roost/images"
 )
 
@@ -121,6 +122,12 @@ func parseRoute(path string) (q route, ok bool) {
 	}
 	q.Tag = m[4]
 	return q, q.endpoint == manifestsEndpoint && tagPattern.MatchString(q.Tag)
+}
+
+// IsPackage reports whether a path belongs to the repository of a package. A push to it changes no tag.
+func IsPackage(path string) bool {
+	q, ok := parseRoute(path)
+	return ok && strings.HasPrefix(q.Repository, pack.RepositoryPrefix)
 }
 
 // Serves reports whether a path belongs to this registry, rather than to the depot of releases.

@@ -38,6 +38,8 @@ func (r *Registry) servePush(w http.ResponseWriter, request *http.Request, by st
 			"kubernetes.siteRegistry.disabled, with roost site config --edit")
 	case q.endpoint == uploadsEndpoint:
 		return r.upload(w, request, s, q.Name)
+	case q.endpoint == manifestsEndpoint && request.Method == http.MethodPut && IsPackage(request.URL.Path):
+		return r.putPackage(w, request, s, q.Name, by)
 	case q.endpoint == manifestsEndpoint && request.Method == http.MethodPut:
 		return r.putManifest(w, request, s, q.Name, by)
 	case !isRead(request):
@@ -65,7 +67,7 @@ func (r *Registry) servePushed(w http.ResponseWriter, request *http.Request, s *
 			return err
 		}
 		i := s.repository(q.Repository).find(func(i *image) bool {
-			return i.Source == api.ImagePushed && i.isIn(own) &&
+			return i.Source == api.ImagePushed && (!i.Packaged || i.isPackage()) && i.isIn(own) &&
 				(slices.Contains(i.Tags, q.Tag) || i.hasManifest(q.Digest))
 		})
 		if i == nil {
@@ -181,6 +183,7 @@ func (r *Registry) putManifest(w http.ResponseWriter, request *http.Request, s *
 		name: n, manifests: map[string][]byte{m.Digest.Hex(): m.data},
 		apply: func(own repository) error {
 			pushed = own.ensure(pushed)
+			pushed.Packaged = false
 			pushed.LastUsed = r.config.Now().UTC()
 			if n.Tag != "" {
 				own.tag(pushed, n.Tag)
@@ -232,7 +235,7 @@ func (r *Registry) addPushed(own repository, to *image, m *manifest) error {
 			}
 		}
 		separate := &image{Repository: to.Repository, Digest: digest, Source: api.ImagePushed}
-		if i := own[separate.id()]; i != nil && len(i.Tags) == 0 {
+		if i := own[separate.id()]; i != nil && len(i.Tags) == 0 && !i.Packaged {
 			delete(own, i.id())
 		}
 	}

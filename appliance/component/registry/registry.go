@@ -19,6 +19,7 @@ import (
 	"roost/appliance/linux/egress"
 	"roost/appliance/spec"
 	"roost/appliance/store"
+	"roost/images"
 	"roost/images/depot"
 )
 
@@ -31,8 +32,11 @@ type Config struct {
 	Self  string
 	Peers http.RoundTripper
 	// InUse returns the image references of all pods; nil: there are none.
-	InUse  func(context.Context) ([]string, error)
-	Egress *egress.Policy
+	InUse func(context.Context) ([]string, error)
+	// Packages returns the packages that applications need. It must not call the registry. If it is nil or fails, no
+	// package expires.
+	Packages func(context.Context) ([]images.Digest, error)
+	Egress   *egress.Policy
 	// Dial connects to upstream registries and proxies, and Space measures the disk; both are nil on a real host.
 	Dial  func(ctx context.Context, network, address string) (net.Conn, error)
 	Space func() (size, free int64, err error)
@@ -134,6 +138,9 @@ func (r *Registry) tidy(ctx context.Context) (*state, error) {
 	}
 	var full error
 	if len(s.images) > 0 && r.config.Store.IsLeader() {
+		if err := r.expirePackages(ctx, s); err != nil {
+			return nil, err
+		}
 		full, err = r.shrink(ctx, s)
 		if err != nil {
 			return nil, err
@@ -266,6 +273,7 @@ func (r *Registry) List(ctx context.Context) (*api.RegistryImages, error) {
 	}
 	out := &api.RegistryImages{
 		Items: []api.RegistryImage{}, Enabled: s.settings.UsesSiteRegistry(), Used: measure(s.images).bytes,
+		Packages: true,
 	}
 	out.Limit, err = r.limit(s)
 	if err != nil || len(s.images) == 0 {
@@ -277,6 +285,8 @@ func (r *Registry) List(ctx context.Context) (*api.RegistryImages, error) {
 	}
 	controllers := append(r.inventories(ctx, s.peers), own)
 	inUse := r.listPods(ctx, s, listAge)
+	needed, _ := r.neededPackages(ctx, s) // Delete reports the error
+	isNeeded := partsOf(needed)
 	out.Required = inUse.required(s.images).bytes
 	if inUse.err != nil {
 		out.Error = inUse.err.Error()
@@ -284,7 +294,7 @@ func (r *Registry) List(ctx context.Context) (*api.RegistryImages, error) {
 	for _, i := range s.images {
 		item := api.RegistryImage{
 			ID: i.id(), Repository: i.Repository, Tags: i.Tags, Digest: i.Digest, Size: measure([]*image{i}).bytes,
-			Source: i.Source, InUse: inUse.use(i), LastUsed: i.LastUsed,
+			Source: i.Source, Packaged: i.Packaged, InUse: inUse.use(i) || isNeeded(i), LastUsed: i.LastUsed,
 		}
 		for _, files := range controllers {
 			if i.isIn(files) {
@@ -299,7 +309,7 @@ func (r *Registry) List(ctx context.Context) (*api.RegistryImages, error) {
 	return out, nil
 }
 
-// Delete deletes an image with all its tags, unless a pod uses it.
+// Delete deletes an image with all its tags, or a package with its images, unless they are in use.
 func (r *Registry) Delete(ctx context.Context, by store.Actor, id string) error {
 	s, err := r.state(ctx)
 	if err != nil {
@@ -310,6 +320,15 @@ func (r *Registry) Delete(ctx context.Context, by store.Actor, id string) error 
 		return api.NotFound.Errorf("cannot find image %.80q in the site's registry; run roost registry list", id)
 	}
 	i := s.images[at]
+	if i.isPackage() {
+		return r.deletePackage(ctx, by, i)
+	}
+	if p := s.packageWith(i); p != nil {
+		return &api.Problem{
+			Kind: api.Conflict, Detail: fmt.Sprintf("cannot delete %s: it is a part of a package", i.name()),
+			Hint: "delete that with roost registry delete " + p.name().String(),
+		}
+	}
 	switch inUse := r.listPods(ctx, s, 0); {
 	case inUse.err != nil:
 		return &api.Problem{

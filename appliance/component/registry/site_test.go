@@ -113,8 +113,10 @@ type site struct {
 	active atomic.Pointer[controller]
 	relay  string
 	node   *http.Client
-	pods   atomic.Pointer[[]string] // nil: Kubernetes does not respond
-	free   atomic.Int64             // bytes on each disk
+	pods   atomic.Pointer[[]string]        // nil: Kubernetes does not respond
+	free   atomic.Int64                    // bytes on each disk
+	needed atomic.Pointer[[]images.Digest] // packages of applications; nil: they are unknown
+	ahead  atomic.Int64                    // nanoseconds by which the clock is ahead
 }
 
 type controller struct {
@@ -125,6 +127,12 @@ type controller struct {
 func newSite(t *testing.T) *site {
 	t.Parallel()
 	s := &site{T: t, upstream: newUpstream(t)}
+	s.start()
+	return s
+}
+
+func (s *site) start() {
+	t := s.T
 	s.store = must(store.Open(t.Context(), store.Config{Dir: t.TempDir(), Name: "c"}))
 	t.Cleanup(s.store.Close)
 	s.free.Store(100 << 30)
@@ -144,7 +152,6 @@ func newSite(t *testing.T) *site {
 	s.node = &http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
 	}}
-	return s
 }
 
 func must[T any](value T, err error) T {
@@ -196,6 +203,13 @@ func (s *site) addController(dial func(context.Context, string, string) (net.Con
 		Store: s.store, Dir: filepath.Join(s.TempDir(), "registry"), Host: "a", Self: self, Dial: dial,
 		Peers: http.DefaultTransport,
 		Space: func() (int64, int64, error) { return 200 << 30, s.free.Load(), nil },
+		Now:   func() time.Time { return time.Now().Add(time.Duration(s.ahead.Load())) },
+		Packages: func(context.Context) ([]images.Digest, error) {
+			if digests := s.needed.Load(); digests != nil {
+				return *digests, nil
+			}
+			return nil, errors.New("the applications are unknown")
+		},
 		InUse: func(context.Context) ([]string, error) {
 			if names := s.pods.Load(); names != nil {
 				return *names, nil

@@ -88,6 +88,7 @@ func readFile(dir fs.FS, path string) (file, error) {
 	root, err := userfile.ParseYAML(text)
 	var generic map[string]any
 	if err == nil {
+		document.KeepText(root)
 		err = userfile.DecodeYAML(root, &generic)
 	}
 	if err != nil {

@@ -1,7 +1,7 @@
 // Package hubtest creates fleets of simulated sites, thousands in one process.
 //
-// Each site runs the real package fleet with its own root and link. Its store, hosts, depot and configuration are
-// simulated.
+// Each site runs the real package fleet with its own root and link. Its store, hosts, depot, registry, applications
+// and configuration are simulated.
 package hubtest
 
 import (

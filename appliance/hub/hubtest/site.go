@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/component/registry/pack"
 	"roost/appliance/fleet"
 	"roost/appliance/fleet/link"
 	"roost/appliance/spec"
@@ -44,6 +45,11 @@ type State struct {
 	// Blocked reports whether a new connection to the hub fails with a configuration; nil: never.
 	Blocked func(*spec.SiteConfig) bool
 
+	// ChartFaults has the faults of applications, by the version of their chart. With any but Hangs, they fail.
+	ChartFaults  map[string]Fault
+	RegistryFull bool
+	Packages     map[images.Digest]*pack.Package // content of its registry; replaced, never changed
+
 	Configs  []spec.SiteConfig // all revisions; the last is the present one
 	Updates  []api.Update      // all that were started
 	Problems map[string]string // problems by kind of alarm
@@ -68,6 +74,8 @@ type Site struct {
 	state  State
 	record []byte
 	loaded *fleet.Record // record, decoded; thousands of sites load it every few seconds
+
+	installed map[string]installation // applications by name; replaced, never changed
 }
 
 func (s *Site) init(timing fleet.Timing) {
@@ -76,6 +84,7 @@ func (s *Site) init(timing fleet.Timing) {
 		Site: s.ID, Records: records{s}, Updates: updates{s}, Releases: updates{s}, Configs: configs{s},
 		Certificate: func() (*tls.Certificate, error) { return s.Authority.Link(time.Now()) },
 		Observe:     s.observe, Route: s.route, Timing: timing, Paths: paths{s},
+		Packages: applications{s}, Applications: s.Applications,
 		Raise: func(_ context.Context, problems map[string]string) error {
 			s.With(func(state *State) { state.Problems = problems })
 			return nil
@@ -99,6 +108,7 @@ func (s *Site) Copy(ca *trust.Authority) *Site {
 		out.state = *state
 		out.record = s.record
 		out.loaded = s.loaded
+		out.installed = s.installed
 	})
 	out.state.Configs = slices.Clone(out.state.Configs)
 	out.state.Updates = slices.Clone(out.state.Updates)
@@ -269,14 +279,30 @@ func (s updates) Clear(context.Context, fleet.Actor, images.Digest) error { retu
 
 type configs struct{ *Site }
 
-func (s configs) Show(context.Context) (*spec.SiteConfig, error) {
+// Show omits only the passwords of applications.
+func (s configs) Show(ctx context.Context) (*spec.SiteConfig, error) {
+	config, err := s.Stored(ctx)
+	if config.Applications != nil {
+		config.Applications = config.Public().Applications
+	}
+	return config, err
+}
+
+func (s configs) Stored(context.Context) (*spec.SiteConfig, error) {
 	all := s.State().Configs
 	return new(all[len(all)-1]), nil
 }
 
-func (s configs) Change(_ context.Context, _ fleet.Actor, want *spec.SiteConfig, dryRun bool) (revision int64,
+func (s configs) Change(ctx context.Context, _ fleet.Actor, want *spec.SiteConfig, dryRun bool) (revision int64,
 	err error) {
-	if err := want.Validate(); err != nil || dryRun {
+	if len(want.Applications) > 0 {
+		have, _ := s.Stored(ctx)
+		want, err = want.KeepPasswords(have)
+	}
+	if err == nil {
+		err = want.Validate()
+	}
+	if err != nil || dryRun {
 		return 0, api.Invalid.Wrap(err)
 	}
 	s.With(func(state *State) {

@@ -80,12 +80,12 @@ type search struct{ Name, Label, Example, Button string }
 
 // Search returns the page's search field, or nil.
 func (p *page) Search() *search {
-	switch p.request.URL.Path {
-	case "/sites", "/alarms":
+	switch path := p.request.URL.Path; {
+	case path == "/sites", path == "/alarms", p.Section == "Applications":
 		return &search{"select", "Selector", "berlin, or group=shops,state=silent", "Filter"}
-	case "/releases":
+	case path == "/releases":
 		return &search{"q", "Package", "openssl<3.5.4", "Find package"}
-	case "/search":
+	case path == "/search":
 		return &search{"q", "Name", "Name of a site or a page", "Search"}
 	}
 	return nil

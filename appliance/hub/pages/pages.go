@@ -73,6 +73,8 @@ func routes() []route {
 		{"/sites/{name}", "Sites", "", "site", "roost fleet show {name}", loadSite},
 		{"/machines", "Sites", "Waiting machines", "machines", "roost fleet machines", loadMachines},
 		{"/alarms", "Alarms", "Alarms", "alarms", "roost fleet alarms", loadAlarms},
+		{"/applications", "Applications", "Applications", "applications", "roost fleet apps", loadApplications},
+		{"/applications/{name}", "Applications", "", "application", "roost fleet apps {name}", loadApplication},
 		{"/campaigns", "Campaigns", "Campaigns", "campaigns", "roost campaign list", loadCampaigns},
 		{"/campaigns/{name}", "Campaigns", "", "campaign", "roost campaign status {name}", loadCampaign},
 		{"/campaigns/{name}/abort", "Campaigns", "Abort", "abort", "roost campaign abort {name}", loadCampaign},

@@ -2,6 +2,7 @@ package pages
 
 import (
 	"cmp"
+	"fmt"
 	"html/template"
 	"strings"
 	"time"
@@ -11,7 +12,7 @@ import (
 
 type badge struct{ Class, Icon, Word string }
 
-// stateBadge returns the badge for the state of a site, a host, a campaign or a site in a campaign.
+// stateBadge returns the badge for the state of a site, a host, an application, a campaign or a site in a campaign.
 func stateBadge(state any) badge {
 	var word string
 	switch s := state.(type) {
@@ -19,24 +20,35 @@ func stateBadge(state any) badge {
 		word = string(s)
 	case api.TaskState:
 		word = string(s)
+	case api.ApplicationState:
+		word = string(s)
 	case string:
 		word = s
 	}
 	switch word {
-	case "connected", "done", "available":
+	case "connected", "done", "available", "ready":
 		return badge{"good", "circle-check", word}
-	case "running", "staging", "updating", "soaking":
+	case "running", "staging", "updating", "soaking", "installing", "rolling-back", "restoring", "removing":
 		return badge{"busy", "circle-play", word}
 	case "silent":
 		return badge{"major", "circle-question-mark", word}
 	case api.SiteNoQuorum:
 		return badge{"critical", "octagon-alert", word}
-	case "stopped", "failed", "lost", "degraded":
+	case "stopped", "failed", "lost", "degraded", "unready":
 		return badge{"major", "triangle-alert", word}
+	case "rolled-back", "unlisted":
+		return badge{"minor", "triangle-alert", word}
 	case "paused":
 		return badge{"quiet", "circle-pause", word}
 	}
 	return badge{"quiet", "circle-dashed", word}
+}
+
+// countedBadge returns the badge for a number of sites at which an application has a state.
+func countedBadge(n int, state api.ApplicationState) badge {
+	b := stateBadge(state)
+	b.Word = fmt.Sprint(n, " ", b.Word)
+	return b
 }
 
 // maxNames is the number of sites that a list names before it links to the rest.
@@ -64,6 +76,8 @@ func ownFuncs() template.FuncMap {
 		"sum":        sum[api.TaskState],
 		"sites":      sum[string],
 		"verdict":    verdict,
+		"conditions": api.ApplicationConditions,
+		"counted":    countedBadge,
 		"siteStates": func() []string {
 			return []string{
 				api.SiteConnected, api.SiteNoQuorum, api.SiteSilent, api.SiteOffline, api.SiteCalling, api.SitePlanned,

@@ -40,6 +40,7 @@ func toDocument(config any) document {
 func sharedSettings(site *spec.SiteConfig) document {
 	out := toDocument(site)
 	delete(out, "services")
+	delete(out, "applications")
 	delete(out, "fencing")
 	delete(out, "backup")
 	delete(out, "updates")

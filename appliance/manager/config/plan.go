@@ -119,7 +119,7 @@ func siteChanges(have, next *spec.SiteConfig, hosts []api.HostConfigPlan) []api.
 	before := toDocument(inFormOf(have, next))
 	after := toDocument(next)
 	for _, d := range []document{before, after} {
-		for _, section := range []string{"fencing", "services", "updates"} { // name each field, even of a new section
+		for _, section := range []string{"applications", "fencing", "services", "updates"} { // name each field
 			if d[section] == nil {
 				d[section] = document{}
 			}

@@ -29,7 +29,8 @@ func sharedRemovals(have, next *spec.Shared) removals {
 	}
 }
 
-// siteRemovals is [sharedRemovals] with the backup targets. A target is also lost if another place replaces it.
+// siteRemovals is [sharedRemovals] with the applications and the backup targets. A target is also lost if another
+// place replaces it.
 func siteRemovals(have, next *spec.SiteConfig) removals {
 	lost := sharedRemovals(&have.Shared, &next.Shared)
 	if have.Backup != nil && !have.Backup.OnlyReads() {
@@ -38,6 +39,9 @@ func siteRemovals(have, next *spec.SiteConfig) removals {
 	if have.SavesData() {
 		place := have.DataBackup().Target().Place()
 		lost["backup.data"] = !next.SavesData() || next.DataBackup().Target().Place() != place
+	}
+	for _, name := range removedApplications(have, next) {
+		lost["applications."+name] = true
 	}
 	return lost
 }

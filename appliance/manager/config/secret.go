@@ -45,7 +45,7 @@ type partial interface {
 
 // CheckSecrets refuses a change that supplies a secret that its author may not set, whatever its value.
 func CheckSecrets[T spec.Config | spec.SiteConfig](by store.Actor, want *T) error {
-	paths := scramble(by, "", toDocument(want))
+	paths := scramble(by, "", withoutOperatorsSecrets(by, toDocument(want)))
 	if len(paths) == 0 {
 		return nil
 	}

@@ -259,6 +259,7 @@ func (m *Manager) write(
 			return err
 		}
 		revision := appendRevision(tx, have, by, note, next)
+		m.recordRemovals(tx, by, have, next)
 		detail := auditDetail(strings.TrimSpace(fmt.Sprintf("revision %d %s", revision, note)),
 			summarize(have.Config, next))
 		if plan.Releases != nil {
@@ -340,6 +341,9 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		if err := checkKubernetesChange(have.Config.Kubernetes, next.Kubernetes); err != nil {
 			return nil, err
 		}
+		if err := checkApplications(tx, have.Config, &next); err != nil && !m.undo {
+			return nil, err
+		}
 		if err := checkStoreShareOfSite(tx, have.Config.Kubernetes, next.Kubernetes); err != nil && !m.undo {
 			return nil, err
 		}
@@ -355,7 +359,8 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		diskWarnings(hosts, inventory, have.Config.Ceph, next.Ceph), next.Problems(),
 		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
 		loadBalancerWarnings(have.Config, &next), backupWarnings(have.Config, &next),
-		windowWarnings(have.Config, &next), m.config.Trial(tx, have.Config, &next), removalWarnings(plan))
+		windowWarnings(have.Config, &next), applicationWarnings(have.Config, &next),
+		m.config.Trial(tx, have.Config, &next), removalWarnings(plan))
 	if m.config.Released != nil {
 		plan.Releases = m.config.Released(tx, &next)
 	}

@@ -80,6 +80,7 @@ func toJSON(text []byte, t reflect.Type, name string, c *checker) ([]byte, error
 func decodeJSON(b []byte, out any) error {
 	decoder := json.NewDecoder(bytes.NewReader(b))
 	decoder.DisallowUnknownFields()
+	decoder.UseNumber() // for fields of any type
 	if err := decoder.Decode(out); err != nil {
 		return errors.New(strings.TrimPrefix(err.Error(), "json: "))
 	}

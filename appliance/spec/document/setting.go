@@ -44,15 +44,21 @@ func SetFromFile(out any, path string, contents []byte) error {
 
 // Unset removes the setting at a path, as if a file omitted it.
 func Unset(out any, path string) error {
-	if isSecret(path) {
+	if isSecret(path) && !isNamedByUser(path) {
 		return errors.New("an omitted password is kept; unset the username, or the entire section")
 	}
 	return edit(out, path, nil)
 }
 
+// isNamedByUser reports whether the last name of a path is one of an application's values or secrets.
+func isNamedByUser(path string) bool { return strings.HasPrefix(path, "applications.") }
+
 // isSecret reports whether a field holds a password or a private key.
 func isSecret(name string) bool {
 	name = strings.ToLower(name)
+	if strings.HasSuffix(name, "existingsecret") { // by the convention of charts, the name of a Secret
+		return false
+	}
 	return strings.HasSuffix(name, "password") || strings.HasSuffix(name, "secret") ||
 		strings.HasSuffix(name, "client-key")
 }
@@ -129,8 +135,25 @@ func (set setter) descend(v reflect.Value, name string, steps []string) error {
 		return set.entry(v, steps)
 	case reflect.Slice:
 		return set.item(v, name, steps)
+	case reflect.Interface:
+		return set.freeForm(v, name, steps)
 	}
 	return fmt.Errorf("%s is a single value, and has no field %s", name, steps[0])
+}
+
+// freeForm changes a part of a value that has no type, such as the values of a chart.
+func (set setter) freeForm(v reflect.Value, name string, steps []string) error {
+	content := reflect.ValueOf(map[string]any{})
+	if !v.IsNil() {
+		content = v.Elem()
+	}
+	settable := reflect.New(content.Type()).Elem()
+	settable.Set(content)
+	if err := set.descend(settable, name, steps); err != nil {
+		return err
+	}
+	v.Set(settable)
+	return nil
 }
 
 func (set setter) entry(v reflect.Value, steps []string) error {
@@ -156,11 +179,13 @@ func (set setter) entry(v reflect.Value, steps []string) error {
 
 // keyLength returns how many steps form a key of a map. Keys may contain dots, as in vm.swappiness and bond0.100.
 func keyLength(v reflect.Value, steps []string) int {
-	if kind := v.Type().Elem().Kind(); kind != reflect.Struct && kind != reflect.Map && kind != reflect.Pointer {
+	kind := v.Type().Elem().Kind()
+	if !slices.Contains([]reflect.Kind{reflect.Struct, reflect.Map, reflect.Pointer, reflect.Interface}, kind) {
 		return len(steps)
 	}
 	n := 1
-	for n < len(steps) && steps[n][0] >= '0' && steps[n][0] <= '9' { // no field begins with a digit
+	// No field begins with a digit, but the index of a list in a free-form value does.
+	for kind != reflect.Interface && n < len(steps) && steps[n][0] >= '0' && steps[n][0] <= '9' {
 		n++
 	}
 	for longer := len(steps); longer > n; longer-- {

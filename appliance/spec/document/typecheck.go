@@ -39,6 +39,7 @@ func (c *checker) check(n *yaml.Node, name string, t reflect.Type) error {
 	p := reflect.PointerTo(t)
 	if p.Implements(jsonUnmarshaler) && t.Kind() != reflect.Struct || p.Implements(textUnmarshaler) ||
 		t.Kind() == reflect.Interface {
+		KeepText(n)
 		return nil // the type validates its own input
 	}
 	switch n.Kind {
@@ -66,6 +67,21 @@ func (c *checker) check(n *yaml.Node, name string, t reflect.Type) error {
 		return c.checkFields(n, name, t)
 	}
 	return nil
+}
+
+// KeepText makes the keys and the dates below a node decode as they are written, because JSON has no other keys, and no
+// dates.
+func KeepText(root *yaml.Node) {
+	walk(root, &yaml.Node{}, func(n, _ *yaml.Node) {
+		if n.Tag == "!!timestamp" {
+			n.Tag = "!!str"
+		}
+		for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
+			if key := n.Content[i]; key.Kind == yaml.ScalarNode && key.Tag != "!!merge" {
+				key.Tag = "!!str"
+			}
+		}
+	})
 }
 
 func (c *checker) checkFields(n *yaml.Node, name string, t reflect.Type) error {

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"text/template"
 	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
@@ -98,47 +97,22 @@ func newImage(layerFile, entrypoint string) (gcr.Image, error) {
 	return mutate.AppendLayers(base, layer)
 }
 
-// render returns what helm template prints. The chart uses none of Helm's own functions.
-func (f *feeds) render() (string, error) {
-	values, err := f.values()
-	if err != nil {
-		return "", err
-	}
-	templates, err := template.ParseGlob(f.chart("templates", "*.yaml"))
-	if err != nil {
-		return "", err
-	}
-	data := map[string]any{"Release": map[string]string{"Name": "feeds"}, "Values": values}
-	var out strings.Builder
-	for _, t := range templates.Templates() {
-		out.WriteString("---\n")
-		if err := t.Option("missingkey=error").Execute(&out, data); err != nil {
-			return "", err
-		}
-	}
-	return out.String(), nil
-}
-
-// install imports the images, and installs the chart. No copy of the images remains outside the site.
+// install packs the chart, and configures it. No copy of the images remains outside the site.
 func (f *feeds) install(ctx context.Context) error {
-	objects, err := f.render()
+	ref, err := f.PackApplication(ctx, f.chart(), "--from", f.Path("images.tar"), "--push", "site")
 	if err != nil {
 		return err
 	}
-	if err := f.Roost(ctx, "registry", "import", f.Path("images.tar")); err != nil {
+	settings := fmt.Sprintf(`{kubernetes: {loadBalancerPool: %s}, applications: {feeds: {package: %q, timeout: 15m,
+  secrets: {feeds: {database: {password: for-postgres}, admin: {password: %s}}}}}}`, feedsPool, ref, feedsPassword)
+	if err := os.WriteFile(f.Path("feeds.yaml"), []byte(settings), 0o600); err != nil {
 		return err
 	}
-	if err := f.Roost(ctx, "site", "config", "set", "kubernetes.loadBalancerPool="+feedsPool); err != nil {
+	if err := f.Roost(ctx, "site", "config", "--file", f.Path("feeds.yaml")); err != nil {
 		return err
 	}
-	for _, command := range []string{
-		"create namespace feeds",
-		"create secret generic feeds --namespace feeds --from-literal database=secret --from-literal admin=" + feedsPassword,
-		"apply --namespace feeds --filename -",
-	} {
-		if _, err := f.Kubectl(ctx, objects, strings.Fields(command)...); err != nil {
-			return err
-		}
+	if err := f.Roost(ctx, "app", "show", "feeds", "--wait"); err != nil {
+		return err
 	}
 	if err := os.Remove(f.Path("images.tar")); err != nil {
 		return err

@@ -32,7 +32,7 @@ const (
 )
 
 // TestThroughHub reaches a site through its hub with kubectl, OpenSSH and Chromium, by the commands of the manual.
-// The browser then updates the site with a campaign.
+// Campaigns then roll an application out, and the browser updates the site with another.
 func TestThroughHub(t *testing.T) {
 	u := &user{site: start(t, "hub/reach"), forwards: map[string]*job{}}
 	u.Build("1", "kubernetes")
@@ -58,6 +58,7 @@ func TestThroughHub(t *testing.T) {
 	u.Step("nothing works without the hub", u.stopHub)
 	u.Step("the same forwards work when the hub returns", u.restartHub)
 	u.Step("Ctrl-C ends the forwards", u.interrupt)
+	u.applicationSteps()
 	u.Step("Chromium starts a campaign at the hub", u.startCampaign)
 	u.Step("the site updates, and fails its soak", u.failCanary)
 	u.Step("Chromium accepts the failure", u.acceptFailure)

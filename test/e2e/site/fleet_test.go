@@ -18,10 +18,8 @@ import (
 	"time"
 
 	"roost/appliance/api"
-	"roost/appliance/fleet/link"
 	"roost/appliance/hub/hubclient"
 	"roost/appliance/hub/hubtest"
-	"roost/appliance/trust"
 	"roost/images"
 	"roost/test/e2e"
 )
@@ -132,46 +130,13 @@ func (f *fleet) openConsole(ctx context.Context, name string) error {
 
 // simulate admits sites that run release 1, with the key of the lab's admin.
 func (f *fleet) simulate(ctx context.Context) error {
-	f.T.Setenv("XDG_CONFIG_HOME", f.Path("config"))
-	login, err := hubclient.Load()
-	text, failed := os.ReadFile(f.Path("config", "roost", "operator.key"))
-	if err := errors.Join(err, failed); err != nil {
-		return err
-	}
-	key, err := trust.ParseKey(text)
-	if err != nil {
-		return err
-	}
-	route := link.Route{Dial: f.Dial}
-	f.admin, _, err = hubclient.Connect(ctx, login, key, route)
-	if err != nil {
-		return err
-	}
-	f.T.Cleanup(func() {
-		var stopping sync.WaitGroup
-		for _, s := range f.simulated {
-			stopping.Go(s.Stop)
-		}
-		stopping.Wait()
-		f.admin.Close()
-	})
-	maker := &hubtest.Fleet{Admin: key, Charter: f.admin.Fleet}
-	maker.Timing.Poll = 15 * time.Second // leaves CPU time to the containers
 	first := api.ReleaseRef{Digest: images.Digest(f.Digest("1")), Name: "edge", Version: "1.0.0"}
-	for i := range simulatedSites {
-		s, err := maker.NewSite(ctx, fmt.Sprint("shop-", i), "shops", first)
-		if err != nil {
-			return err
-		}
-		if err := f.admin.Do(ctx, http.MethodPut, "/v1/documents", api.FleetDocuments{Admission: s.Admission},
-			nil); err != nil {
-			return err
-		}
-		f.simulated = append(f.simulated, s)
-		s.Route = route
-		s.Start()
-		f.Progress(s.Name)
+	shops, err := f.Simulate(ctx, simulatedSites, first)
+	if err != nil {
+		return err
 	}
+	f.admin = shops.Admin
+	f.simulated = shops.Sites
 	return f.awaitAll(ctx, "state=connected")
 }
 

@@ -69,3 +69,27 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: roost-pod-ports.static.k8s.io}
 spec: {policyName: roost-pod-ports.static.k8s.io, validationActions: ["{{action}}"]}
+---
+# Helm has one user for each application. The post-renderer has marked the chart's claims, so that Helm does not try.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: roost-application-claims.static.k8s.io}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [DELETE]
+        resources: [persistentvolumeclaims, persistentvolumes, namespaces]
+  matchConditions:
+    - name: helm
+      expression: request.userInfo.username.startsWith('roost:application:')
+  validations:
+    - expression: "false"
+      message: the site does not let Helm delete data; use kubectl delete
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: roost-application-claims.static.k8s.io}
+spec: {policyName: roost-application-claims.static.k8s.io, validationActions: [Deny]}

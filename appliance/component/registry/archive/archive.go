@@ -32,6 +32,9 @@ const (
 
 var errTruncated = errors.New("it is truncated; copy or export it again")
 
+// ErrUnnamed is the error of [Read] for an image that needs a name.
+var ErrUnnamed = errors.New("an image in it has no full name; give the one that pods use with --name")
+
 // Contents is what an archive has.
 type Contents struct {
 	Images []*Image
@@ -92,7 +95,7 @@ func nameImages(list []*Image, rename string) (_ []*Image, err error) {
 	for _, i := range list {
 		text := cmp.Or(rename, i.label)
 		if text == "" {
-			return nil, errors.New("an image in it has no full name; give the one that pods use with --name")
+			return nil, ErrUnnamed
 		}
 		i.Name, err = registry.ParseName(text)
 		if err != nil {

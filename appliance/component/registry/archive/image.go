@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 
 	"roost/appliance/component/registry"
+	"roost/appliance/component/registry/pack"
 	"roost/images"
 	"roost/images/depot"
 	"roost/images/release"
@@ -51,6 +52,27 @@ func (i *Image) root() manifest { return i.manifests[len(i.manifests)-1] }
 
 // Digest returns the digest of the image's manifest or index.
 func (i *Image) Digest() images.Digest { return i.root().digest() }
+
+// Origin returns the content of the image, for a package.
+func (i *Image) Origin() pack.Origin {
+	root := pack.Blob{MediaType: i.root().mediaType, Digest: i.Digest(), Size: int64(len(i.root().data))}
+	return pack.Origin{Root: root, Open: i.open}
+}
+
+func (i *Image) open(ctx context.Context, want pack.Blob, offset int64) io.ReadCloser {
+	if at := slices.IndexFunc(i.manifests, func(m manifest) bool { return m.digest() == want.Digest }); at >= 0 {
+		return io.NopCloser(bytes.NewReader(i.manifests[at].data[offset:]))
+	}
+	at := slices.IndexFunc(i.blobs, func(b blob) bool { return b.Digest == want.Digest })
+	if at < 0 {
+		return pack.Failure(errors.New("the archive does not have it; pull that platform, and export the image again"))
+	}
+	content, err := i.blobs[at].open(ctx, offset)
+	if err != nil {
+		return pack.Failure(err)
+	}
+	return content
+}
 
 // mustKeepDigest reports whether pods may name the image by its digest.
 func (i *Image) mustKeepDigest() bool {

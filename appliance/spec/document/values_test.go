@@ -1,0 +1,26 @@
+package document
+
+import (
+	"encoding/json"
+	"testing"
+
+	"roost/appliance/spec"
+)
+
+func TestValuesOfChart(t *testing.T) {
+	var c spec.SiteConfig
+	err := Read([]byte("applications: {a: {values: {tcp: {8080: a}, day: 2027-01-10, list: [{b: 1}], c: 1}}}"), &c)
+	for path, text := range map[string]string{"list.0.b": "9007199254740993", "image.tag": "v2", "tcp.53": "b"} {
+		if err == nil {
+			err = Set(&c, "applications.a.values."+path, text)
+		}
+	}
+	if err == nil {
+		err = Unset(&c, "applications.a.values.c")
+	}
+	got, _ := json.Marshal(c.Applications["a"].Values)
+	const want = `{"day":"2027-01-10","image":{"tag":"v2"},"list":[{"b":9007199254740993}],"tcp":{"53":"b","8080":"a"}}`
+	if err != nil || string(got) != want {
+		t.Errorf("got %s, %v; want %s", got, err, want)
+	}
+}
