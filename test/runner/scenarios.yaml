@@ -443,13 +443,13 @@
     - {name: shop, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShop],
        follows: [docs/operate/backups.md, docs/examples],
-       shows: "a container with Ceph, a UEFI guest and the example chart is destroyed; the manual's commands, typed as
-               printed, bring both back with their data from the recovery kit, on a spare with another disk and NIC:
-               by site replace, and again by network boot"}
+       shows: "the example chart returns to its snapshots; a container with Ceph, a UEFI guest and that chart is
+               destroyed; the manual's commands, typed as printed, bring both back with their data from the recovery
+               kit, on a spare with another disk and NIC: by site replace, and again by network boot"}
     - {name: shop-local, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShopWithoutCeph],
        follows: [docs/operate/backups.md, docs/examples],
-       shows: "the same without Ceph, after three outages with a UPS"}
+       shows: "the same restores without Ceph, after three outages with a UPS"}
     - {name: tempest, tier: qualify, group: upstream, limit: 45m, needs: &tempest [fdisk, syslinux],
        tests: [TestTempest],
        shows: "a container with Ceph: Tempest's smoke tests, with SSH validation"}

@@ -151,56 +151,98 @@ func TestPreparation(t *testing.T) {
 	}
 }
 
+// The copy of the snapshot 1 of the claim in Ceph, and its volume.
+const (
+	copyAt       = claimsAt + "till-data-db-0-1"
+	copyVolumeAt = "/api/v1/persistentvolumes/copy"
+)
+
+// beginRestore takes a snapshot, and asks for its copy.
+func beginRestore(t *testing.T) (*apiServer, *kubernetes, *snapshot) {
+	s, k := newAPIServer(t)
+	if _, err := k.snapshot(t.Context(), till(), "1"); err == nil || isFinal(err) {
+		t.Fatalf("an incomplete snapshot: %v", err)
+	}
+	s.merge(snapshotsAt+"till-data-db-0-1", `{"status": {"readyToUse": true}}`)
+	names, err := k.snapshot(t.Context(), till(), "1")
+	if err != nil || !slices.Equal(names, []string{"data-db-0"}) {
+		t.Fatalf("the snapshots are of %v, %v", names, err)
+	}
+	from := &snapshot{api.ApplicationSnapshots{ID: "1", Claims: names}, 0}
+	_, err = k.planRestore(t.Context(), till(), from, "")
+	if err == nil || isFinal(err) || !strings.Contains(s.text(copyAt), "VolumeSnapshot") {
+		t.Fatalf("before the copy %s is bound: %v", s.text(copyAt), err)
+	}
+	return s, k, from
+}
+
+// planCopied completes the copy, and returns the plan.
+func planCopied(t *testing.T, s *apiServer, k *kubernetes, from *snapshot) *restore {
+	s.merge(copyAt, `{"spec": {"volumeName": "copy"}, "status": {"phase": "Bound"}}`)
+	s.merge(copyVolumeAt, `{"spec": {"claimRef": {"name": "till-data-db-0-1", "uid": "of-copy"}},
+		"status": {"phase": "Bound"}}`)
+	plan, err := k.planRestore(t.Context(), till(), from, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return plan
+}
+
 // TestRestoreOfSnapshots loses the response to each write of a restore once.
 func TestRestoreOfSnapshots(t *testing.T) {
-	for lost := 1; lost <= 6; lost++ {
-		s, k := newAPIServer(t)
-		if _, err := k.snapshot(t.Context(), till(), "1"); err == nil || isFinal(err) {
-			t.Fatalf("an incomplete snapshot: %v", err)
-		}
-		s.merge(snapshotsAt+"till-data-db-0-1", `{"status": {"readyToUse": true}}`)
+	for lost := 1; lost <= 9; lost++ {
+		s, k, from := beginRestore(t)
 		s.merge(podsAt+"job", `{"spec": {"volumes": [{"persistentVolumeClaim": {"claimName": "data-db-0"}}]}}`)
-		names, err := k.snapshot(t.Context(), till(), "1")
-		if err != nil || !slices.Equal(names, []string{"data-db-0"}) {
-			t.Fatalf("the snapshots are of %v, %v", names, err)
-		}
-		from := &snapshot{api.ApplicationSnapshots{ID: "1", Claims: names}, 0}
-		plan, err := k.planRestore(t.Context(), till(), from, "")
-		if err != nil {
-			t.Fatal(err)
-		}
+		plan := planCopied(t, s, k, from)
 		s.writes = lost
 		for tries := 0; k.restore(t.Context(), till(), plan) != nil; tries++ {
 			isStopped := strings.Contains(s.text(setsAt+"db"), `"replicas":0`)
 			if tries > 3 || s.text(claimsAt+"data-db-0") == "null" && !isStopped {
 				t.Fatalf("after %d tries, the StatefulSet is %s", tries, s.text(setsAt+"db"))
 			}
+			if s.text(copyAt) == "null" && strings.Contains(s.text(copyVolumeAt), "of-copy") {
+				t.Fatal("the copy was deleted with its volume")
+			}
 		}
 		s.writes = 0
-		err = k.restore(t.Context(), till(), plan) // a successor repeats it
+		s.merge(claimsAt+"data-db-0", `{"metadata": {"uid": "new"}}`)
+		s.merge(copyVolumeAt, `{"spec": {"claimRef": {"uid": "new"}}}`)
+		err := k.restore(t.Context(), till(), plan) // a successor repeats it
 		got := s.text(claimsAt + "data-db-0")
-		if err != nil || s.writes != -1 || !strings.Contains(got, "till-data-db-0-1") ||
-			!strings.Contains(got, "fast") || strings.Contains(got, "volumeName") ||
-			strings.Contains(got, "bind-completed") || !strings.Contains(s.text(setsAt+"db"), `"replicas":2`) {
-			t.Errorf("%v, after %d writes; the objects are %s and %s", err, -s.writes, got, s.text(setsAt+"db"))
+		if err != nil || !strings.Contains(got, `"volumeName":"copy"`) || !strings.Contains(got, "fast") ||
+			!strings.Contains(got, "new") || strings.Contains(got, "bind-completed") {
+			t.Errorf("%v; the claim is %s", err, got)
+		}
+		if !strings.Contains(s.text(copyVolumeAt), `{"name":"data-db-0","uid":"new"}`) || s.text(copyAt) != "null" ||
+			!strings.Contains(s.text(setsAt+"db"), `"replicas":2`) {
+			t.Errorf("the objects are %s, %s and %s", s.text(copyVolumeAt), s.text(copyAt), s.text(setsAt+"db"))
 		}
 	}
 }
 
-func TestRestoreKeepsClaimWithoutSnapshot(t *testing.T) {
-	s, k := newAPIServer(t)
-	s.merge(snapshotsAt+"till-data-db-0-1", `{"metadata": {"labels": {"roost.local/snapshots": "1"}},
-		"status": {"readyToUse": true}}`)
-	from := &snapshot{api.ApplicationSnapshots{ID: "1", Claims: []string{"data-db-0"}}, 0}
-	plan, err := k.planRestore(t.Context(), till(), from, "")
-	if err == nil {
-		err = k.pruneSnapshots(t.Context(), till(), nil)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = k.restore(t.Context(), till(), plan)
-	if !isFinal(err) || !strings.Contains(s.text(claimsAt+"data-db-0"), "old") {
-		t.Errorf("%v; the claim is %s", err, s.text(claimsAt+"data-db-0"))
+func TestFailedRestoreKeepsClaim(t *testing.T) {
+	for name, fail := range map[string]func(*apiServer, *kubernetes, *snapshot) error{
+		"the snapshot is deleted": func(s *apiServer, k *kubernetes, from *snapshot) error {
+			delete(s.objects, snapshotsAt+"till-data-db-0-1")
+			_, err := k.planRestore(t.Context(), till(), from, "")
+			return err
+		},
+		"the copy never gets a volume": func(s *apiServer, k *kubernetes, from *snapshot) error {
+			s.merge(copyAt, `{"metadata": {"creationTimestamp": "2020-01-01T00:00:00Z"}}`)
+			_, err := k.planRestore(t.Context(), till(), from, "")
+			return err
+		},
+		"the copy is deleted": func(s *apiServer, k *kubernetes, from *snapshot) error {
+			plan := planCopied(t, s, k, from)
+			s.merge(copyVolumeAt, `{"status": {"phase": "Released"}}`)
+			return k.restore(t.Context(), till(), plan)
+		},
+	} {
+		s, k, from := beginRestore(t)
+		err := fail(s, k, from)
+		if !isFinal(err) || !strings.Contains(s.text(claimsAt+"data-db-0"), "old") || s.text(copyAt) != "null" ||
+			!strings.Contains(s.text(setsAt+"db"), `"replicas":2`) {
+			t.Errorf("%s: %v; the objects are %v", name, err, s.objects)
+		}
 	}
 }

@@ -14,74 +14,104 @@ import (
 	"roost/appliance/component/kubernetes/kube"
 )
 
-// A claim cannot change its volume, so a restore deletes it and creates one of the same name from the snapshot. The
-// record has the new claims before the first deletion, and the new ones name the claims that they have replaced.
+// A claim cannot change its volume, so a restore deletes it and creates one of the same name. That begins only when
+// every snapshot has been copied to a volume (copy.go), and the record has the new claims, which name those volumes.
 
-const replacesAnnotation = "roost.local/replaces" // UID of the former claim
-
+// planRestore fails until all copies are complete. The application runs meanwhile, and a refusal changes nothing.
 func (k *kubernetes) planRestore(
 	ctx context.Context, t target, from *snapshot, security string,
 ) (plan *restore, err error) {
 	err = k.in(ctx, t, func(s space) error {
-		if err := k.checkNamespace(ctx, s, security); err != nil {
-			return err
+		if err = k.checkNamespace(ctx, s, security); err == nil {
+			plan, err = s.planRestore(ctx, from)
 		}
-		claims, workloads, err := s.claims(ctx)
-		if err != nil {
-			return err
+		if isFinal(err) {
+			return cmp.Or(s.deleteCopies(ctx, from.Claims, from.ID), err)
 		}
-		planned := &restore{ID: from.ID, Claims: map[string]kube.Object{}, Replicas: map[string]int{}}
-		for _, name := range from.Claims {
-			i := slices.IndexFunc(claims, func(c claim) bool { return c.Metadata.Name == name })
-			if i < 0 {
-				return refuse("the application no longer has the claim %s", name)
-			}
-			if err := s.checkSnapshot(ctx, name, from.ID); err != nil {
-				return err
-			}
-			planned.Claims[name] = s.replacementOf(&claims[i], from.ID)
-		}
-		for _, w := range workloads {
-			if w.kind != "DaemonSet" {
-				planned.Replicas[w.path] = w.Spec.Replicas
-			}
-		}
-		plan = planned
-		return nil
+		return err
 	})
 	return plan, err
 }
 
-// replacementOf returns a claim with the same settings and the data of a snapshot.
-func (s space) replacementOf(c *claim, id string) kube.Object {
-	annotations := map[string]string{}
-	for key, value := range c.Metadata.Annotations {
-		if domain, _, _ := strings.Cut(key, "/"); !strings.HasSuffix(domain, ".kubernetes.io") { // not of its binding
-			annotations[key] = value
+func (s space) planRestore(ctx context.Context, from *snapshot) (*restore, error) {
+	claims, workloads, err := s.claims(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plan := &restore{ID: from.ID, Claims: map[string]kube.Object{}, Replicas: map[string]int{}}
+	var waiting error
+	for _, name := range from.Claims {
+		i := slices.IndexFunc(claims, func(c claim) bool { return c.Metadata.Name == name })
+		if i < 0 {
+			return nil, refuse("the application no longer has the claim %s", name)
+		}
+		volume, err := s.copySnapshot(ctx, &claims[i], from.ID)
+		if isFinal(err) {
+			return nil, err
+		}
+		waiting = cmp.Or(waiting, err)
+		plan.Claims[name] = s.replacementOf(&claims[i], volume)
+	}
+	if waiting != nil {
+		return nil, waiting
+	}
+	for _, w := range workloads {
+		if w.kind != "DaemonSet" {
+			plan.Replicas[w.path] = w.Spec.Replicas
 		}
 	}
-	annotations[replacesAnnotation] = c.Metadata.UID
-	settings := kube.Object{"dataSource": kube.Object{
-		"apiGroup": "snapshot.storage.k8s.io", "kind": "VolumeSnapshot", "name": s.snapshotName(c.Metadata.Name, id),
-	}}
+	return plan, nil
+}
+
+// replacementOf returns a claim with the same name and settings, and another volume.
+func (s space) replacementOf(c *claim, volume string) kube.Object {
+	annotations := maps.Clone(c.Metadata.Annotations)
+	maps.DeleteFunc(annotations, func(key, _ string) bool { // those of its binding
+		domain, _, _ := strings.Cut(key, "/")
+		return strings.HasSuffix(domain, ".kubernetes.io")
+	})
+	return s.claimLike(c, kube.Object{"name": c.Metadata.Name, "labels": c.Metadata.Labels, "annotations": annotations},
+		kube.Object{"volumeName": volume})
+}
+
+// claimLike completes the metadata and the spec of a new claim with the settings of an existing one.
+func (s space) claimLike(c *claim, metadata, settings kube.Object) kube.Object {
+	metadata["namespace"] = s.namespace()
 	for _, field := range []string{"accessModes", "resources", "storageClassName", "volumeMode"} {
 		settings[field] = c.Spec[field]
 	}
-	return kube.Object{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "spec": settings, "metadata": kube.Object{
-		"name": c.Metadata.Name, "namespace": s.namespace(), "labels": c.Metadata.Labels, "annotations": annotations,
-	}}
+	return kube.Object{"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": settings}
 }
 
-// restore fails until all claims are replaced. The application is stopped meanwhile. After a refusal, it
-// runs again, and a claim whose snapshot is gone has its former data.
+func (s space) createClaim(ctx context.Context, c kube.Object) error {
+	body, _ := json.Marshal(c) // it was decoded from JSON
+	return s.Do(ctx, http.MethodPost, s.path("", "persistentvolumeclaims"), "application/json", body, nil)
+}
+
+// volumeOf returns the volume of the new claim with a name.
+func (r *restore) volumeOf(name string) string {
+	settings, _ := r.Claims[name]["spec"].(kube.Object)
+	return fmt.Sprint(settings["volumeName"])
+}
+
+// restore fails until all claims are replaced. The application is stopped meanwhile. After a refusal, it runs again.
 func (k *kubernetes) restore(ctx context.Context, t target, plan *restore) error {
+	names := slices.Sorted(maps.Keys(plan.Claims))
 	return k.in(ctx, t, func(s space) error {
-		var waiting, refused error
-		for _, name := range slices.Sorted(maps.Keys(plan.Claims)) {
-			if err := s.replace(ctx, name, plan); isFinal(err) {
+		var refused, waiting error
+		for _, name := range names {
+			if err := s.reserveCopy(ctx, name, plan); isFinal(err) {
 				refused = err
-			} else {
-				waiting = cmp.Or(waiting, err)
+			} else if err != nil {
+				return err
+			}
+		}
+		if err := s.deleteCopies(ctx, names, plan.ID); err != nil {
+			return err
+		}
+		for _, name := range names {
+			if refused == nil {
+				waiting = cmp.Or(waiting, s.replace(ctx, name, plan))
 			}
 		}
 		if waiting != nil {
@@ -104,17 +134,12 @@ func (s space) scale(ctx context.Context, replicas map[string]int, factor int) e
 
 // replace returns nil if a claim has been replaced.
 func (s space) replace(ctx context.Context, name string, plan *restore) error {
-	body, _ := json.Marshal(plan.Claims[name]) // it was decoded from JSON
-	var want, have claim
-	_ = json.Unmarshal(body, &want)
+	var have claim
 	path := kube.ClaimPath(s.namespace(), name)
 	switch err := s.Get(ctx, path, &have); {
 	case errors.Is(err, kube.ErrNotFound):
-		return s.Do(ctx, http.MethodPost, s.path("", "persistentvolumeclaims"), "application/json", body, nil)
-	case err != nil || have.Metadata.Annotations[replacesAnnotation] == want.Metadata.Annotations[replacesAnnotation]:
-		return err
-	}
-	if err := s.checkSnapshot(ctx, name, plan.ID); err != nil {
+		return s.createClaim(ctx, plan.Claims[name])
+	case err != nil || have.Spec["volumeName"] == plan.volumeOf(name):
 		return err
 	}
 	if err := s.scale(ctx, plan.Replicas, 0); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"go.yaml.in/yaml/v3"
 
+	"roost/appliance/api"
 	"roost/test/e2e"
 	"roost/test/scenario"
 )
@@ -166,5 +167,42 @@ func (f *feeds) write(ctx context.Context) error {
 	title := fmt.Sprint("Offers ", len(f.categories)+1)
 	f.categories = append(f.categories, title)
 	_, err := f.call(ctx, http.MethodPost, `{"title": "`+title+`"}`)
+	return err
+}
+
+// restoreSnapshots keeps the writes before an upgrade, and discards those after it.
+func (f *feeds) restoreSnapshots(ctx context.Context) error {
+	if err := f.write(ctx); err != nil {
+		return err
+	}
+	if err := f.Roost(ctx, "site", "config", "set", "applications.feeds.values.note=upgraded"); err != nil {
+		return err
+	}
+	if err := f.Roost(ctx, "app", "show", "feeds", "--wait"); err != nil {
+		return err
+	}
+	const discarded = "After the upgrade"
+	if _, err := f.call(ctx, http.MethodPost, `{"title": "`+discarded+`"}`); err != nil {
+		return err
+	}
+	var status api.Application
+	if err := f.Query(ctx, &status, "app", "show", "feeds"); err != nil || len(status.Snapshots) != 1 {
+		return cmp.Or(err, fmt.Errorf("the snapshots are %+v, want one", status.Snapshots))
+	}
+	began := time.Now()
+	if err := f.Roost(ctx, "app", "restore", "feeds", status.Snapshots[0].ID, "--yes", "--wait"); err != nil {
+		return err
+	}
+	if err := f.check(ctx); err != nil {
+		return err
+	}
+	f.Figure("return of the application to its snapshots", e2e.Since(began))
+	if stored, err := f.call(ctx, http.MethodGet, ""); err != nil || strings.Contains(stored, discarded) {
+		return cmp.Or(err, fmt.Errorf("the application still has a later write: %s", stored))
+	}
+	volumes, err := f.Kubectl(ctx, "", "get", "persistentvolumeclaims", "--namespace=feeds", "--output=name")
+	if err == nil && strings.TrimSpace(volumes) != "persistentvolumeclaim/data-feeds-db-0" {
+		err = fmt.Errorf("the application has the claims %s", volumes)
+	}
 	return err
 }

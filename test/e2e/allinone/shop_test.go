@@ -72,6 +72,9 @@ func openShop(t *testing.T, scenario string, withCeph bool) *shop {
 		}
 		return s.feeds.check(ctx)
 	})
+	if withCeph {
+		s.Step("the application returns to the snapshots from before an upgrade", s.feeds.restoreSnapshots)
+	}
 	s.Step("set up the backups, and keep the recovery kit, the root key and the release", s.fillSafe)
 	s.backUp()
 	return s
