@@ -189,6 +189,8 @@ type CampaignSite struct {
 	ReasonCode Code `json:"reasonCode,omitempty" enum:"stalled,deselected,skips-release"`
 	// Number of hosts that the site's present update has finished.
 	Hosts int `json:"hosts,omitempty"`
+	// Largest share of its packages that the site has reported as copied, in percent.
+	Copied int `json:"copied,omitempty"`
 	// Time of its last progress; absent while the campaign expects none.
 	Progressed time.Time `json:"progressed,omitzero"`
 	// A person has accepted the failure of this site, so it no longer counts.

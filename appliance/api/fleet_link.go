@@ -137,7 +137,7 @@ type TaskStatus struct {
 	Window bool      `json:"window,omitempty"` // the site waits for its update window
 	Queued bool      `json:"queued,omitempty"` // the site waits only for the hub, other sites or another task
 	Hosts  int       `json:"hosts,omitempty"`  // number of hosts that the site's present update has finished
-	// Share of the package that the site is copying, in percent and in steps of 10.
+	// Share of the packages that the site has copied, in percent and in steps of 10.
 	Copied int `json:"copied,omitempty"`
 	// The change was rolled back because the site could not reach the hub with it.
 	Uplink bool `json:"uplink,omitempty"`

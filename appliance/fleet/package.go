@@ -54,8 +54,8 @@ func (m *Manager) requirePackages(ctx context.Context, packages []string) error 
 func (m *Manager) stagePackages(ctx context.Context, r *Record, task *api.Task, packages []string) (bool, error) {
 	missing, err := m.missingPackages(ctx, packages)
 	if err == nil {
-		err = m.copyPackages(ctx, r, missing, func(done, total int64) {
-			percent := int(10*done/max(total, 1)) * 10 // each report crosses the same uplink
+		err = m.copyPackages(ctx, r, missing, func(percent int) {
+			percent -= percent % 10 // each report crosses the same uplink
 			m.setStatus(&m.order, api.TaskStatus{ID: task.ID, State: api.TaskStaging, Copied: percent})
 		})
 	}
@@ -65,10 +65,8 @@ func (m *Manager) stagePackages(ctx context.Context, r *Record, task *api.Task, 
 	return len(missing) > 0, err
 }
 
-// copyPackages copies packages from the hub. progress may be nil.
-func (m *Manager) copyPackages(
-	ctx context.Context, r *Record, missing []pack.Ref, progress func(done, total int64),
-) error {
+// copyPackages copies packages from the hub. Each has an equal share of the progress.
+func (m *Manager) copyPackages(ctx context.Context, r *Record, missing []pack.Ref, progress func(percent int)) error {
 	if len(missing) == 0 {
 		return nil
 	}
@@ -91,8 +89,10 @@ func (m *Manager) copyPackages(
 		return err
 	}
 	defer from.Close()
-	for _, ref := range missing {
-		err := m.config.Packages.Copy(ctx, hub(), ref, from, progress)
+	for i, ref := range missing {
+		err := m.config.Packages.Copy(ctx, hub(), ref, from, func(done, total int64) {
+			progress((100*i + int(100*done/max(total, 1))) / len(missing))
+		})
 		if api.NotFound.In(err) {
 			return api.NotFound.Errorf("the hub does not have the package %s; send it with roost app push", ref)
 		} else if err != nil {
@@ -131,7 +131,7 @@ func (m *Manager) copyAwaited(ctx context.Context) error {
 		}
 		missing, err := m.missingPackages(ctx, []string{a.Desired.Package})
 		if err == nil {
-			err = m.copyPackages(ctx, r, missing, nil)
+			err = m.copyPackages(ctx, r, missing, func(int) {})
 		}
 		errs = append(errs, err)
 	}

@@ -159,7 +159,7 @@ func (h *Hub) explain(r *run, s *api.CampaignSite) string {
 	case site.Task.ID == campaign.TaskID(&r.Campaign, s) && site.Task.Reason != "":
 		return site.Task.Reason
 	case site.Task.ID == campaign.TaskID(&r.Campaign, s) && site.Task.Copied > 0:
-		return fmt.Sprintf("it has copied %d %% of a package", site.Task.Copied)
+		return fmt.Sprintf("it has copied %d %% of its packages", site.Task.Copied)
 	case s.State.Pending() && !campaign.Proceeds(&r.Campaign):
 		return "the campaign is " + string(r.State)
 	case s.State == api.TaskStaged && s.Wave > r.Wave:

@@ -14,9 +14,10 @@ func track(s api.CampaignSite, task api.TaskStatus, expected bool, now time.Time
 	switch {
 	case !expected || task.Window || task.Queued:
 		s.Progressed = time.Time{}
-	case s.Progressed.IsZero() || task.Hosts != s.Hosts:
+	case s.Progressed.IsZero() || task.Hosts != s.Hosts || task.Copied > s.Copied:
 		s.Progressed = now
 		s.Hosts = task.Hosts
+		s.Copied = max(s.Copied, task.Copied) // a download that keeps starting again makes no progress
 	}
 	return s
 }

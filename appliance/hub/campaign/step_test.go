@@ -197,6 +197,12 @@ func TestStall(t *testing.T) {
 		"slow": {
 			func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskUpdating, Hosts: n} }, api.Running,
 		},
+		"slow download": {
+			func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaging, Copied: 10 * n} }, api.Running,
+		},
+		"download that starts again": {
+			func(n int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaging, Copied: n % 2} }, api.Stopped,
+		},
 		"before its window": {
 			func(int) api.TaskStatus { return api.TaskStatus{State: api.TaskStaged, Window: true} }, api.Running,
 		},
