@@ -271,6 +271,7 @@ func (a *till) failOtherwise(ctx context.Context) error {
 		{"{values: {migration: hangs}, timeout: 15s}", ""},
 		{"{values: {image: apps.invalid/other:1}}", "the package does not have its image apps.invalid/other:1"},
 		{"{values: {clusterRole: true}}", "forbidden"},
+		{"{values: {reader: User}}", "only to the service accounts of its namespace"},
 	} {
 		if err := a.configure(ctx, c.fields); err != nil {
 			return err

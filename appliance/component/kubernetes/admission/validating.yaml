@@ -93,3 +93,29 @@ apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
 metadata: {name: roost-application-claims.static.k8s.io}
 spec: {policyName: roost-application-claims.static.k8s.io, validationActions: [Deny]}
+---
+# An operator may supply a chart, and must not be able to give rights to other people or namespaces with it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata: {name: roost-application-bindings.static.k8s.io}
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+      - {apiGroups: [rbac.authorization.k8s.io], apiVersions: [v1], operations: [CREATE, UPDATE], resources: [rolebindings]}
+  matchConditions:
+    - name: confined-helm
+      expression: >-
+        request.userInfo.username.startsWith('roost:application:') && !('system:masters' in request.userInfo.groups)
+    - name: changed # an adopted release can still return to its former revision
+      expression: oldObject == null || object.?subjects != oldObject.?subjects
+  validations:
+    - expression: >-
+        object.?subjects.orValue([]).all(s,
+        s.kind == 'ServiceAccount' && s.?namespace.orValue(request.namespace) == request.namespace)
+      message: a chart can give roles only to the service accounts of its namespace, unless an admin sets clusterWide
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata: {name: roost-application-bindings.static.k8s.io}
+spec: {policyName: roost-application-bindings.static.k8s.io, validationActions: [Deny]}

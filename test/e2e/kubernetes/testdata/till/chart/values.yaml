@@ -3,3 +3,4 @@ probe: /state
 migration: works
 clusterRole: false
 archive: true
+reader: ServiceAccount

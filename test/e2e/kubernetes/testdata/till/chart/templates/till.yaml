@@ -48,3 +48,9 @@ kind: ClusterRole
 metadata: {name: "{{ .Release.Name }}"}
 rules: [{apiGroups: [""], resources: [nodes], verbs: [list]}]
 {{- end }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata: {name: till}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: view}
+subjects: [{kind: "{{ .Values.reader }}", name: default}]
