@@ -9,7 +9,8 @@ import (
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
+
+	"roost/appliance/spec/document"
 )
 
 // Table is the output of a command: rows for the table formats, and a value for JSON and YAML.
@@ -28,7 +29,7 @@ func (t Table) Print(w io.Writer, format string) error {
 		enc.SetIndent("", "  ")
 		return enc.Encode(t.Value)
 	case "yaml":
-		return writeYAML(w, t.Value)
+		return document.Write(w, t.Value)
 	case "table", "wide":
 		tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 		oneLine := strings.NewReplacer("\n", "; ", "\t", " ") // hosts join their errors with newlines
@@ -58,27 +59,4 @@ func FormatFlag(c *cobra.Command, words ...string) *string {
 	c.Flags().VarP(choice{&format, words}, "output", "o", "output format: "+Either(words))
 	Offer(c, "output", cobra.FixedCompletions(words, cobra.ShellCompDirectiveNoFileComp))
 	return &format
-}
-
-// writeYAML writes a value as block-style YAML with its JSON field names and order.
-func writeYAML(w io.Writer, value any) error {
-	text, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	var node yaml.Node
-	if err := yaml.Unmarshal(text, &node); err != nil {
-		return err
-	}
-	clearStyle(&node)
-	enc := yaml.NewEncoder(w)
-	enc.SetIndent(2)
-	return enc.Encode(&node)
-}
-
-func clearStyle(n *yaml.Node) {
-	n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
-	for _, child := range n.Content {
-		clearStyle(child)
-	}
 }

@@ -118,7 +118,9 @@ func Write(w io.Writer, value any) error {
 }
 
 func plainStyle(n *yaml.Node) {
-	n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
+	if _, isWord := parseBooleanWord(n.Value); !isWord {
+		n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
+	}
 	for _, c := range n.Content {
 		plainStyle(c)
 	}

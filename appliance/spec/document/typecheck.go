@@ -40,6 +40,9 @@ func (c *checker) check(n *yaml.Node, name string, t reflect.Type) error {
 	if p.Implements(jsonUnmarshaler) && t.Kind() != reflect.Struct || p.Implements(textUnmarshaler) ||
 		t.Kind() == reflect.Interface {
 		KeepText(n)
+		if t.Kind() == reflect.Interface || t.Name() == "Values" {
+			convertBooleans(n)
+		}
 		return nil // the type validates its own input
 	}
 	switch n.Kind {
@@ -156,11 +159,7 @@ func (c *checker) checkScalar(n *yaml.Node, name string, t reflect.Type) error {
 		n.Tag = "!!str"
 		return nil
 	case reflect.Bool:
-		words := []string{"no", "yes", "off", "on", "n", "y"} // of YAML 1.1, which netplan reads
-		if i := slices.Index(words, strings.ToLower(n.Value)); i >= 0 && n.Style == 0 {
-			n.Tag = "!!bool"
-			n.Value = strconv.FormatBool(i%2 == 1)
-		}
+		convertBooleans(n)
 		if n.Tag == "!!bool" {
 			return nil
 		}
