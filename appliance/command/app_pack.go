@@ -115,7 +115,7 @@ func (o *packOptions) run(c *cobra.Command, path string) error {
 
 // checkFiles refuses an output that is not a package, and files that must not travel in the chart.
 func (o *packOptions) checkFiles(chart *packer.Chart) error {
-	for _, file := range []string{o.out, o.update} {
+	for _, file := range append([]string{o.out, o.update}, o.values...) {
 		if file != "" && chart.Contains(file) {
 			return fmt.Errorf("cannot pack %s: %s would become a part of it; move it, or list it in .helmignore",
 				chart.Name, file)

@@ -103,7 +103,7 @@ func dependencyHint(dir string) string {
 	return ""
 }
 
-// Contains reports whether a file of this computer has become a part of the chart.
+// Contains reports whether a file of this computer, other than the default values, has become a part of the chart.
 func (c *Chart) Contains(file string) bool {
 	target, err := os.Stat(file)
 	if err != nil {
@@ -111,7 +111,7 @@ func (c *Chart) Contains(file string) bool {
 	}
 	for name := range c.files {
 		info, err := os.Stat(filepath.Join(c.source, filepath.FromSlash(name)))
-		if err == nil && os.SameFile(info, target) {
+		if err == nil && os.SameFile(info, target) && name != "values.yaml" {
 			return true
 		}
 	}

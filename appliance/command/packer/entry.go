@@ -66,12 +66,19 @@ func (e *Entry) read(chart string) (err error) {
 	default:
 		e.Name = chart
 	}
-	found := false
-	e.application, found = config.Applications[e.Name]
-	if !found {
+	fields, err := parse(e.text) // a null removes a value, as at a site
+	if err != nil {
+		return err
+	}
+	found, err := applicationIn(fields, e.Name)
+	if err != nil {
+		return err
+	}
+	if found == nil {
 		return fmt.Errorf(`it has no application %s; add applications: {%[1]s: {package: ""}}, or choose one with --name`,
 			e.Name)
 	}
+	e.application = *found
 	return nil
 }
 

@@ -65,7 +65,8 @@ func (h Helm) render(ctx context.Context, c *Chart, v Variant, files []string, f
 	if v.Source != "" {
 		with = " with the values of " + v.Source
 	}
-	return nil, fmt.Errorf("cannot render %s%s: %s", c.Name, with, redact(err.Error(), v.Application))
+	return nil, fmt.Errorf("cannot render %s%s: %s; give stand-ins for secret or missing values with --values",
+		c.Name, with, redact(err.Error(), v.Application))
 }
 
 // redact removes secret values from a message. A schema or a template may quote one that it refuses.
