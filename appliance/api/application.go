@@ -43,6 +43,8 @@ type Application struct {
 	Reason string    `json:"reason,omitempty"` // why it waits, is not ready, or has failed
 	// Workloads of the running version that have too few ready pods, also if another version has failed.
 	Unready string `json:"unready,omitempty"`
+	// Reason why its last restore of snapshots has failed; absent after the next change.
+	RestoreError string `json:"restoreError,omitempty"`
 	// Last failure since the running version was installed, also if the configuration has returned to that.
 	Failure *ApplicationFailure `json:"failure,omitempty"`
 

@@ -1,5 +1,7 @@
 package api
 
+import "cmp"
+
 // Limits of the applications in a report.
 const (
 	MaxReportApplications = 60 // a configuration has at most 50, and others may be on their way out
@@ -24,7 +26,10 @@ func (a *Application) Reported() FleetApplication {
 	switch f := a.Failure; {
 	case f != nil && (a.State == ApplicationReady || a.State == ApplicationFailed):
 		out.Attempted = &f.Version
-		out.Reason = f.Reason
+		out.Reason = cmp.Or(a.Reason, f.Reason)
+		if a.Unready != "" {
+			out.Reason = a.Unready + "; " + out.Reason
+		}
 		out.Events = f.Events
 	case a.State != ApplicationReady && a.State != ApplicationUnready:
 		out.Attempted = a.Desired

@@ -79,8 +79,8 @@ func appRestoreCommand() *cobra.Command {
 		Use:   "restore NAME SNAPSHOTS",
 		Short: "Return an application's claims to their snapshots from before an upgrade",
 		Long: "Stop an application, replace its claims by their snapshots from before an upgrade, and start it again. " +
-			"All later writes are lost. roost app show lists the snapshots. The package that ran before that upgrade " +
-			"must be running, so run roost app rollback first if the upgrade has succeeded.",
+			"All later writes are lost. roost app show lists the snapshots. If the upgrade has succeeded, run roost " +
+			"app rollback first. If the former version then fails on the present data, this command installs it.",
 		Example: "  roost app restore feeds 20270110-031500 --wait", Args: cli.Exact(2),
 	}
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")

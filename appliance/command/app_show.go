@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -86,10 +87,15 @@ func appShowCommand() *cobra.Command {
 type applicationReport struct {
 	format *string
 	wait   cli.Wait
+	// A restore has succeeded even if the configuration still has a version that has failed.
+	isRestore bool
 }
 
+// unreadyLimit is the time for which a command waits for the pods of an application at rest.
+const unreadyLimit = 5 * time.Minute
+
 func newApplicationReport(c *cobra.Command) *applicationReport {
-	r := &applicationReport{format: cli.OutputFlag(c)}
+	r := &applicationReport{format: cli.OutputFlag(c), isRestore: c.Name() == "restore"}
 	r.wait.Define(c, "wait until the site has finished its change of the application")
 	return r
 }
@@ -106,10 +112,15 @@ func (r *applicationReport) print(c *cobra.Command, site *client.Client, a *api.
 	} else if err := (cli.Table{Value: a}).Print(c.OutOrStdout(), *r.format); err != nil {
 		return err
 	}
-	if r.wait.On && a.State != api.ApplicationReady {
-		return fmt.Errorf("application %s is in the state %s: %s", a.Name, a.State, a.Reason)
+	switch {
+	case !r.wait.On || a.State == api.ApplicationReady:
+		return nil
+	case r.isRestore && a.RestoreError == "" && a.Unready != "":
+		return fmt.Errorf("application %s has the data of its snapshots, but is not ready: %s", a.Name, a.Unready)
+	case r.isRestore && a.RestoreError == "":
+		return nil
 	}
-	return nil
+	return fmt.Errorf("application %s is in the state %s: %s", a.Name, a.State, a.Reason)
 }
 
 // await waits until an application is at rest. Its pods may need a moment after a rollback or a restore.
@@ -119,14 +130,19 @@ func (r *applicationReport) await(c *cobra.Command, site *client.Client, a *api.
 		Hint:    "roost app show " + a.Name + cli.SiteFlag(c) + " shows it",
 		Timeout: r.wait.Timeout,
 	}
+	lastChange := time.Now()
 	err := follow.Until(c.Context(), c.ErrOrStderr(), options, func(ctx context.Context) (follow.Progress, error) {
 		now, err := site.Application(ctx, a.Name)
 		if err != nil {
 			return follow.Progress{}, err
 		}
 		a = now
-		if a.IsChanging() || a.State == api.ApplicationUnready {
+		switch {
+		case a.IsChanging():
+			lastChange = time.Now()
 			return follow.Step(strings.TrimSuffix(string(a.State)+": "+a.Reason, ": ")), nil
+		case a.Unready != "" && time.Since(lastChange) < unreadyLimit:
+			return follow.Step("unready: " + a.Unready), nil
 		}
 		return follow.Progress{Done: true}, nil
 	})

@@ -43,6 +43,7 @@ const (
 type Manager struct {
 	config  Config
 	cluster cluster
+	now     func() time.Time
 	slots   chan struct{} // has an element for each worker
 
 	mu    sync.Mutex
@@ -61,7 +62,7 @@ type note struct {
 // New returns a manager.
 func New(config Config) *Manager {
 	return &Manager{
-		config: config, cluster: &kubernetes{access: config.Kubernetes, run: config.Helm},
+		config: config, cluster: &kubernetes{access: config.Kubernetes, run: config.Helm}, now: time.Now,
 		slots: make(chan struct{}, maxWorkers), notes: map[string]note{},
 	}
 }
@@ -161,7 +162,7 @@ func (m *Manager) round(ctx context.Context, workers *sync.WaitGroup) (active bo
 			continue
 		}
 		if idle {
-			workers.Go(func() { m.observe(ctx, name, r) })
+			workers.Go(func() { m.setNote(name, m.observe(ctx, name, r)) })
 		} else {
 			workers.Go(func() { m.work(ctx, name) })
 		}
@@ -201,7 +202,8 @@ func (m *Manager) noteOf(name string, r *record) note {
 	return note{}
 }
 
-func (m *Manager) observe(ctx context.Context, name string, r *record) {
+// observe returns the note of an application at rest.
+func (m *Manager) observe(ctx context.Context, name string, r *record) note {
 	n := note{serial: r.Serial}
 	if r.Running != nil {
 		var err error
@@ -211,7 +213,7 @@ func (m *Manager) observe(ctx context.Context, name string, r *record) {
 		}
 	}
 	n.due = time.Now().Add(observeInterval)
-	m.setNote(name, n)
+	return n
 }
 
 // work performs the steps of an application, until it needs none or must wait.
@@ -224,7 +226,7 @@ func (m *Manager) work(ctx context.Context, name string) {
 	case <-ctx.Done():
 		return
 	}
-	w := &worker{name: name, token: rand.Text(), cluster: m.cluster, registry: m.config.Registry, now: time.Now}
+	w := &worker{name: name, token: rand.Text(), cluster: m.cluster, registry: m.config.Registry, now: m.now}
 	for {
 		s, err := m.load(ctx)
 		if err != nil {
@@ -236,6 +238,11 @@ func (m *Manager) work(ctx context.Context, name string) {
 			return
 		}
 		changed, err := w.perform(ctx, step, *r, f)
+		if err == nil && changed != nil && !changed.isBusy() { // it must not count as ready before its pods are
+			n = m.observe(ctx, name, changed)
+			n.serial++ // as save does
+			m.setNote(name, note{busy: true, serial: n.serial, unready: n.unready})
+		}
 		if err == nil {
 			err = m.save(ctx, name, r, changed)
 		}

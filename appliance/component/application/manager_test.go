@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -42,6 +43,11 @@ func newSite(t *testing.T) *site {
 		},
 	})
 	s.cluster = &s.world
+	clock := time.Now()
+	s.now = func() time.Time { // the IDs of snapshots count seconds
+		clock = clock.Add(time.Second)
+		return clock
+	}
 	s.configure(nil)
 	return s
 }
@@ -175,4 +181,26 @@ func TestClusterWideNeedsAdmin(t *testing.T) {
 	}
 	s.configure(entry("good2"))
 	s.expect(api.ApplicationFailed, "good1", "application-failed")
+}
+
+// TestRestoreAfterMigration returns to a version that cannot read the data of its successor.
+func TestRestoreAfterMigration(t *testing.T) {
+	s := newSite(t)
+	for _, value := range []string{"good1", "good2"} {
+		s.configure(entry(value))
+		s.expect(api.ApplicationReady, value)
+	}
+	id := s.expect(api.ApplicationReady, "good2").Snapshots[0].ID
+	s.migrated = "good1"
+	s.must(s.Rollback(t.Context(), operator, "till", &api.ApplicationRollback{}))
+	s.expect(api.ApplicationFailed, "good2", "application-failed")
+	s.must(s.Restore(t.Context(), admin, "till", &api.ApplicationRestore{Snapshots: id, DiscardWrites: true}))
+	s.problem = "StatefulSet db has 0 of 1 pods ready"
+	s.work(t.Context(), "till")
+	s.expectAtOnce(api.ApplicationUnready)
+	s.problem = ""
+	s.expect(api.ApplicationReady, "good1")
+	if s.migrated != "" {
+		t.Error("the claims were not restored")
+	}
 }

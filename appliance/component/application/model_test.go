@@ -36,6 +36,7 @@ type world struct {
 	snapshots []string
 	upgrades  int // runs of helm upgrade
 	problem   string
+	migrated  string // value of a version that cannot become ready on the present data
 }
 
 type revision struct{ value, status string }
@@ -77,8 +78,11 @@ func (w *world) TagImages(context.Context, store.Actor, *pack.Package) error { r
 func (w *world) prepare(context.Context, target, string) error               { return w.effect() }
 func (w *world) clearAway(context.Context, target) error                     { return w.effect() }
 func (w *world) unbind(context.Context, target) error                        { return w.effect() }
-func (w *world) restore(context.Context, target, *restore) error             { return w.effect() }
 func (w *world) unready(context.Context, target) (string, error)             { return w.problem, nil }
+
+func (w *world) restore(context.Context, target, *restore) error {
+	return w.effect(func() { w.migrated = "" })
+}
 
 func (w *world) events(_ context.Context, t target, _ time.Time) []string {
 	return []string{"the probe fails with " + t.Secrets["till"]["admin"].Password}
@@ -132,7 +136,7 @@ func (w *world) helm(_ context.Context, _ target, job *helm.Job, _ io.Reader) er
 		panic("an upgrade has found another operation in progress")
 	case strings.HasPrefix(value, "invalid"):
 		return &helm.FailedError{Reason: "the schema refuses word-" + value}
-	case strings.HasPrefix(value, "bad"):
+	case strings.HasPrefix(value, "bad"), value == w.migrated && !job.NoWait:
 		return cmp.Or[error](w.deploy(value, "failed"), &helm.FailedError{Reason: "not ready"})
 	default:
 		return w.deploy(value, "deployed")
@@ -224,7 +228,7 @@ func (m *model) check() {
 	case m.entry != nil && (a.State == api.ApplicationReady) != (m.live == valueOf(m.entry)),
 		m.entry != nil && a.IsChanging():
 		m.Fatalf("%v is %s, and %q runs", m.entry, a.State, m.live)
-	case len(r.Snapshots) > keptSnapshots+1 || len(m.snapshots) > keptSnapshots+2:
+	case len(r.Snapshots) > keptSnapshots+2 || len(m.snapshots) > keptSnapshots+3:
 		m.Fatalf("the snapshots are %v", m.snapshots)
 	}
 	for _, s := range r.Snapshots {
@@ -352,7 +356,7 @@ func TestSnapshotsOutlastFailedAttempts(t *testing.T) {
 		}
 		got = append(got, ids)
 	}
-	want := [][]string{{"0"}, {"1", "0"}, {"2", "1"}, {"3", "2", "1"}, {"4", "3", "1"}, {"5", "4"}}
+	want := [][]string{{"0"}, {"1", "0"}, {"2", "1", "0"}, {"3", "2", "1", "0"}, {"4", "3", "1", "0"}, {"5", "4"}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("kept %v, want %v", got, want)
 	}

@@ -94,6 +94,7 @@ type snapshot struct {
 // restore is the replacement of claims by their snapshots.
 type restore struct {
 	ID       string                 `json:"id"`
+	Package  string                 `json:"package,omitempty"`  // package that has written the snapshots, if it is known
 	Claims   map[string]kube.Object `json:"claims,omitempty"`   // the new claims by name; nil until they are planned
 	Replicas map[string]int         `json:"replicas,omitempty"` // replicas to return to, by the path of the workload
 }
@@ -135,6 +136,11 @@ func (r *record) rollbackTarget(entry *spec.Application) *version {
 		return r.Previous
 	}
 	return r.Running
+}
+
+// readsData reports whether the running version has a package, or that is unknown.
+func (r *record) readsData(ofPackage string) bool {
+	return r.Running != nil && (ofPackage == "" || ofPackage == r.Running.Entry.Package)
 }
 
 // isBlocked reports whether an entry has failed, and must not be tried again.
@@ -185,17 +191,18 @@ func (r record) unblocked() record {
 	return r
 }
 
-// keptSnapshots is the number of recent snapshots of each claim. One more may be kept.
+// keptSnapshots is the number of recent snapshots of each claim. Two more may be kept.
 const keptSnapshots = 2
 
 // snapshotsAfter returns the snapshots to keep after a new one. The first from the time of the running version
-// remains too, because each later one may have the writes of a failed version.
+// remains too, because each later one may have the writes of a failed version. So does the last from before that time,
+// which the previous version can read.
 func snapshotsAfter(list []snapshot, next snapshot) (kept []snapshot) {
 	list = slices.DeleteFunc(slices.Clone(list), func(s snapshot) bool { return s.ID == next.ID })
 	list = slices.Insert(list, 0, next)
 	for i, s := range list {
 		isFirst := s.Running == next.Running && (i == len(list)-1 || list[i+1].Running != next.Running)
-		if i < keptSnapshots || isFirst {
+		if i < keptSnapshots || isFirst || s.Running != next.Running && list[i-1].Running == next.Running {
 			kept = append(kept, s)
 		}
 	}

@@ -52,16 +52,22 @@ func (m *Manager) Restore(
 ) (*api.Application, error) {
 	detail := "snapshots " + api.Sanitize(request.Snapshots, 64)
 	return m.change(ctx, by, "restore application", name, detail, func(r record, f *facts) (record, error) {
-		switch s := r.snapshot(request.Snapshots); {
+		s := r.snapshot(request.Snapshots)
+		switch {
 		case s == nil || r.hasLostSnapshots(f):
 			return r, api.NotFound.Errorf("cannot find the %s of %s; roost app show %[2]s lists them", detail, name)
 		case !request.DiscardWrites:
 			return r, api.Invalid.Errorf("cannot restore %s: confirm the loss of writes with discardWrites", name)
-		case r.Running == nil || s.Package != "" && s.Package != r.Running.Entry.Package:
-			return r, api.Conflict.Errorf("cannot restore %s: the snapshots have the data of %s; return to "+
-				"that version first, with roost app rollback", name, s.Package)
+		case r.Running == nil:
+			return r, api.Conflict.Errorf("cannot restore %s: the site has installed no version of it; create claims "+
+				"from its VolumeSnapshots with kubectl", name)
+		case !r.readsData(s.Package) && (f.entry == nil || f.entry.Package != s.Package):
+			return r, api.Conflict.Errorf("cannot restore %s: the snapshots have the data of %s; run roost app "+
+				"rollback first, even if that version then fails on the present data", name, s.Package)
+		case !r.readsData(s.Package):
+			r = r.unblocked()
 		}
-		r.Restore = &restore{ID: request.Snapshots}
+		r.Restore = &restore{ID: s.ID, Package: s.Package}
 		r.RestoreError = ""
 		return r, nil
 	})

@@ -112,6 +112,7 @@ func statusOf(name string, r *record, f *facts, n note) api.Application {
 	}
 	a.State, a.Reason = stateOf(name, r, f, n)
 	a.Unready = n.unready
+	a.RestoreError = r.RestoreError
 	a.RollbackTarget = r.rollbackTarget(f.entry).public()
 	return a
 }

@@ -51,6 +51,8 @@ func nextUnheld(r *record, f *facts, worker string) step {
 	switch {
 	case r.Attempt != nil:
 		return nextOfAttempt(r.Attempt, f, worker)
+	case r.Restore != nil && needsVersion(r, f):
+		return stepBegin
 	case r.Restore != nil:
 		return stepRestore
 	case r.Removing:
@@ -67,6 +69,12 @@ func nextUnheld(r *record, f *facts, worker string) step {
 		return stepNone
 	}
 	return stepBegin
+}
+
+// needsVersion reports whether a restore must first install the configured version, which has written the snapshots.
+func needsVersion(r *record, f *facts) bool {
+	return !r.readsData(r.Restore.Package) && f.entry != nil && f.entry.Package == r.Restore.Package &&
+		!r.isBlocked(f.entry)
 }
 
 func nextOfAttempt(a *attempt, f *facts, worker string) step {

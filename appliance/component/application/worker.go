@@ -172,7 +172,7 @@ func (w *worker) prepare(ctx context.Context, r record, f *facts) (record, error
 		r.Origin = v.Revision
 		r.Adopted = before.Last > 0
 	}
-	if err == nil && before.Last > 0 {
+	if err == nil && before.Last > 0 && r.Restore == nil {
 		r.Emptied = f.emptied
 		r, err = w.snapshot(ctx, r)
 	}
@@ -216,7 +216,7 @@ func (w *worker) apply(ctx context.Context, r record) (record, error) {
 		err = w.cluster.writeSecrets(ctx, t, entryOf(r.Running))
 	}
 	if err == nil {
-		err = w.upgrade(ctx, v)
+		err = w.upgrade(ctx, v, r.Restore != nil)
 	}
 	if err == nil {
 		return r.committed(w.now()), nil
@@ -237,7 +237,8 @@ func entryOf(v *version) *spec.Application {
 	return &v.Entry
 }
 
-func (w *worker) upgrade(ctx context.Context, v *version) error {
+// upgrade runs Helm. Before a restore, the version cannot become ready yet, and its hooks must not migrate the data.
+func (w *worker) upgrade(ctx context.Context, v *version, beforeRestore bool) error {
 	t := w.target(v)
 	p, err := w.packageOf(ctx, v)
 	if err == nil {
@@ -257,6 +258,8 @@ func (w *worker) upgrade(ctx context.Context, v *version) error {
 		rules.Images[i.Name] = i.Digest
 	}
 	job := &helm.Job{Action: helm.Upgrade, Timeout: t.TimeLimit(), Values: t.HelmValues(), Rules: rules}
+	job.NoHooks = beforeRestore
+	job.NoWait = beforeRestore
 	return w.cluster.helm(ctx, t, job, chart)
 }
 
@@ -382,12 +385,15 @@ func (w *worker) remove(ctx context.Context, t target) error {
 }
 
 func (w *worker) restore(ctx context.Context, r record, f *facts) (_ record, err error) {
-	t := w.target(r.Running)
-	if r.Restore.Claims == nil {
-		r.Restore, err = w.cluster.planRestore(ctx, t, r.snapshot(r.Restore.ID), f.security)
-	} else {
-		err = w.cluster.restore(ctx, t, r.Restore)
-		r.Restore = nil
+	asked := r.Restore
+	r.Restore = nil
+	switch {
+	case !r.readsData(asked.Package):
+		err = refuse("the site could not install %s, whose data they have", asked.Package)
+	case asked.Claims == nil:
+		r.Restore, err = w.cluster.planRestore(ctx, w.target(r.Running), r.snapshot(asked.ID), f.security)
+	default:
+		err = w.cluster.restore(ctx, w.target(r.Running), asked)
 	}
 	if isFinal(err) {
 		r.RestoreError = api.Sanitize(err.Error(), maxReason)

@@ -36,6 +36,7 @@ type Job struct {
 	// These are for an upgrade.
 	Values map[string]any
 	Rules  Rules
+	NoWait bool // it succeeds before the release is ready
 }
 
 // Files in the working directory of a job.
@@ -54,8 +55,10 @@ func (j *Job) arguments() []string {
 	switch j.Action {
 	case Upgrade:
 		args = append(args, "./"+chartFile, "--install", "--reset-values", "--values="+valuesFile,
-			"--post-renderer=roost", "--server-side=true", "--force-conflicts", "--wait", "--wait-for-jobs",
-			"--hide-notes")
+			"--post-renderer=roost", "--server-side=true", "--force-conflicts", "--hide-notes")
+		if !j.NoWait {
+			args = append(args, "--wait", "--wait-for-jobs")
+		}
 	case Rollback:
 		args = append(args, strconv.Itoa(j.Revision), "--server-side=true", "--force-conflicts")
 	case Uninstall: // with --ignore-not-found, it would also succeed if it cannot read the release
