@@ -268,10 +268,10 @@ func (a *till) failOtherwise(ctx context.Context) error {
 	for _, c := range []struct{ fields, reason string }{
 		{"{values: {migration: perhaps}}", "schema"},
 		{"{values: {migration: fails}}", "container migration has exited with status 3"},
-		{"{values: {migration: hangs}, timeout: 15s}", ""},
 		{"{values: {image: apps.invalid/other:1}}", "the package does not have its image apps.invalid/other:1"},
 		{"{values: {clusterRole: true}}", "forbidden"},
 		{"{values: {reader: User}}", "only to the service accounts of its namespace"},
+		{"{values: {migration: hangs}, timeout: 15s}", ""},
 	} {
 		if err := a.configure(ctx, c.fields); err != nil {
 			return err
