@@ -34,7 +34,7 @@ type Access interface {
 const (
 	// userPrefix begins the names of Helm's users. An admission policy refuses their deletions of claims.
 	userPrefix   = "roost:application:" // frozen: in RoleBindings
-	ownerLabel   = "roost.local/application"
+	ownerLabel   = kube.ApplicationLabel
 	enforceLabel = "pod-security.kubernetes.io/enforce"
 	rbacGroup    = "rbac.authorization.k8s.io"
 )

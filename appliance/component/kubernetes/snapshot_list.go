@@ -29,10 +29,19 @@ type snapshotContent struct {
 	Status struct{ SnapshotHandle string }
 }
 
-// Snapshots returns the complete snapshots of Roost's driver that are not about to be deleted.
+type labeled struct{ Metadata kube.Meta }
+
+// Snapshots returns the complete snapshots of Roost's driver that are not about to be deleted. It omits those that the
+// site has taken before the upgrade of an application, because it forgets them by itself if they are lost.
 func (c Claims) Snapshots(ctx context.Context) (all []Snapshot, err error) {
 	var contents map[string]snapshotContent
+	var snapshots map[string]labeled
 	err = c.with(ctx, func(client *kube.Client) (err error) {
+		snapshots, err = kube.ListByName(ctx, client, "/apis/snapshot.storage.k8s.io/v1/volumesnapshots",
+			func(s *labeled) kube.Meta { return s.Metadata })
+		if err != nil {
+			return err
+		}
 		contents, err = kube.ListByName(ctx, client, "/apis/snapshot.storage.k8s.io/v1/volumesnapshotcontents",
 			func(c *snapshotContent) kube.Meta { return c.Metadata })
 		return err
@@ -44,7 +53,8 @@ func (c Claims) Snapshots(ctx context.Context) (all []Snapshot, err error) {
 		content := contents[key]
 		ref := content.Spec.VolumeSnapshotRef
 		volume, name, taken := strings.Cut(content.Status.SnapshotHandle, "@")
-		if taken && content.Spec.Driver == driverName && content.Metadata.Deleted.IsZero() {
+		isSites := snapshots[path.Join(ref.Namespace, ref.Name)].Metadata.Labels[kube.ApplicationLabel] != ""
+		if taken && content.Spec.Driver == driverName && content.Metadata.Deleted.IsZero() && !isSites {
 			all = append(all, Snapshot{path.Join(ref.Namespace, ref.Name), storageInCeph(volume), volume, name})
 		}
 	}

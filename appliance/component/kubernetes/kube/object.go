@@ -61,6 +61,9 @@ type Meta struct {
 	} `json:"ownerReferences,omitempty"`
 }
 
+// ApplicationLabel has the name of the application for which the site has created an object.
+const ApplicationLabel = "roost.local/application" // frozen: stored in Kubernetes
+
 // Namespace is a Namespace.
 type Namespace struct {
 	Metadata Meta `json:"metadata"`

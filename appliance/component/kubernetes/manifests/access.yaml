@@ -28,7 +28,8 @@ rules:
   - {apiGroups: [""], resources: [persistentvolumes], verbs: [delete]} # to move a local one to another host
   - {apiGroups: [""], resources: [pods, nodes], verbs: [list]}
   - {apiGroups: [""], resources: [namespaces], verbs: [get]}
-  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshotcontents], verbs: [list]} # to report lost ones
+  # To report lost snapshots.
+  - {apiGroups: [snapshot.storage.k8s.io], resources: [volumesnapshots, volumesnapshotcontents], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
