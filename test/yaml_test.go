@@ -11,12 +11,10 @@ import (
 // directYAMLReaders lists the files that call the YAML parser without the limits of package userfile, with the reason.
 var directYAMLReaders = map[string]string{
 	"appliance/api/catalogue/catalogue.go":          "it reads embedded text",
-	"appliance/cli/table.go":                        "it converts JSON that the program has encoded",
 	"appliance/command/packer/findings.go":          "it scans what Helm has parsed, whose CRDs exceed the limits",
 	"appliance/component/application/helm/rules.go": "it runs in a sandbox with a memory limit; CRDs are large",
 	"appliance/component/kubernetes/manifests.go":   "it reads embedded text",
 	"appliance/rest/openapi.go":                     "it reads embedded text",
-	"appliance/spec/document/document.go":           "Write converts JSON that the program has encoded",
 	"appliance/trust/site.go":                       "it converts JSON that the program has encoded",
 	"builder/assemble/ids.go":                       "it reads embedded text",
 	"builder/distribution/distribution.go":          "it reads embedded text",
@@ -24,6 +22,7 @@ var directYAMLReaders = map[string]string{
 	"builder/recipe/language.go":                    "it reads embedded text",
 	"images/schema/table.go":                        "it converts JSON that the program has encoded",
 	"images/schema/tags.go":                         "it reads the tags of fields",
+	"images/userfile/write_yaml.go":                 "it converts JSON that the program has encoded",
 	"images/userfile/yaml.go":                       "it applies the limits",
 	"images/yamlerror/yamlerror.go":                 "it locates an error in a text within the limits",
 }

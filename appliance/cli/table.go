@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"roost/appliance/spec/document"
+	"roost/images/userfile"
 )
 
 // Table is the output of a command: rows for the table formats, and a value for JSON and YAML.
@@ -29,7 +29,7 @@ func (t Table) Print(w io.Writer, format string) error {
 		enc.SetIndent("", "  ")
 		return enc.Encode(t.Value)
 	case "yaml":
-		return document.Write(w, t.Value)
+		return userfile.WriteYAML(w, t.Value)
 	case "table", "wide":
 		tw := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 		oneLine := strings.NewReplacer("\n", "; ", "\t", " ") // hosts join their errors with newlines

@@ -26,7 +26,7 @@ const headerPrefix = "#: "
 // operator saves it unchanged. verb is the command that accepts such a file.
 func editConfig[T any](c *cobra.Command, have *T, subject, verb string, apply func(*T) error) error {
 	var b bytes.Buffer
-	if err := document.Write(&b, have); err != nil {
+	if err := userfile.WriteYAML(&b, have); err != nil {
 		return err
 	}
 	path, err := createDraft()

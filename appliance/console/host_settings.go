@@ -7,6 +7,7 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/spec"
 	"roost/appliance/spec/document"
+	"roost/images/userfile"
 )
 
 // hostSetting is a part of a host's configuration that has a form.
@@ -137,7 +138,7 @@ func setConfig(c *spec.Config, values []string) error {
 
 func toYAML(value any) (string, error) {
 	var b strings.Builder
-	err := document.Write(&b, value)
+	err := userfile.WriteYAML(&b, value)
 	return b.String(), err
 }
 

@@ -1,22 +1,16 @@
 package document
 
 import (
-	"slices"
 	"strconv"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"roost/images/userfile"
 )
 
-// parseBooleanWord parses the further booleans of YAML 1.1, which netplan and Helm read.
-func parseBooleanWord(text string) (value, ok bool) {
-	i := slices.Index([]string{"no", "yes", "off", "on", "n", "y"}, strings.ToLower(text))
-	return i%2 == 1, i >= 0
-}
-
-// convertBooleans makes booleans of those words, where they are values without quotes.
+// convertBooleans makes booleans of the words of YAML 1.1, where they are values without quotes.
 func convertBooleans(n *yaml.Node) {
-	if value, ok := parseBooleanWord(n.Value); ok && n.Kind == yaml.ScalarNode && n.Style == 0 {
+	if value, ok := userfile.ParseBooleanWord(n.Value); ok && n.Kind == yaml.ScalarNode && n.Style == 0 {
 		n.Tag = "!!bool"
 		n.Value = strconv.FormatBool(value)
 	}

@@ -1,5 +1,5 @@
-// Package document reads and writes the files that operators edit: the site file and the site and host configurations.
-// It reads YAML or JSON, reports errors with line numbers, and writes YAML.
+// Package document reads the files that operators edit: the site file and the site and host configurations.
+// It reads YAML or JSON, and reports errors with line numbers.
 //
 // A string field takes a scalar verbatim, so numeric names and serial numbers need no quotes. A text must be within
 // the limits of package userfile.
@@ -10,12 +10,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"reflect"
 	"strings"
 	"unicode/utf8"
-
-	"go.yaml.in/yaml/v3"
 
 	"roost/images/charset"
 	"roost/images/userfile"
@@ -99,31 +96,6 @@ func Warnings(text []byte, out any) []string {
 		return append(c.warnings, fmt.Sprintf("line %d: %s; %s", s.Line, s.Problem, s.Hint))
 	}
 	return c.warnings
-}
-
-// Write encodes a value as YAML, with its JSON field names.
-func Write(w io.Writer, value any) error {
-	b, err := json.Marshal(value)
-	if err != nil {
-		return err
-	}
-	var node yaml.Node
-	if err := yaml.Unmarshal(b, &node); err != nil {
-		return err
-	}
-	plainStyle(&node)
-	enc := yaml.NewEncoder(w)
-	enc.SetIndent(2)
-	return enc.Encode(&node)
-}
-
-func plainStyle(n *yaml.Node) {
-	if _, isWord := parseBooleanWord(n.Value); !isWord {
-		n.Style &^= yaml.FlowStyle | yaml.DoubleQuotedStyle
-	}
-	for _, c := range n.Content {
-		plainStyle(c)
-	}
 }
 
 // syntaxError adds the line and likely causes to an error of the parser.

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"roost/images/userfile"
 )
 
 // form is like what people write: texts, lists, groups, maps, and a type that reads itself.
@@ -51,7 +53,7 @@ func TestRead(t *testing.T) {
 func TestWrite(t *testing.T) {
 	have := form{Schema: 1, Hostname: "0042", DNS: []string{"10.0.0.1", "no"}, Flavors: map[string]flavor{"yes": {4}}}
 	var b strings.Builder
-	if err := Write(&b, have); err != nil {
+	if err := userfile.WriteYAML(&b, have); err != nil {
 		t.Fatal(err)
 	}
 	var got form

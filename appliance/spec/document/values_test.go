@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"roost/appliance/spec"
+	"roost/images/userfile"
 )
 
 func TestValuesOfChart(t *testing.T) {
@@ -41,7 +42,7 @@ func TestBooleansOfHelm(t *testing.T) {
 			t.Fatalf("%s: got %s, %v; want %s", text, got, err, want)
 		}
 		text.Reset()
-		if err := Write(text, c); err != nil {
+		if err := userfile.WriteYAML(text, c); err != nil {
 			t.Fatal(err)
 		}
 	}
