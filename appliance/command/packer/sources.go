@@ -90,7 +90,8 @@ func (s *Sources) find(ctx context.Context, n registry.Name) (pack.Origin, error
 		return origin, fmt.Errorf("%s does not have it, or needs an account; run docker login %[1]s, or name an "+
 			"archive with --from", host)
 	case err != nil:
-		return origin, fmt.Errorf("%w; without access to %s, name an archive with --from", err, host)
+		return origin, fmt.Errorf("%w; without access to %s, name an archive that has this image with --from",
+			err, host)
 	}
 	return origin, nil
 }

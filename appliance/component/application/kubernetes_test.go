@@ -168,7 +168,7 @@ func beginRestore(t *testing.T) (*apiServer, *kubernetes, *snapshot) {
 	if err != nil || !slices.Equal(names, []string{"data-db-0"}) {
 		t.Fatalf("the snapshots are of %v, %v", names, err)
 	}
-	from := &snapshot{api.ApplicationSnapshots{ID: "1", Claims: names}, 0}
+	from := &snapshot{ApplicationSnapshots: api.ApplicationSnapshots{ID: "1", Claims: names}}
 	_, err = k.planRestore(t.Context(), till(), from, "")
 	if err == nil || isFinal(err) || !strings.Contains(s.text(copyAt), "VolumeSnapshot") {
 		t.Fatalf("before the copy %s is bound: %v", s.text(copyAt), err)

@@ -349,7 +349,8 @@ func TestSnapshotsOutlastFailedAttempts(t *testing.T) {
 	var list []snapshot
 	var got [][]string
 	for i, running := range []int64{1, 2, 2, 2, 2, 3} {
-		list = snapshotsAfter(list, snapshot{api.ApplicationSnapshots{ID: fmt.Sprint(i)}, running})
+		taken := api.ApplicationSnapshots{ID: fmt.Sprint(i)}
+		list = snapshotsAfter(list, snapshot{ApplicationSnapshots: taken, Running: running})
 		var ids []string
 		for _, s := range list {
 			ids = append(ids, s.ID)
@@ -359,6 +360,19 @@ func TestSnapshotsOutlastFailedAttempts(t *testing.T) {
 	want := [][]string{{"0"}, {"1", "0"}, {"2", "1", "0"}, {"3", "2", "1", "0"}, {"4", "3", "1", "0"}, {"5", "4"}}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("kept %v, want %v", got, want)
+	}
+}
+
+// TestSnapshotsOutlastRollbacks repeats a rollback, which alternates between two packages.
+func TestSnapshotsOutlastRollbacks(t *testing.T) {
+	var list []snapshot
+	packages := []string{"1", "2", "1", "2", "1", "2", "1", "3", "4"}
+	for i, next := range packages[1:] {
+		taken := api.ApplicationSnapshots{ID: fmt.Sprint(i), Package: packages[i]}
+		list = snapshotsAfter(list, snapshot{ApplicationSnapshots: taken, Running: int64(i), Before: next})
+		if hasFirst := list[len(list)-1].ID == "0"; hasFirst != (next <= "2") || len(list) > 4 {
+			t.Errorf("attempt %d keeps %+v", i, list)
+		}
 	}
 }
 

@@ -88,13 +88,14 @@ type failure struct {
 // snapshot is the snapshots of the claims before one attempt.
 type snapshot struct {
 	api.ApplicationSnapshots
-	Running int64 `json:"running"` // revision of the version that ran
+	Running int64  `json:"running"`          // revision of the version that ran
+	Before  string `json:"before,omitempty"` // package of the attempt
 }
 
 // restore is the replacement of claims by their snapshots.
 type restore struct {
 	ID       string                 `json:"id"`
-	Package  string                 `json:"package,omitempty"`  // package that has written the snapshots, if it is known
+	Package  string                 `json:"package,omitempty"`  // package that has written the snapshots, if known
 	Claims   map[string]kube.Object `json:"claims,omitempty"`   // the new claims by name; nil until they are planned
 	Replicas map[string]int         `json:"replicas,omitempty"` // replicas to return to, by the path of the workload
 }
@@ -191,18 +192,22 @@ func (r record) unblocked() record {
 	return r
 }
 
-// keptSnapshots is the number of recent snapshots of each claim. Two more may be kept.
+// keptSnapshots is the number of recent snapshots of each claim. Four more may be kept.
 const keptSnapshots = 2
 
 // snapshotsAfter returns the snapshots to keep after a new one. The first from the time of the running version
 // remains too, because each later one may have the writes of a failed version. So does the last from before that time,
-// which the previous version can read.
+// which the previous version can read. Rollbacks between two packages keep the snapshots from before either first ran.
 func snapshotsAfter(list []snapshot, next snapshot) (kept []snapshot) {
 	list = slices.DeleteFunc(slices.Clone(list), func(s snapshot) bool { return s.ID == next.ID })
 	list = slices.Insert(list, 0, next)
 	for i, s := range list {
+		introduces := func(other snapshot) bool { return other.Before == s.Before && other.Package != s.Before }
+		precedesPackage := (s.Before == next.Before || s.Before == next.Package) && introduces(s) &&
+			!slices.ContainsFunc(list[i+1:], introduces)
 		isFirst := s.Running == next.Running && (i == len(list)-1 || list[i+1].Running != next.Running)
-		if i < keptSnapshots || isFirst || s.Running != next.Running && list[i-1].Running == next.Running {
+		if i < keptSnapshots || isFirst || precedesPackage ||
+			s.Running != next.Running && list[i-1].Running == next.Running {
 			kept = append(kept, s)
 		}
 	}

@@ -187,7 +187,7 @@ func (w *worker) prepare(ctx context.Context, r record, f *facts) (record, error
 
 func (w *worker) snapshot(ctx context.Context, r record) (_ record, err error) {
 	t := w.target(&r.Attempt.Version)
-	s := snapshot{}
+	s := snapshot{Before: r.Attempt.Version.Entry.Package}
 	s.Time = r.Attempt.Began
 	s.ID = s.Time.UTC().Format("20060102-150405")
 	if r.Running != nil {
