@@ -16,6 +16,7 @@ import (
 // each with the reason why no user can choose its destination.
 var unguardedClients = map[string]string{
 	"appliance/backup/bucket.Connect":                    "the site's S3 gateway",
+	"appliance/backup/repository.lastsUntil":             "the backup target, with the worker's guarded default transport",
 	"appliance/backup/worker/serve.serveDirectory":       "a Unix socket",
 	"appliance/backup/worker/serve.withSocket":           "a Unix socket",
 	"appliance/client.Dial":                              "the Unix socket of a lab, which only roost uses",

@@ -33,6 +33,10 @@ type DataBackup struct {
 	Files       []string         `json:"files,omitempty"` // names of further files, such as the item's definition
 	Size        int64            `json:"size"`            // bytes of its disks, files or objects
 	Read        int64            `json:"read"`            // bytes that were read from the disks for this backup
+	// Bytes of each chunk of its disks; absent without disks.
+	ChunkSize int64 `json:"chunkSize,omitempty"`
+	Tree      bool  `json:"tree,omitempty"`   // it has files or objects, which can be listed and fetched
+	Reread    bool  `json:"reread,omitempty"` // a disk was read in full, because Ceph had not tracked its changes
 	// The site no longer has the item. For service, rbd, bucket and registry, that is the state at the last run. It is
 	// absent for files, site, ceph and state, and if the item's component is down.
 	Deleted bool `json:"deleted,omitempty"`
@@ -57,14 +61,21 @@ type DataBackups struct {
 type DataBackupFilter struct {
 	Item   string // see [DataBackup.Matches]
 	Newest bool   // only the newest backup of each item
+
+	AsOf time.Time // only the backups up to this time; zero: all
 }
 
 // Select returns the backups that match a filter.
 func (l *DataBackups) Select(f DataBackupFilter) *DataBackups {
 	out := &DataBackups{Items: []DataBackup{}, Incomplete: l.Incomplete}
+	var previous *DataBackup
 	for i := range l.Items {
 		b := &l.Items[i]
-		isNewest := i == 0 || !b.sameItem(&l.Items[i-1])
+		if !f.AsOf.IsZero() && b.Time.After(f.AsOf) {
+			continue
+		}
+		isNewest := previous == nil || !b.sameItem(previous)
+		previous = b
 		if (f.Item == "" || b.Matches(f.Item)) && (isNewest || !f.Newest) {
 			out.Items = append(out.Items, *b)
 		}
@@ -158,9 +169,13 @@ type DataBackupStatus struct {
 	Created  bool       `json:"created,omitempty"` // the target has had a repository, so a missing one is an error
 	Complete time.Time  `json:"complete,omitzero"` // start of the last run without any failure
 	Failure  string     `json:"failure,omitempty"` // reason why the last run that has ended was not complete
-	Run      *BackupJob `json:"run,omitempty"`     // last run
-	Verify   *BackupJob `json:"verify,omitempty"`  // last verification
-	Unsaved  []string   `json:"unsaved,omitempty"` // data that the last run could not cover
+	Run      *BackupJob `json:"run,omitempty"`     // last run of all items
+	// Last run of the items that are saved more often than daily.
+	Frequent *BackupJob `json:"frequent,omitempty"`
+	// State of Object Lock; absent without the setting lockDays.
+	Lock    *DataBackupLock `json:"lock,omitempty"`
+	Verify  *BackupJob      `json:"verify,omitempty"`  // last verification
+	Unsaved []string        `json:"unsaved,omitempty"` // data that the last run could not cover
 	// The same data by part and item, without the last entry of unsaved if that only counts further data.
 	UnsavedParts []UnsavedPart `json:"unsavedParts,omitempty"`
 	ReadOnly     bool          `json:"readOnly,omitempty"`  // the target is read-only, as in the setting
@@ -172,6 +187,14 @@ type DataBackupStatus struct {
 
 	// VerifyFailure is the reason why the last verification that has ended failed.
 	VerifyFailure string `json:"verifyFailure,omitempty"`
+}
+
+// DataBackupLock is the state of the locks on the backups of data.
+type DataBackupLock struct {
+	Days     int       `json:"days"`              // the setting lockDays
+	Extended time.Time `json:"extended,omitzero"` // time at which the site has last locked all objects
+	Until    time.Time `json:"until,omitzero"`    // end of those locks, by the target's clock
+	Failure  string    `json:"failure,omitempty"` // reason why the last attempt has failed
 }
 
 // BackupVerification is a request to read backups of data, and to check their content.
@@ -191,6 +214,8 @@ type DataRestoreRequest struct {
 	NoNetwork bool   `json:"noNetwork,omitempty"` // create the VM without NICs
 	// Virtual hardware of the new VM, instead of that which the backup has or suggests.
 	Hardware VMHardware `json:"hardware,omitzero"`
+	// Use the backups as they were at this time, even if somebody has deleted them from a locked bucket since.
+	AsOf time.Time `json:"asOf,omitzero"`
 	// Only check the request. The job in the response is not started, and its notes list what it would erase.
 	DryRun bool `json:"dryRun,omitempty"`
 	// Repository to read instead of that of backup.data, such as another site's. It is not stored, and never changed.
@@ -201,6 +226,8 @@ type DataRestoreRequest struct {
 type DataRepository struct {
 	Target   spec.BackupTarget `json:"target"`             // directory, s3 or smb
 	Password string            `json:"password,omitempty"` // password, as roost backup export --show-password prints it
+
+	AsOf time.Time `json:"-"` // time of the state that this computer reads; zero: the present
 }
 
 // DataRestores lists the recent restores of data.

@@ -13,6 +13,8 @@ type BackupSetup struct {
 	Location spec.BackupTarget `json:"location"`
 	// Replace allows the site to abandon other targets. Their backups remain there.
 	Replace bool `json:"replace,omitempty"`
+	// LockDays sets backup.data.lockDays, and 0 removes it. Nobody can end a lock early. The default keeps the setting.
+	LockDays *int `json:"lockDays,omitempty"`
 }
 
 // BackupTargets is the result of a [BackupSetup].
@@ -20,6 +22,9 @@ type BackupTargets struct {
 	Site  string   `json:"site"`            // location of the site's own backups
 	Data  string   `json:"data,omitempty"`  // location of the backups of data; absent if the release cannot make them
 	Notes []string `json:"notes,omitempty"` // remarks on the location, such as what could not be checked
+
+	LockDays int  `json:"lockDays,omitempty"` // days for which the backups of data resist a deletion; absent: none
+	Lockable bool `json:"lockable,omitempty"` // the bucket has Object Lock, and the key may use it
 }
 
 // RecoveryKit is the one file that a restore needs besides the site's root key.

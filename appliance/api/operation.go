@@ -15,7 +15,7 @@ type Operations struct {
 type Operation struct {
 	ID string `json:"id,omitempty"` // ID of the operation, which is unique among all kinds
 	// Kind of the change.
-	Kind string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending,vm,backup,verify-backup,restore,import-image,verify-site,repair-volume,update,repair-ceph,restore-openstack,stage-release,install-host,lock-host,restart-host,encrypt-host,campaign"`
+	Kind string `json:"kind" enum:"join,replicate,retire-disk,remove-host,rebuild,move,pending-upgrade,upgrade,rotate-secrets,pending,vm,backup,save-changes,verify-backup,restore,import-image,verify-site,repair-volume,update,repair-ceph,restore-openstack,stage-release,install-host,lock-host,restart-host,encrypt-host,campaign"`
 	// The change, as in the audit log: create VM, resize VM, and so on.
 	Action  string `json:"action,omitempty"`
 	Subject string `json:"subject"`      // affected object, such as a host, a disk, a VM or a component

@@ -7,6 +7,7 @@ const (
 	OperationVM           = "vm"
 	OperationImportImage  = "import-image"
 	OperationBackup       = "backup"
+	OperationSaveChanges  = "save-changes"
 	OperationVerifyBackup = "verify-backup"
 	OperationRestore      = "restore"
 	OperationVerifySite   = "verify-site"
@@ -46,6 +47,7 @@ func OperationKinds() []OperationKind {
 		{OperationVM, reader, operator},
 		{OperationImportImage, reader, operator},
 		{OperationBackup, reader, admin},
+		{OperationSaveChanges, reader, admin},
 		{OperationVerifyBackup, reader, admin},
 		{OperationRestore, reader, admin},
 		{OperationVerifySite, reader, operator},

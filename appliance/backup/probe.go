@@ -29,6 +29,8 @@ const (
 type Findings struct {
 	Occupant string   // name of a file at the target of data; empty: it has none
 	Notes    []string // remarks for the operator
+	// Unlockable is the reason why the target of data cannot use S3 Object Lock, or empty if it can.
+	Unlockable string
 }
 
 func probeFile() *io.SectionReader {
@@ -41,7 +43,7 @@ func (m *Manager) Probe(ctx context.Context, section *spec.BackupTarget) (*Findi
 	silent := fmt.Errorf("it has not responded within %v; check its address, and the firewalls on the way", probeTimeout)
 	ctx, cancel := context.WithTimeoutCause(ctx, probeTimeout, silent)
 	defer cancel()
-	out := &Findings{}
+	out := &Findings{Unlockable: "only an S3 bucket has Object Lock"}
 	var err error
 	target := section.Data.Target()
 	if target != nil && target.S3 != nil {

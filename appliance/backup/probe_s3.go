@@ -3,9 +3,12 @@
 package backup
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -27,16 +30,25 @@ type bucketProbe struct {
 
 // send sends a request without a body. rest follows the bucket in its URL.
 func (p *bucketProbe) send(ctx context.Context, method, rest string) ([]byte, error) {
-	request, err := http.NewRequestWithContext(ctx, method, bucketURL(p.S3Bucket)+rest, nil)
-	if err != nil {
-		return nil, err
-	}
-	empty := sha256.Sum256(nil)
-	if err := signS3(request, empty[:], p.S3Bucket, p.now()); err != nil {
-		return nil, err
-	}
-	_, body, err := sendS3(p.client, request)
+	_, body, err := p.exchange(ctx, method, rest, nil)
 	return body, err
+}
+
+// exchange is [bucketProbe.send] with a body, which may be nil, and with the header of the response.
+func (p *bucketProbe) exchange(ctx context.Context, method, rest string, body []byte) (http.Header, []byte, error) {
+	request, err := http.NewRequestWithContext(ctx, method, bucketURL(p.S3Bucket)+rest, bytes.NewReader(body))
+	if err != nil {
+		return nil, nil, err
+	}
+	if body != nil {
+		sum := md5.Sum(body)
+		request.Header.Set("Content-MD5", base64.StdEncoding.EncodeToString(sum[:]))
+	}
+	digest := sha256.Sum256(body)
+	if err := signS3(request, digest[:], p.S3Bucket, p.now()); err != nil {
+		return nil, nil, err
+	}
+	return sendS3(p.client, request)
 }
 
 func (p *bucketProbe) put(ctx context.Context) error {
@@ -167,7 +179,10 @@ func (m *Manager) probeDataBucket(ctx context.Context, to *spec.S3Bucket, ownPre
 		return nil, p.refusal(missing...)
 	}
 	notes, err := p.checkLifecycle(ctx, ownPrefix)
-	return &Findings{Occupant: occupant, Notes: notes}, err
+	if err != nil {
+		return nil, err
+	}
+	return &Findings{Occupant: occupant, Notes: notes, Unlockable: p.tryLock(ctx)}, nil
 }
 
 // checkLifecycle refuses a rule that would destroy the repository, and returns notes on the other rules.

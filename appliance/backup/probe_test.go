@@ -113,9 +113,11 @@ func TestProbeNamesPermissionOfFolder(t *testing.T) {
 type policedBucket struct {
 	denied    []string // ACTION, or ACTION PREFIX
 	lifecycle string   // its rules; empty: none
+	lockable  bool
 
-	mu      sync.Mutex
-	objects map[string][]byte
+	mu        sync.Mutex
+	retention []byte // the last request for a lock
+	objects   map[string][]byte
 }
 
 func (b *policedBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -127,10 +129,19 @@ func (b *policedBucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		action = "GetLifecycleConfiguration"
 	} else if r.URL.Query().Has("list-type") {
 		action = "ListBucket"
+	} else if r.URL.Query().Has("retention") {
+		action += "Retention"
+	} else if r.URL.RawQuery != "" {
+		action = "Get " + r.URL.RawQuery
 	}
+	w.Header().Set("Last-Modified", "Mon, 02 Mar 2026 02:00:00 GMT")
 	switch {
 	case slices.ContainsFunc(b.denied, func(d string) bool { return strings.HasPrefix(action+" "+key, d) }):
 		http.Error(w, "<Error><Code>AccessDenied</Code></Error>", http.StatusForbidden)
+	case action == "PutObjectRetention":
+		b.retention, _ = io.ReadAll(r.Body)
+	case b.lockable && (action == "GetObjectRetention" || strings.HasPrefix(action, "Get ")):
+		io.WriteString(w, "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectLockEnabled></ObjectLockConfiguration>")
 	case action == "PutObject":
 		b.objects[key], _ = io.ReadAll(r.Body)
 		w.Header().Set("ETag", fmt.Sprintf(`"%x"`, md5.Sum(b.objects[key])))
@@ -191,6 +202,25 @@ func TestProbeNamesPermissionOfBucket(t *testing.T) {
 		io.WriteString(w, "<html><title>Sign in</title></html>")
 	}))
 	wantRefusal(t, err, "not that of an S3 service")
+}
+
+func TestProbeOfObjectLock(t *testing.T) {
+	for want, b := range map[string]*policedBucket{
+		"does not have Object Lock":        {},
+		"permission s3:PutObjectRetention": {lockable: true, denied: []string{"PutObjectRetention"}},
+		"permission s3:ListBucketVersions": {lockable: true, denied: []string{"Get max-keys"}},
+		"permission s3:GetObjectVersion":   {lockable: true, denied: []string{"Get versionId"}},
+		"":                                 {lockable: true, denied: []string{"Get object-lock"}},
+	} {
+		b.objects = map[string][]byte{}
+		found, err := probeService(t, b)
+		if err != nil || !strings.Contains(found.Unlockable, want) || want == "" && found.Unlockable != "" {
+			t.Errorf("got %+v, %v; want %q", found, err, want)
+		}
+		if want == "" && !strings.Contains(string(b.retention), "2026-03-02T02:01:00Z") {
+			t.Errorf("the probe's lock does not follow the clock of the service: %s", b.retention)
+		}
+	}
 }
 
 func rule(parts ...string) string {

@@ -68,6 +68,9 @@ func ParseTime(flag, text string, now time.Time) (time.Time, error) {
 	if ago, err := ParseDuration(strings.TrimPrefix(text, "-")); err == nil {
 		return now.Add(-ago), nil
 	}
+	if t, err := time.Parse("2006-01-02 15:04 UTC", text); err == nil { // as in alarms
+		return t, nil
+	}
 	for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
 		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
 			return t, nil

@@ -22,6 +22,7 @@ func (c *Client) SelectDataBackups(ctx context.Context, f api.DataBackupFilter) 
 	if f.Item != "" {
 		query.Set("item", f.Item)
 	}
+	addAsOf(query, f.AsOf)
 	if f.Newest {
 		query.Set("newest", "true")
 	}

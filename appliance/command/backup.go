@@ -21,6 +21,7 @@ func Backup(reader recovery.BackupReader) *cobra.Command {
 	return cli.Noun("backup", "Back up and restore VMs, volumes, files and buckets",
 		backupSetupCommand(), backupKitCommand(),
 		backupStatusCommand(), backupListCommand(), backupRunCommand(), backupVerifyCommand(),
+		backupFilesCommand(), backupGetCommand(),
 		backupRestoreCommand(reader), backupCancelCommand(), backupExportCommand(reader))
 }
 
@@ -47,8 +48,9 @@ func backupListCommand() *cobra.Command {
 	}
 	format := cli.WideFlag(c)
 	newest := c.Flags().Bool("newest", false, "list only the newest backup of each item")
+	recovery.DefineAsOf(c)
 	return onBackups(c, func(site *client.Client, args []string) error {
-		filter := api.DataBackupFilter{Item: append(args, "")[0], Newest: *newest}
+		filter := api.DataBackupFilter{Item: append(args, "")[0], Newest: *newest, AsOf: recovery.AsOf(c)}
 		all, err := site.SelectDataBackups(c.Context(), filter)
 		if err != nil {
 			return err

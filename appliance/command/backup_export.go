@@ -18,8 +18,9 @@ func backupExportCommand(reader recovery.BackupReader) *cobra.Command {
 			"TARGET is the site's recovery kit, the directory of the repository, or a site configuration file with " +
 			"backup.data and its password. Without the kit, the repository must have the site's signature.\n\n" +
 			"To read the repository with kopia, connect with --readonly. A disk is a directory of chunks, each " +
-			"named for its offset in units of 4 MiB; missing chunks are zeros. Files and objects are in the " +
-			"directory tree. kopia omits their extended attributes, hard links and special files.",
+			"named for its offset in units of the chunkSize in the snapshot's description; missing chunks are " +
+			"zeros. Files and objects are in the directory tree. kopia omits their extended attributes, hard links " +
+			"and special files.",
 		Example: "  roost backup export harbour.kit --root-key root.key\n" +
 			"  roost backup export /mnt/nas/data vm/web web --root-key root.key",
 		Args: cli.Between(1, 3),
@@ -27,6 +28,7 @@ func backupExportCommand(reader recovery.BackupReader) *cobra.Command {
 	keyFile := c.Flags().String("root-key", "", "file with the site's root key")
 	show := c.Flags().Bool("show-password", false, "print the repository's password, for the program kopia")
 	recovery.DefineAcceptUnsigned(c)
+	recovery.DefineAsOf(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 2 || *keyFile == "" {
 			return cli.Usage(c, errors.New("cannot export: want --root-key, and a directory after a backup"))
@@ -35,16 +37,14 @@ func backupExportCommand(reader recovery.BackupReader) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		target := &from.Target
-		password := from.Password
 		switch {
 		case *show:
-			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(password))
+			_, err := fmt.Fprintln(c.OutOrStdout(), cli.Printable(from.Password))
 			return err
 		case len(args) == 3:
 			return reader.Export(c.Context(), from, args[1], args[2], c.ErrOrStderr())
 		}
-		all, err := reader.List(c.Context(), target, password)
+		all, err := reader.List(c.Context(), from)
 		if err != nil {
 			return err
 		}

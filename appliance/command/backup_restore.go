@@ -48,10 +48,12 @@ func backupRestoreCommand(reader recovery.BackupReader) *cobra.Command {
 	keyFile := c.Flags().String("root-key", "", "file with the root key of that site")
 	dryRun := c.Flags().Bool("dry-run", false, "only check the request")
 	recovery.DefineAcceptUnsigned(c)
+	recovery.DefineAsOf(c)
 	yes := c.Flags().Bool("yes", false, "do not ask for confirmation")
 	return onBackups(c, func(site *client.Client, args []string) (err error) {
 		in.Backup = append(args, "")[0]
 		in.Name = append(args, "", "")[1]
+		in.AsOf = recovery.AsOf(c)
 		switch {
 		case in.All == (in.Backup != ""):
 			return cli.Usage(c, errors.New("cannot restore: want BACKUP NAME, BACKUP --replace, or --all"))
@@ -116,7 +118,7 @@ func startRestore(c *cobra.Command, site *client.Client, in api.DataRestoreReque
 // runningRestoreOfAll returns the first restore of all of the site's own items that has not ended, or nil.
 func runningRestoreOfAll(restores []api.BackupJob) *api.BackupJob {
 	for i, job := range restores {
-		if job.State == api.Running && job.Restore.All && job.Restore.From == nil {
+		if job.State == api.Running && job.Restore.All && job.Restore.From == nil && job.Restore.AsOf.IsZero() {
 			return &restores[i]
 		}
 	}
@@ -139,9 +141,9 @@ func confirmReplacement(
 ) (err error) {
 	var all *api.DataBackups
 	if in.From != nil {
-		all, err = reader.List(c.Context(), &in.From.Target, in.From.Password)
+		all, err = reader.List(c.Context(), in.From)
 	} else {
-		all, err = site.SelectDataBackups(c.Context(), api.DataBackupFilter{Item: in.Backup})
+		all, err = site.SelectDataBackups(c.Context(), api.DataBackupFilter{Item: in.Backup, AsOf: in.AsOf})
 	}
 	if err != nil {
 		return err

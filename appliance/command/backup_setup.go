@@ -25,6 +25,8 @@ func backupSetupCommand() *cobra.Command {
 			"LOCATION is s3://BUCKET/PREFIX, smb://SERVER/SHARE/PATH, or a directory that the controllers have " +
 			"mounted. Give each site a location of its own. Without --password-file, the command asks for the " +
 			"password. To change the password, repeat the command.\n\n" +
+			"If the bucket has Object Lock, the command offers to lock the backups of data. Without a terminal, only " +
+			"--lock-days does that.\n\n" +
 			"The command writes the recovery kit, the one file that a restore needs besides root.key.",
 		Example: "  roost backup setup smb://nas.example/backups/harbour --username roost\n" +
 			"  roost backup setup s3://backups/harbour --endpoint https://s3.example \\\n" +
@@ -35,6 +37,8 @@ func backupSetupCommand() *cobra.Command {
 	flags.define(c)
 	kitFile := c.Flags().String("kit", "", "`file` for the recovery kit (default: SITE.kit)")
 	yes := c.Flags().Bool("yes", false, "replace other targets without asking")
+	lockDays := c.Flags().Int("lock-days", 0,
+		"lock the backups of data for this many `days`, which nobody can undo; 0 locks no further ones")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		location, err := flags.location(c, args[0])
 		if err != nil {
@@ -52,7 +56,11 @@ func backupSetupCommand() *cobra.Command {
 		if err := flags.readPassword(c, location); err != nil {
 			return err
 		}
-		if err := setUpBackups(c, site, location, *yes); err != nil {
+		in := api.BackupSetup{Location: *location}
+		if c.Flags().Changed("lock-days") {
+			in.LockDays = lockDays
+		}
+		if err := setUpBackups(c, site, in, *yes); err != nil {
 			return needsKitRelease(err)
 		}
 		if err := saveKit(c, own, site, path); err != nil {
@@ -63,16 +71,15 @@ func backupSetupCommand() *cobra.Command {
 	return c
 }
 
-func setUpBackups(c *cobra.Command, site *client.Client, location *spec.BackupTarget, yes bool) error {
+func setUpBackups(c *cobra.Command, site *client.Client, in api.BackupSetup, yes bool) error {
 	have, err := site.SiteConfig(c.Context(), 0)
 	if err != nil {
 		return err
 	}
-	section, err := have.Backup.SectionAt(location)
+	section, err := have.Backup.SectionAt(&in.Location)
 	if err != nil {
 		return err
 	}
-	in := api.BackupSetup{Location: *location}
 	if places := have.Backup.Abandoned(section); len(places) > 0 {
 		question := "The site sends backups to " + strings.Join(places, " and ") + ". They remain there, but the " +
 			"site will no longer list or delete them. Use the new location instead?"
@@ -85,16 +92,41 @@ func setUpBackups(c *cobra.Command, site *client.Client, location *spec.BackupTa
 	if err != nil {
 		return err
 	}
+	if targets.Lockable && targets.LockDays == 0 && in.LockDays == nil && !yes && acceptsLock(c) {
+		in.LockDays = new(offeredLockDays)
+		targets, err = site.SetUpBackups(c.Context(), in)
+		if err != nil {
+			return fmt.Errorf("%w; the backups are set up without a lock", err)
+		}
+	}
+	printTargets(c, targets)
+	return nil
+}
+
+const offeredLockDays = 30
+
+func acceptsLock(c *cobra.Command) bool {
+	return cli.Confirm(c, false, fmt.Sprintf("The bucket has Object Lock. With it, an intruder cannot destroy the "+
+		"backups of the last %d days. Nobody can delete a locked object, not even you, and its storage is billed for up "+
+		"to a quarter longer. Lock the backups in compliance mode?", offeredLockDays)) == nil
+}
+
+func printTargets(c *cobra.Command, targets *api.BackupTargets) {
 	out := c.OutOrStdout()
 	fmt.Fprintf(out, "The site's own backups go to %s every hour.\n", cli.Printable(targets.Site))
 	if targets.Data != "" {
-		fmt.Fprintf(out, "Backups of data go to %s every day; roost backup status shows them.\n",
-			cli.Printable(targets.Data))
+		fmt.Fprintf(out, "Backups of data go to %s every day, and those of volumes in Ceph every hour; roost "+
+			"backup status shows them.\n", cli.Printable(targets.Data))
+	}
+	if targets.LockDays > 0 {
+		fmt.Fprintf(out, "They can be restored for %d days after anybody has deleted them.\n", targets.LockDays)
+	} else if targets.Lockable {
+		fmt.Fprintf(c.ErrOrStderr(), "Note: Whoever controls a controller can delete these backups. To prevent that, "+
+			"repeat the command with --lock-days %d.\n", offeredLockDays)
 	}
 	for _, note := range targets.Notes {
 		fmt.Fprintln(c.ErrOrStderr(), "Note:", cli.Printable(note))
 	}
-	return nil
 }
 
 // locationFlags holds the parts of a location that its URL does not have.

@@ -39,10 +39,14 @@ func backupStatusCommand() *cobra.Command {
 			}{status, restores.Items}}.Print(out, *format)
 		}
 		fmt.Fprintln(out, "Target:", cli.Printable(status.Target))
+		if lock := status.Lock; lock != nil {
+			fmt.Fprintln(out, "Object Lock:", cli.Printable(describeLock(lock)))
+		}
 		if len(status.Unsaved) > 0 {
 			fmt.Fprintln(out, "Not saved:", cli.Printable(strings.Join(status.Unsaved, ", ")))
 		}
 		backupjob.Print(out, "Last run", status.Run)
+		backupjob.Print(out, "Last frequent run", status.Frequent)
 		backupjob.Print(out, "Last verification", status.Verify)
 		var restored *api.Restoration
 		if s, err := site.Status(c.Context()); err == nil { // it only adds a remark
@@ -53,6 +57,15 @@ func backupStatusCommand() *cobra.Command {
 		}
 		return nil
 	})
+}
+
+func describeLock(lock *api.DataBackupLock) string {
+	text := fmt.Sprintf("%d days; the earlier backups are not locked yet", lock.Days)
+	if !lock.Until.IsZero() {
+		until := lock.Until.Local().Format("2006-01-02")
+		text = fmt.Sprintf("%d days; all backups are locked until %s", lock.Days, until)
+	}
+	return strings.TrimSuffix(text+"; "+lock.Failure, "; ")
 }
 
 // shownRestores returns the restores in progress, the last one, and a recovery that has left something missing.

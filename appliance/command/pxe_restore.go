@@ -24,6 +24,7 @@ func defineNetworkRestore(c *cobra.Command, r *recovery.NetworkRestore) {
 	f.StringVar(&r.NIC, "nic", "", "with --mac, its other NICs, as OLD=NEW,... (default: by their links)")
 	f.StringVar(&r.Disk, "disk", "", "with --mac, disk to install to (default: one like the former, or the smallest)")
 	f.BoolVar(&r.Wipe, "wipe", false, "with --mac, install even if the disk contains data, and erase that data")
+	recovery.DefineAsOf(c)
 	c.MarkFlagsMutuallyExclusive("drill", "old-host-is-off")
 }
 
@@ -38,6 +39,8 @@ func checkRestoreFlags(c *cobra.Command, r *recovery.NetworkRestore, seedFile st
 		}
 	}
 	switch restoresKit := kit.IsFile(r.File); {
+	case !restoresKit && !recovery.AsOf(c).IsZero():
+		return "", cli.Usage(c, errors.New("--as-of needs --restore with a recovery kit"))
 	case restoresKit && seedFile != "":
 		return "", cli.Usage(c, errors.New("a recovery kit describes its site; omit --seed"))
 	case r.File != "" && !restoresKit && seedFile == "":

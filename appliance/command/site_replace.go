@@ -39,12 +39,15 @@ func SiteReplace(reader recovery.BackupReader) *cobra.Command {
 	f.StringSliceVar(&r.CephDisks, "ceph", nil, "`disk` for Ceph; repeatable (default: blank ones of the former sizes)")
 	f.BoolVar(&r.HostIsOff, "old-host-is-off", false, "confirm that the old host is powered off, which --yes does not")
 	undo := f.Bool("undo", false, "return a site of the fleet to its old host, and retire the spare")
+	recovery.DefineAsOf(c)
 	c.MarkFlagsMutuallyExclusive("undo", "backup")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, remote := strings.CutPrefix(args[0], "hub:")
 		switch {
 		case !remote && !*undo && (r.BackupFile != "" || kit.IsFile(args[0])):
 			return r.Directly(c, args[0], strings.Join(args[1:], ""))
+		case !recovery.AsOf(c).IsZero():
+			return cli.Usage(c, errors.New("--as-of needs the site's recovery kit"))
 		case len(args) > 1 || !*undo && r.Options.Fingerprint == "":
 			return cli.Usage(c, errors.New("want KIT [ADDRESS], NAME with --machine, or DIR [ADDRESS] with --backup"))
 		}

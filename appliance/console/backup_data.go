@@ -149,6 +149,9 @@ func (p *page) DataJobs() (*dataJobs, error) {
 	if i := slices.IndexFunc(all, func(j jobView) bool { return j.State == api.Running }); i >= 0 {
 		out.Current = &all[i]
 	}
+	if status != nil && status.Frequent != nil { // it gives way to every other job
+		out.Last = append(out.Last, jobView{BackupJob: status.Frequent, Title: "Frequent backup"})
+	}
 	slices.Reverse(out.Restores)
 	return out, nil
 }
@@ -166,7 +169,8 @@ func (j *dataJobs) NewestRestores() (shown []jobView) {
 // Generation changes when a run or a restore ends, and with it the list of backups or of deleted items.
 func (j *dataJobs) Generation() string {
 	var last time.Time
-	for _, job := range slices.Concat(j.Restores, []jobView{{BackupJob: j.Status.Run}}) {
+	runs := []jobView{{BackupJob: j.Status.Run}, {BackupJob: j.Status.Frequent}}
+	for _, job := range slices.Concat(j.Restores, runs) {
 		if job.BackupJob != nil && job.Ended.After(last) {
 			last = job.Ended
 		}

@@ -30,6 +30,7 @@ func (h *harbour) answerDataBackups(faults bool) {
 		{ID: "users", Kind: "bucket", Item: ".users", Name: ".users"},
 		{ID: "ceph", Kind: "ceph", Item: ".users", Name: ".users"},
 		{ID: "images", Kind: "registry", Item: "registry.example/shop/app", Name: "registry.example/shop/app"},
+		{ID: "bills", Kind: "bucket", Item: "bills", Name: "bills", Tree: true},
 		{ID: "site", Kind: "site", Item: "site", Name: "harbour"},
 		{ID: "web", Kind: "vm", Item: webID, Name: "web", Disks: []api.DataBackupDisk{{Name: "sda"}}},
 		{ID: "former", Kind: "vm", Item: "former", Name: "web", Deleted: true},
@@ -69,6 +70,10 @@ func (h *harbour) answerDataBackups(faults bool) {
 		}}
 	}
 	h.answers["GET /v1/backups"] = all
+	h.answers["GET /v1/backups/bills-0000/files"] = &api.BackupFiles{Next: "z", Items: []api.BackupFile{
+		{Name: "2026", Type: api.FileDirectory}, {Name: "latest", Type: api.FileLink},
+		{Name: "<img src=x>&.pdf", Type: api.FileRegular, Size: 81_000, Modified: before(day)},
+	}}
 	h.answers["GET /v1/backups/status"] = status
 	h.answers["GET /v1/backups/restores"] = restores
 	h.answers["POST /v1/backups/restores"] = &api.BackupJob{}
@@ -260,4 +265,21 @@ func TestDataBackupsLoad(t *testing.T) {
 	b.Clean(dataBackupsPage)
 	b.Do(chromedp.Navigate(site.URL + vmsPage + "/web"))
 	b.Shows(time.Minute, "The next backup of data saves it")
+}
+
+func TestFilesOfBackup(t *testing.T) {
+	const files = dataBackupsPage + "/bills-0000/files"
+	h := healthy()
+	h.role = "admin"
+	contains(t, ask(h, dataBackupsPage+"?item=bills&panel=backups").Body.String(), `href="`+files+`"`)
+	page := ask(h, files+"?path=/paid/").Body.String()
+	contains(t, page, `href="`+files+`?path=%2Fpaid%2F2026%2F"`, `href="`+files+`?path=%2F"`, "after=z",
+		`href="`+files+`/download?path=%2Fpaid%2F%3Cimg`)
+	if strings.Contains(page, "<img") || strings.Contains(page, "%2Flatest") {
+		t.Error("a name is not escaped, or a link can be downloaded")
+	}
+	h.role = "operator"
+	if status := ask(h, files).Code; status != http.StatusForbidden {
+		t.Errorf("an operator gets the status %d", status)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"roost/appliance/api"
@@ -31,6 +32,7 @@ func backupEquivalents() []Equivalent {
 		{"/backups/download", "roost site backup FILE", "GET " + backupCall},
 		{backupSetupPage, backupSetupRoute().verb, "POST " + backupSetupRoute().call},
 		{kitPage, "roost backup kit", "POST " + kitCall},
+		backupDownloadEquivalent(),
 	}
 }
 
@@ -38,6 +40,7 @@ func (c *Console) handleBackups() {
 	c.mux.HandleFunc("POST /backups/download", c.downloadBackup)
 	c.handlePage(backupSetupPage, http.HandlerFunc(c.setUpBackups))
 	c.mux.HandleFunc("POST "+backupSetupPage, c.setUpBackups)
+	c.mux.HandleFunc("GET "+backupFilesRoute().path+"/download", c.downloadBackupFile)
 	c.mux.HandleFunc("POST "+kitPage, c.downloadKit)
 	c.mux.HandleFunc("GET "+kitPage, c.downloadKit) // for the header Refresh; other sites send no cookie
 }
@@ -77,6 +80,10 @@ func newBackupSetup(have *spec.BackupTarget, kind string) *backupSetup {
 	)
 	share := cmp.Or(at.SMB, &spec.SMBShare{})
 	bucket := cmp.Or(at.S3, &spec.S3Bucket{})
+	lockDays := ""
+	if have != nil && have.Data != nil && have.Data.LockDays > 0 {
+		lockDays = strconv.Itoa(have.Data.LockDays)
+	}
 	f.Inputs = map[string][]input{
 		"smb": {
 			{Name: "server", Label: "Server", Hint: "As HOST[:PORT].", Example: "nas.example", Value: share.Server},
@@ -99,6 +106,11 @@ func newBackupSetup(have *spec.BackupTarget, kind string) *backupSetup {
 				Hint: "It must be allowed to list, read, write and delete there.",
 			},
 			{Name: "password", Label: "Secret key", Hint: secret, Secret: true},
+			{
+				Name: "lockDays", Label: "Days of Object Lock, if the bucket has it", Example: "30", Value: lockDays,
+				Hint: "An intruder then cannot destroy the backups of these days. Nobody can delete a locked object, " +
+					"not even you, for up to a quarter longer.",
+			},
 			{Name: "authority", Label: "CA certificate, as PEM, if it is not public", Rows: 4, Value: bucket.Authority},
 		},
 		"directory": {{
@@ -160,7 +172,16 @@ func (f *backupSetup) submit(p *page) {
 	f.Replace = p.Entered("replace") != ""
 	in := api.BackupSetup{Location: enteredLocation(p, f.Kind), Replace: f.Replace}
 	result := &api.BackupTargets{}
-	if err := p.console.config.API.Call(p.ctx, p.session, p.route.method, p.route.call, in, result); err != nil {
+	days, err := strconv.Atoi(cmp.Or(strings.TrimSpace(p.Entered("lockDays")), "0"))
+	if f.Kind == "s3" {
+		in.LockDays = &days
+	}
+	if err != nil {
+		err = api.Invalid.Errorf("cannot lock the backups: want a number of days, such as 30")
+	} else {
+		err = p.console.config.API.Call(p.ctx, p.session, p.route.method, p.route.call, in, result)
+	}
+	if err != nil {
 		f.Problem = p.problem(err)
 	} else {
 		f.Result = result

@@ -136,6 +136,8 @@ func (p *page) loadSubject() error {
 		return p.loadLogs()
 	case "diskusage", "diagnosis":
 		return p.loadDiagnosis()
+	case "backupfiles":
+		return p.loadBackupFiles()
 	case "hostedit":
 		if err := p.permitted("operator", nil); err != nil {
 			return err

@@ -79,6 +79,7 @@ func sections() []section {
 				keywords: "restore recovery kit",
 			},
 			polled(dataBackupsRoute()),
+			backupFilesRoute(),
 			verificationRoute(),
 			checklistRoute(),
 			{

@@ -65,6 +65,7 @@ func settingForms() map[string][]formField {
 		},
 		"backup": { // the targets have the form of [Console.setUpBackups], which tests them
 			{"backup.data.at", "Back up data at", "As HH:MM, in the site's time zone. The default is 02:00."},
+			{"backup.data.keep.hourly", "Hours with hourly backups to keep", "The default is 36."},
 			{"backup.data.keep.daily", "Daily backups to keep", "If all three are empty, the site keeps 7, 4 and 6."},
 			{"backup.data.keep.weekly", "Weekly backups to keep", ""},
 			{"backup.data.keep.monthly", "Monthly backups to keep", ""}, {"backup.data.limit", "Bandwidth limit", ""},

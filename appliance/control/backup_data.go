@@ -55,17 +55,25 @@ func (c *core) dataConfig() data.Config {
 	}
 }
 
-// backUpSite creates a backup of the site, and returns its path.
-func (c *Control) backUpSite(ctx context.Context) (string, error) {
+// backUpSite returns the path of a backup of the site, which it creates unless the newest is younger than maxAge.
+func (c *Control) backUpSite(ctx context.Context, maxAge time.Duration) (string, error) {
+	if newest, err := c.newestBackup(); err == nil && time.Since(newest.Time).Abs() < maxAge {
+		return newest.Path, nil
+	}
 	if err := c.backups.Create(ctx, "with the backup of data"); err != nil {
 		return "", err
 	}
+	newest, err := c.newestBackup()
+	return newest.Path, err
+}
+
+func (c *Control) newestBackup() (backup.Copy, error) {
 	copies, err := c.backups.Copies()
 	i := slices.IndexFunc(copies, func(c backup.Copy) bool { return time.Until(c.Time) < time.Minute })
 	if i < 0 {
-		return "", cmp.Or(err, errors.New("cannot find the site's backup: the clock has changed"))
+		return backup.Copy{}, cmp.Or(err, errors.New("cannot find the site's backup: the clock has changed"))
 	}
-	return copies[i].Path, nil
+	return copies[i], nil
 }
 
 // addCephAccess adds the access to Ceph to a configuration. It does not connect to Ceph, which may be down.

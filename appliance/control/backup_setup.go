@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"roost/appliance/api"
+	"roost/appliance/backup"
 	"roost/appliance/backup/data"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -30,19 +31,24 @@ func (c backupSetup) SetUp(ctx context.Context, by store.Actor, in *api.BackupSe
 	if _, err := c.configs.PlanSite(ctx, want); err != nil { // nothing is sent to an invalid target
 		return nil, err
 	}
-	notes, err := c.test(ctx, have.Backup, want.Backup)
+	found, err := c.test(ctx, have.Backup, want.Backup)
 	if err != nil {
 		return nil, &api.Problem{Kind: api.Invalid, Detail: api.Sanitize(err.Error(), 600), Hint: "nothing was stored"}
 	}
 	if _, err := c.configs.ChangeSite(ctx, by, want); err != nil {
 		return nil, err
 	}
-	out := &api.BackupTargets{Site: want.Backup.Place(), Notes: notes}
+	out := &api.BackupTargets{Site: want.Backup.Place(), Notes: found.Notes}
 	if want.Backup.Data == nil {
 		out.Notes = append(out.Notes, "The site's release cannot back up data; its recipe needs the part backup.yaml.")
 		return out, nil
 	}
 	out.Data = want.Backup.Data.Target().Place()
+	out.LockDays = want.Backup.Data.LockDays
+	out.Lockable = found.Unlockable == ""
+	if !out.Lockable {
+		out.Notes = append(out.Notes, "Whoever controls a controller can delete these backups: "+found.Unlockable+".")
+	}
 	out.Notes = append(out.Notes, proxyNotes(want)...)
 	return out, nil
 }
@@ -66,6 +72,9 @@ func (c backupSetup) propose(tx *store.Tx, in *api.BackupSetup) (have, want *spe
 	if err != nil {
 		return nil, nil, api.Invalid.Wrap(err)
 	}
+	if in.LockDays != nil {
+		want.Backup.Data.LockDays = *in.LockDays
+	}
 	if _, err := exec.LookPath("backupd"); err != nil && have.DataBackup() == nil {
 		want.Backup.Data = nil // each run would fail
 	}
@@ -84,21 +93,26 @@ func (c backupSetup) propose(tx *store.Tx, in *api.BackupSetup) (have, want *spe
 	return have, want, nil
 }
 
-// test probes the targets of a section, and returns notes on them.
-func (c backupSetup) test(ctx context.Context, have, want *spec.BackupTarget) ([]string, error) {
+// test probes the targets of a section.
+func (c backupSetup) test(ctx context.Context, have, want *spec.BackupTarget) (*backup.Findings, error) {
 	found, err := c.backups.Probe(ctx, want)
 	if err != nil {
 		return nil, err
 	}
 	target := want.Data.Target()
+	if want.Data != nil && want.Data.LockDays > 0 && found.Unlockable != "" {
+		return nil, fmt.Errorf("cannot lock the backups in %s: %s; fix that, or set the days of the lock to 0",
+			target.Place(), found.Unlockable)
+	}
 	if found.Occupant == "" || have != nil && have.Data != nil && have.Data.Target().Place() == target.Place() {
-		return found.Notes, nil
+		return found, nil
 	}
 	if err := c.data.CheckOwner(ctx, target); err != nil {
 		return nil, fmt.Errorf("cannot use %s: it contains %.80q, but no backups of this site (%w); give each site an "+
 			"empty location of its own", target.Place(), found.Occupant, err)
 	}
-	return append(found.Notes, "The location has earlier backups of this site, which it continues."), nil
+	found.Notes = append(found.Notes, "The location has earlier backups of this site, which it continues.")
+	return found, nil
 }
 
 // proxyNotes names the host that a proxy must allow for Amazon S3. The client of backupd derives it from the region.

@@ -45,6 +45,7 @@ type Request struct {
 	Action  string // as in the audit log, such as: resize VM
 	Subject string // affected object, such as vm/web
 	Detail  string // detail for the audit log
+	Routine bool   // a schedule begins it many times a day, so only its failure is audited
 
 	Step       string // activity until the work announces its first step
 	Cancelable bool   // the operation can be canceled until then

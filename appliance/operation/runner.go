@@ -117,7 +117,9 @@ func (r *Runner) Begin(tx *store.Tx, by store.Actor, in Request) (*api.Operation
 	for _, old := range ended[:max(0, len(ended)-cmp.Or(r.kind.Keep, defaultKeep))] {
 		r.kind.Records.Delete(tx, old.ID)
 	}
-	tx.Audit(by, op.Action, r.auditSubject(op), in.Detail)
+	if !in.Routine {
+		tx.Audit(by, op.Action, r.auditSubject(op), in.Detail)
+	}
 	return op, nil
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 
 	"roost/appliance/api"
@@ -19,7 +20,7 @@ func DataBackupRoutes(m *data.Manager) Routes {
 	cancel := func(c *call, _ *nothing) (*api.BackupJob, error) { return m.Cancel(c.ctx, c.by) }
 	routes := Routes{
 		on(get, all, reader, "listDataBackups", a.dataBackups).
-			reads("item", "newest", "after", "limit").activeOnly(),
+			reads("item", "newest", "asOf", "after", "limit").activeOnly(),
 		on(get, all+"/status", reader, "showStatusOfDataBackups", list(m.Status)),
 		on(post, all, operator, "backUpData", run).audited(data.ActionRun).anySession(),
 		on(post, all+"/forget-damaged", admin, "forgetDamagedDataBackups", forget).audited(data.ActionForget),
@@ -30,7 +31,7 @@ func DataBackupRoutes(m *data.Manager) Routes {
 		on(post, all+"/restores", admin, "restoreData", submit(m.Restore)).audited(data.ActionRestore).withDryRun(),
 		on(post, all+"/cancel", admin, "cancelBackupJob", cancel).audited(data.ActionCancel),
 	}
-	return append(routes, a.transferRoutes()...)
+	return slices.Concat(routes, a.fileRoutes(), a.transferRoutes())
 }
 
 const backupPageLimit = 20000
@@ -40,6 +41,10 @@ func (a dataAPI) dataBackups(c *call, _ *nothing) (*api.DataBackups, error) {
 	page := data.Page{After: query.Get("after")}
 	page.Item = query.Get("item")
 	var err error
+	page.AsOf, err = readAsOf(c)
+	if err != nil {
+		return nil, err
+	}
 	if text := query.Get("newest"); text != "" {
 		page.Newest, err = strconv.ParseBool(text)
 		if err != nil {

@@ -208,6 +208,8 @@ parameters:
   vm: {description: The name or UUID of the VM.}
   operation: {description: The ID of the operation.}
   snapshot: {description: The name of the snapshot.}
+  backup: {description: The entire ID of a backup of data.}
+  asOf: {description: "Use the backups as they were at this time, in the format of RFC 3339."}
   session: {description: The ID of the session.}
   component: {description: "The name of the component, such as `kubernetes`, `ceph` or `openstack`."}
   period: {enum: [hour, day, week, month, year], description: The period that ends now. The default is `hour`.}
@@ -1337,6 +1339,29 @@ operations:
       item: {description: "List only the backups of the item with this name or UUID, with or without `KIND/`."}
       newest: {type: boolean, description: List only the newest backup of each item.}
       limit: {type: integer, description: "The maximum number of items, from 1 to 20000. The default is all."}
+  listFilesOfBackup:
+    tag: Backup
+    summary: List a directory of a backup
+    description: For a backup with the field `tree`. Each request is audited with its path.
+    parameters:
+      path: {description: The path of a directory or a file. The default is the root.}
+      limit: {type: integer, description: "The maximum number of items, from 1 to 5000, which is the default."}
+  fetchFilesOfBackup:
+    tag: Backup
+    summary: Fetch a file or a directory of a backup
+    description: >-
+      Streams a tar archive with the file or directory at its top, from a backup with the field `tree`. A complete
+      response has the trailer `Roost-Content-End`, and otherwise `Roost-Content-Error` has the reason.
+    parameters:
+      path: {description: The path of a directory or a file. The default is the root.}
+      raw: {type: boolean, description: "Send only the content of a file, without an archive."}
+  readDiskOfBackup:
+    tag: Backup
+    summary: Read a chunk of a disk in a backup
+    description: The response is empty if the chunk is all zeros.
+    parameters:
+      disk: {description: The name of the disk.}
+      chunk: {type: integer, description: "The offset in the disk, divided by the `chunkSize` of the backup."}
   showStatusOfDataBackups:
     tag: Backup
     summary: Show the status of the backups of data

@@ -22,6 +22,7 @@ func TestKindsHaveTheRolesOfTheirRoutes(t *testing.T) {
 		api.OperationVM:           {"listVMOperations", "createVM", "cancelVMOperation"},
 		api.OperationImportImage:  {"listVMImages", "addVMImage", "removeVMImage"},
 		api.OperationBackup:       {"showStatusOfDataBackups", "backUpData", "cancelBackupJob"},
+		api.OperationSaveChanges:  {"showStatusOfDataBackups", "backUpData", "cancelBackupJob"},
 		api.OperationVerifyBackup: {"showStatusOfDataBackups", "verifyDataBackups", "cancelBackupJob"},
 		api.OperationRestore:      {"listDataRestores", "restoreData", "cancelBackupJob"},
 		api.OperationVerifySite:   {"showVerification", "verifySite"},

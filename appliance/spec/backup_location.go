@@ -56,6 +56,9 @@ func (t *BackupTarget) sectionAt(location *BackupTarget) *BackupTarget {
 	data.Directory = below.Directory
 	data.S3 = below.S3
 	data.SMB = below.SMB
+	if data.S3 == nil {
+		data.LockDays = 0
+	}
 	out.Data = &data
 	return out
 }

@@ -41,6 +41,41 @@ type DataRecovery struct {
 	Generation *int64 `json:"generation,omitempty"`
 }
 
+// DataItems are the items that can have an interval, as the last run of backups has found them.
+type DataItems struct {
+	Target string     `json:"target"` // as in the status
+	Items  []DataItem `json:"items"`
+}
+
+// DataItem is a VM, a volume or another disk.
+type DataItem struct {
+	Name  string    `json:"name"`  // KIND/NAME
+	Key   string    `json:"key"`   // KIND/ID
+	Saved time.Time `json:"saved"` // time of its newest backup, or at which it was first found without one
+	// Untracked is the reason why Ceph does not track its changes, or empty.
+	Untracked string `json:"untracked,omitempty"`
+	Reread    bool   `json:"reread,omitempty"` // its last two backups have read it in full nevertheless
+	// Coarse is the size of its disks in bytes, if its backups have the large chunks of release 0.4.
+	Coarse int64 `json:"coarse,omitempty"`
+}
+
+const dataItemsID = "items"
+
+// DataItemsOf returns the items at the present target.
+func DataItemsOf(tx *Tx) []DataItem {
+	status := DataBackups().Get(tx, DataBackupKind)
+	list := TableOf[DataItems](DataBackupKind).Get(tx, dataItemsID)
+	if status == nil || list == nil || list.Target != status.Target {
+		return nil
+	}
+	return list.Items
+}
+
+// PutDataItems stores the items.
+func PutDataItems(tx *Tx, list *DataItems) {
+	TableOf[DataItems](DataBackupKind).PutAs(tx, dataItemsID, list)
+}
+
 const dataRecoveryID = "recovery"
 
 // DataRecoveryOf returns the site's record, which may be empty.

@@ -55,7 +55,7 @@ type transfer struct {
 }
 
 // transfers are those of one side and one disk.
-type transfers struct{ First, Second, Restore transfer }
+type transfers struct{ First, Second, Scattered, Restore transfer }
 
 type backupFigures struct{ Ours, Peer, Large transfers }
 
@@ -81,6 +81,15 @@ func (f *backupFigures) rows(mebibytes, large int64) []Row {
 		}
 		return row
 	}
+	scattered := Row{
+		What: fmt.Sprintf("bytes sent after %d scattered writes of 4 KiB, %d MiB", scatteredWrites, mebibytes),
+		Unit: Megabytes, Target: Target{Times: 2},
+	}
+	for i, t := range []transfer{f.Ours.Scattered, f.Peer.Scattered} {
+		scattered.Results = append(scattered.Results, Result{
+			Who: []string{ours, backupPeer}[i], Value: float64(t.Stored) / 1e6, Failure: t.Failure,
+		})
+	}
 	memory := func(mebibytes int64, t transfers, data string) Row {
 		return Row{
 			What: fmt.Sprintf("peak memory of backupd and its Python, %d MiB", mebibytes), Unit: Megabytes,
@@ -92,11 +101,12 @@ func (f *backupFigures) rows(mebibytes, large int64) []Row {
 		}
 	}
 	rows := []Row{
-		timed("first backup of a disk", 1, f.Ours.First, f.Peer.First),
+		timed("first backup of a disk", 2, f.Ours.First, f.Peer.First),
 		timed("backup after a change of 1 % of its chunks", 10, f.Ours.Second, f.Peer.Second),
 		share("bytes read", func(t transfer) int64 { return t.Traffic }),
 		share("bytes sent", func(t transfer) int64 { return t.Stored }),
-		timed("restore of the disk", 1, f.Ours.Restore, f.Peer.Restore),
+		scattered,
+		timed("restore of the disk", 2, f.Ours.Restore, f.Peer.Restore),
 		memory(mebibytes, f.Ours, "half of the chunks are random bytes, and half are random words"),
 	}
 	if large > 0 {

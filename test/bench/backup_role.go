@@ -22,7 +22,7 @@ import (
 	"roost/appliance/spec"
 )
 
-const chunkSize = 4 << 20
+const chunkSize, scatteredWrites = 4 << 20, 1000
 
 // backingUp is the role that runs Ceph, backupd and restic in the working directory, and prints [backupFigures].
 type backingUp struct {
@@ -65,8 +65,8 @@ func (b *backingUp) run(ctx context.Context, stdout io.Writer) error {
 	return json.NewEncoder(stdout).Encode(f)
 }
 
-// measure backs a disk up twice, and restores it. Each side starts its programs and opens its repository within its
-// time. The creation of the repositories and the snapshots is not timed. peer may be nil.
+// measure backs a disk up three times, and restores it. Each side starts its programs and opens its repository within
+// its time. The creation of the repositories and the snapshots is not timed. peer may be nil.
 func (b *backingUp) measure(ctx context.Context, d benchDisk, own, peer *transfers) (err error) {
 	dir, err := filepath.Abs("target-" + d.pool)
 	if err != nil {
@@ -90,9 +90,14 @@ func (b *backingUp) measure(ctx context.Context, d benchDisk, own, peer *transfe
 		return err
 	}
 	snapshot := ""
-	for i, result := range []*transfer{&own.First, &own.Second} {
+	for i, result := range []*transfer{&own.First, &own.Second, &own.Scattered} {
 		snapshot = fmt.Sprint(rbd.SnapshotPrefix, i)
-		if err := b.write(ctx, d, []int64{d.chunks, max(d.chunks/100, 1)}[i], snapshot); err != nil {
+		if result == &own.Scattered {
+			err = b.scatter(ctx, d, snapshot)
+		} else {
+			err = b.write(ctx, d, []int64{d.chunks, max(d.chunks/100, 1)}[i], snapshot)
+		}
+		if err != nil {
 			return err
 		}
 		*result, err = b.call(ctx, worker.Request{Save: &worker.Item{
@@ -103,7 +108,7 @@ func (b *backingUp) measure(ctx context.Context, d benchDisk, own, peer *transfe
 			return err
 		}
 		if peer != nil {
-			*[]*transfer{&peer.First, &peer.Second}[i] = restic(
+			*[]*transfer{&peer.First, &peer.Second, &peer.Scattered}[i] = restic(
 				"rbd export --no-progress " + d.image() + "@" + snapshot + " - | restic -r restic backup --stdin")
 		}
 	}
@@ -144,6 +149,27 @@ func (b *backingUp) write(ctx context.Context, d benchDisk, chunks int64, snapsh
 			}
 		}
 		if _, err := image.WriteAt(data, i*d.chunks/chunks*chunkSize); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(image.Close(), cluster.CreateSnapshot(d.image(), snapshot))
+}
+
+// scatter overwrites blocks of 4 KiB at random, as a database does, and takes a snapshot.
+func (b *backingUp) scatter(ctx context.Context, d benchDisk, snapshot string) error {
+	cluster, err := rbd.Connect(ctx, *b.config.Ceph)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	source := mathrand.NewChaCha8([32]byte{})
+	random := mathrand.New(source)
+	block := make([]byte, 4<<10)
+	image := rbd.Writer{Cluster: cluster, Image: d.image()}
+	for range scatteredWrites {
+		source.Read(block)
+		offset := random.Int64N(d.chunks)*chunkSize + int64(random.IntN(d.filled/len(block))*len(block))
+		if _, err := image.WriteAt(block, offset); err != nil {
 			return err
 		}
 	}

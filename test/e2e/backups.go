@@ -31,7 +31,12 @@ func BackupTarget() *spec.BackupTarget {
 }
 
 // StartS3 starts an S3 server outside the site, with the programs of release 1, which needs Ceph.
-func (s *Site) StartS3(ctx context.Context) error {
+func (s *Site) StartS3(ctx context.Context) error { return s.startS3(ctx, false) }
+
+// StartLockableS3 is [Site.StartS3] with Object Lock in the bucket backups. The bucket plain has no versioning.
+func (s *Site) StartLockableS3(ctx context.Context) error { return s.startS3(ctx, true) }
+
+func (s *Site) startS3(ctx context.Context, lockable bool) error {
 	script, err := os.ReadFile(s.Testdata("s3.sh"))
 	if err != nil {
 		return err
@@ -59,7 +64,57 @@ func (s *Site) StartS3(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.Eventually(ctx, func() error { return client.MakeBucket(ctx, "backups", minio.MakeBucketOptions{}) })
+	err = s.Eventually(ctx, func() error {
+		return client.MakeBucket(ctx, "backups", minio.MakeBucketOptions{ObjectLocking: lockable})
+	})
+	if err != nil || !lockable {
+		return err
+	}
+	return client.MakeBucket(ctx, "plain", minio.MakeBucketOptions{})
+}
+
+// DestroyBackups does what it can with the site's own key: it deletes each version, and then overwrites or deletes
+// each object. It returns the number of versions whose locks have refused that, and the latest end of one.
+func (s *Site) DestroyBackups(ctx context.Context) (locked int, until time.Time, err error) {
+	client, err := s.s3Client()
+	if err != nil {
+		return 0, until, err
+	}
+	all := slices.Collect(client.ListObjectsIter(ctx, "backups", minio.ListObjectsOptions{
+		Recursive: true, WithVersions: true,
+	}))
+	for i, o := range all {
+		if o.Err != nil {
+			return 0, until, o.Err
+		}
+		removal := minio.RemoveObjectOptions{VersionID: o.VersionID, GovernanceBypass: true}
+		if client.RemoveObject(ctx, "backups", o.Key, removal) != nil {
+			locked++
+			_, end, err := client.GetObjectRetention(ctx, "backups", o.Key, o.VersionID)
+			if err != nil {
+				return 0, until, err
+			}
+			if end.After(until) {
+				until = *end
+			}
+		}
+		_, err = client.PutObject(ctx, "backups", o.Key, strings.NewReader("gone"), 4, minio.PutObjectOptions{})
+		if err == nil && i%2 == 0 {
+			err = client.RemoveObject(ctx, "backups", o.Key, minio.RemoveObjectOptions{})
+		}
+		if err != nil {
+			return 0, until, err
+		}
+	}
+	return locked, until, nil
+}
+
+// WithAsOf adds [Site.BackupsAsOf] to the arguments of a verb that reads backups.
+func (s *Site) WithAsOf(args ...string) []string {
+	if s.BackupsAsOf.IsZero() {
+		return args
+	}
+	return append(args, "--as-of", s.BackupsAsOf.Format(time.RFC3339Nano))
 }
 
 func (s *Site) s3Client() (*minio.Client, error) {
@@ -141,7 +196,8 @@ func (s *Site) ExportBackup(ctx context.Context, item, dir string) error {
 	if err := os.WriteFile(s.Path("target.yaml"), config, 0o600); err != nil {
 		return err
 	}
-	return s.Roost(ctx, "backup", "export", s.Path("target.yaml"), item, dir, "--root-key", s.Path("site", "root.key"))
+	key := s.Path("site", "root.key")
+	return s.Roost(ctx, s.WithAsOf("backup", "export", s.Path("target.yaml"), item, dir, "--root-key", key)...)
 }
 
 // DestroyAndReinstall replaces the only host with a blank one. It restores the site with nothing but the target of its

@@ -37,6 +37,8 @@ const SiteName = "demo"
 
 // Site is the site of one scenario, with its lab.
 type Site struct {
+	BackupsAsOf time.Time // time of the backups that a restore reads; zero: the newest
+
 	T       *testing.T
 	Name    string    // name of the lab, which differs between runs
 	Out     io.Writer // progress for a person

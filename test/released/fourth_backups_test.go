@@ -63,7 +63,7 @@ func openRepository(t *testing.T, name string) *storedRepository {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.from.Password, err = repository.Unlock(t.Context(), &s.from.Target, s.root)
+	s.from.Password, err = repository.Unlock(t.Context(), &s.from.Target, s.from.AsOf, s.root)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func TestFourthDataBackups(t *testing.T) {
 	for _, name := range []string{"shop", "trees"} {
 		t.Run(name, func(t *testing.T) {
 			s := openRepository(t, name)
-			list, err := export.Reader{}.List(t.Context(), &s.from.Target, s.from.Password)
+			list, err := export.Reader{}.List(t.Context(), &s.from)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -40,7 +40,7 @@ func TestFourthRepositoryIsSigned(t *testing.T) {
 	s := openRepository(t, "shop")
 	ctx := t.Context()
 	before := s.readOwnerAsFourth(t)
-	if signature, err := repository.ReadSignature(ctx, &s.from.Target); signature != nil || err != nil {
+	if signature, err := repository.ReadSignature(ctx, &s.from.Target, s.from.AsOf); signature != nil || err != nil {
 		t.Fatalf("it has the signature %s, %v", signature, err)
 	}
 	site, err := trust.ParseSite(s.read(t, "site.yaml"))
@@ -60,7 +60,7 @@ func TestFourthRepositoryIsSigned(t *testing.T) {
 	if err := r.Sign(ctx, s.from.Password, string(authority.Fingerprint()), signature); err != nil {
 		t.Fatal(err)
 	}
-	signature, err = repository.ReadSignature(ctx, &s.from.Target)
+	signature, err = repository.ReadSignature(ctx, &s.from.Target, s.from.AsOf)
 	if err == nil {
 		_, err = provenance.Verify(signature, s.from.Password, &s.root.PublicKey)
 	}

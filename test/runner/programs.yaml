@@ -5,6 +5,7 @@
 #   remove    patterns of large files that no test needs
 8021x: {packages: [hostapd, wpasupplicant]}
 bmc: {packages: [openipmi, redfishtool, python3-sushy]}
+guest-kernel: {packages: [linux-image-cloud-amd64], remove: [usr/share]} # for libguestfs, if this computer has none
 glewlwyd: # its pages link to the files of the libjs and font packages
   packages: [glewlwyd, glewlwyd-common, libjs-jquery, libjs-bootstrap4, libjs-popper.js, fonts-fork-awesome,
              dbconfig-no-thanks]

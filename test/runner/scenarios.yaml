@@ -315,10 +315,12 @@
        tests: [TestClaims],
        shows: "a container: claims in Ceph, a shared volume and its backup, ordered restarts, a refused version jump,
                state that a rollback restores"}
-    - {name: backups, limit: 50m,
+    - {name: backups, limit: 70m, needs: [guestfish], programs: [guest-kernel],
        tests: [TestBackups],
-       shows: "PostgreSQL commits in a pod and a service group during backups to Ceph's S3; restores beside and in
-               place; a killed freeze; the destroyed site returns on a blank host with every record"}
+       shows: "PostgreSQL commits in a pod and a service group during backups to Ceph's S3, also every five minutes;
+               restores beside and in place; single files; a killed freeze; an application returns to its snapshots;
+               the site's own key deletes and overwrites the locked backups, and the destroyed site returns as of an
+               earlier time with every record and the application"}
     - {name: replace, limit: 50m, needs: [dnsmasq-base],
        tests: [TestReplace],
        shows: "a container behind NAT is replaced through the hub by a spare with other disks; the interrupted command
@@ -440,12 +442,16 @@
     - {name: local, limit: 90m, tests: [TestLocalRestore],
        shows: "a container without Ceph: VMs of five kinds and an image equal their entire definitions after a restore
                beside the original, in place, with the destroyed site, and at another site"}
+    - {name: guest-files, tier: gate, where: process, limit: 20m, needs: [guestfish], programs: [guest-kernel],
+       packages: [./appliance/command/backupfile], tests: [TestGuestFiles, TestUnreadableGuests],
+       shows: "libguestfs lists and fetches files of a disk of 20 GiB through NBD; encrypted and damaged disks"}
     - {name: shop, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShop],
        follows: [docs/operate/backups.md, docs/examples],
        shows: "the example chart returns to its snapshots; a container with Ceph, a UEFI guest and that chart is
                destroyed; the manual's commands, typed as printed, bring both back with their data from the recovery
-               kit, on a spare with another disk and NIC: by site replace, and again by network boot"}
+               kit, on a spare with another disk and NIC: by site replace as of an earlier time, and again by
+               network boot"}
     - {name: shop-local, tier: gate, lane: computes, limit: 75m, after: kubernetes-build, programs: [postgresql],
        packages: [./test/e2e/allinone], tests: [TestShopWithoutCeph],
        follows: [docs/operate/backups.md, docs/examples],

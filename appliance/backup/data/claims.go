@@ -97,6 +97,17 @@ func (r *run) claimItem(c *kubernetes.Claim) *item {
 		i.unsaved = "the volume"
 		return i
 	}
+	switch {
+	case c.Storage == kubernetes.OnHost:
+		i.untracked = "it is a local volume, which is read in full"
+	case c.Storage == kubernetes.InCephFS:
+		i.untracked = "it is in CephFS, where each backup examines all files"
+	case c.Format == "Block" && c.Host != "":
+		i.untracked = "it is a raw block volume in use, which is read in full"
+	}
+	if c.Storage == kubernetes.InRBD {
+		i.usedOn = c.Host
+	}
 	i.isLost = func(ctx context.Context) (bool, error) { return storage.isLost(ctx, c) }
 	i.replace = func(ctx context.Context, b *api.DataBackup) error {
 		saved, err := r.savedClaim(b)

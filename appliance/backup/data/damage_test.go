@@ -18,7 +18,8 @@ func TestDamagedBackupsAreDeletedOnlyOnRequest(t *testing.T) {
 	if _, err := s.ForgetDamaged(t.Context(), alice); err != nil {
 		t.Fatal(err)
 	}
-	if got := s.await(ended); !strings.Contains(got, "save site") || !strings.HasSuffix(got, "forget; prune {7 4 6}") {
+	got := s.await(ended)
+	if !strings.Contains(got, "save site") || !strings.HasSuffix(got, "forget; prune {36 7 4 6}") {
 		t.Error(got)
 	}
 	if got := s.runAgain(); strings.Contains(got, "forget") {

@@ -5,6 +5,7 @@
 // to take the snapshots of a VM, or to transfer data that is on their own disks. The target alone lists the backups;
 // the store has only the last jobs.
 //
+// A daily run saves all items. Frequent runs between those save the disks whose changes Ceph tracks (frequent.go).
 // Each job is an operation (operation.go). The restore of a VM is one too: package vm runs its steps in it.
 //
 // Promises: a site without the setting is not touched. A job that a failover interrupts runs again. The failure of one

@@ -80,7 +80,7 @@ func (r *run) recordOpened(ctx context.Context) error {
 			}
 			status.Created = true
 			rememberRecovery(tx, status)
-			if r.action == ActionRun && store.Placement(tx).Emptied > status.Recovered {
+			if isBackup(r.action) && store.Placement(tx).Emptied > status.Recovered {
 				refusal = errNotRestored
 			}
 		})

@@ -186,9 +186,14 @@ func (r *run) work(ctx context.Context) (err error) {
 		return err
 	}
 	r.supervisor = &supervisor{start: func(ctx context.Context) (Worker, error) {
-		config, err := r.workerConfig(ctx, from, r.action != ActionRestore)
+		asOf := cmp.Or(r.job.Restore, &api.DataRestoreRequest{}).AsOf
+		config, err := r.workerConfig(ctx, origin{from, asOf}, r.action != ActionRestore)
 		if err != nil {
 			return nil, err
+		}
+		if r.action == ActionFrequent {
+			config.Frequent = true
+			config.Cache = r.cacheDir()
 		}
 		config.Wait = true
 		return r.config.Start(ctx, config, r.site.Ceph != nil)
@@ -202,7 +207,7 @@ func (r *run) work(ctx context.Context) (err error) {
 	if errors.Is(err, errNotRestored) {
 		return err
 	}
-	if err == nil && r.action != ActionRun { // a run reports it when it prunes
+	if err == nil && !isBackup(r.action) { // a run reports it when it prunes
 		err = r.reportUnlisted(ctx)
 	}
 	switch {
@@ -210,6 +215,8 @@ func (r *run) work(ctx context.Context) (err error) {
 		return r.backUp(ctx, err)
 	case err != nil:
 		return err
+	case r.action == ActionFrequent:
+		return r.saveChanges(ctx)
 	case r.action == ActionVerify:
 		return r.verify(ctx)
 	}

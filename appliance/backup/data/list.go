@@ -20,6 +20,14 @@ const (
 	pageLifetime = time.Minute     // time for which further pages come from the list of the first
 )
 
+// timeoutOf returns the timeout of a request. One for an earlier time lists every version of a bucket's index.
+func timeoutOf(asOf time.Time) time.Duration {
+	if asOf.IsZero() {
+		return listTimeout
+	}
+	return 15 * listTimeout
+}
+
 // Page selects a part of the list of backups.
 type Page struct {
 	api.DataBackupFilter
@@ -30,10 +38,10 @@ type Page struct {
 // List returns backups at the target.
 func (m *Manager) List(ctx context.Context, p Page) (*api.DataBackups, error) {
 	all := m.paged.Load()
-	isFresh := p.After == "" || all == nil
+	isFresh := p.After == "" || all == nil || !p.AsOf.IsZero()
 	if isFresh {
 		var err error
-		all, err = m.listWithState(ctx)
+		all, err = m.listWithState(ctx, p.AsOf)
 		if err != nil {
 			return nil, err
 		}
@@ -51,7 +59,7 @@ func (m *Manager) List(ctx context.Context, p Page) (*api.DataBackups, error) {
 	}
 	out.Items = out.Items[:p.Limit]
 	out.Next = out.Items[p.Limit-1].ID
-	if isFresh {
+	if isFresh && p.AsOf.IsZero() {
 		m.paged.Store(all)
 		time.AfterFunc(pageLifetime, func() { m.paged.CompareAndSwap(all, nil) })
 	}
@@ -59,12 +67,12 @@ func (m *Manager) List(ctx context.Context, p Page) (*api.DataBackups, error) {
 }
 
 // listWithState returns all backups, and marks those of deleted items.
-func (m *Manager) listWithState(ctx context.Context) (*api.DataBackups, error) {
+func (m *Manager) listWithState(ctx context.Context, asOf time.Time) (*api.DataBackups, error) {
 	var cloud, claims, omitted map[string]bool
 	var listing sync.WaitGroup
 	listing.Go(func() { cloud = m.presentKeys(ctx, spec.DataVM) })
 	listing.Go(func() { claims = m.presentKeys(ctx, spec.DataClaim) })
-	all, err := m.read(ctx, nil, func(r *run) { omitted = r.omittedKeys(ctx) })
+	all, err := m.read(ctx, origin{asOf: asOf}, func(r *run) { omitted = r.omittedKeys(ctx) })
 	listing.Wait()
 	volumes := m.deletedVolumes(ctx, all, cloud)
 	present := map[string]map[string]bool{spec.DataVM: cloud, spec.DataImage: cloud, spec.DataClaim: claims}
@@ -154,14 +162,14 @@ func (r *run) loadSite(ctx context.Context) error {
 	})
 }
 
-// list returns all backups in a repository, by default the site's. The list is never nil.
-func (m *Manager) list(ctx context.Context, from *api.DataRepository) (*api.DataBackups, error) {
+// list returns all backups in a repository. The list is never nil.
+func (m *Manager) list(ctx context.Context, from origin) (*api.DataBackups, error) {
 	return m.read(ctx, from, func(*run) {})
 }
 
 // read is [Manager.list] with a function that can read the files of the backups.
-func (m *Manager) read(ctx context.Context, from *api.DataRepository, inspect func(*run)) (*api.DataBackups, error) {
-	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+func (m *Manager) read(ctx context.Context, from origin, inspect func(*run)) (*api.DataBackups, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeoutOf(from.asOf))
 	defer cancel()
 	response := &worker.Response{}
 	select {
@@ -170,7 +178,7 @@ func (m *Manager) read(ctx context.Context, from *api.DataRepository, inspect fu
 	case <-ctx.Done():
 		return &response.Backups, api.Busy.Errorf("cannot list backups: other requests are waiting for the target")
 	}
-	w, err := m.start(ctx, from, false, false)
+	w, err := m.start(ctx, from, false)
 	if err == nil {
 		defer w.Close()
 		response, err = w.Call(worker.Request{List: true})

@@ -28,11 +28,14 @@ import (
 
 // The actions of the audit log. They are stored, and never change.
 const (
-	ActionRun     = "back up data"
-	ActionVerify  = "verify backups of data"
-	ActionRestore = "restore data"
-	ActionForget  = "delete damaged backups of data"
-	ActionCancel  = "cancel job of backups"
+	ActionRun      = "back up data"
+	ActionFrequent = "back up changed data"
+	ActionVerify   = "verify backups of data"
+	ActionRestore  = "restore data"
+	ActionForget   = "delete damaged backups of data"
+	ActionCancel   = "cancel job of backups"
+	ActionBrowse   = "request list of files in backup"
+	ActionFetch    = "request files of backup"
 )
 
 const (
@@ -60,8 +63,8 @@ type Config struct {
 	CephUsers    func(context.Context) (CephUsers, error)
 	// Workloads lists the VMs and pods.
 	Workloads func(context.Context, workload.Filter) (*api.Workloads, error)
-	// BackUpSite creates a backup of the site, and returns its path.
-	BackUpSite func(context.Context) (string, error)
+	// BackUpSite returns the path of a backup of the site. It creates one unless it has one younger than maxAge.
+	BackUpSite func(ctx context.Context, maxAge time.Duration) (string, error)
 	// Start adds the site's secrets to a configuration, and starts a worker with it.
 	Start func(ctx context.Context, config worker.Config, useCeph bool) (Worker, error)
 	// Check returns an error while the site must not write to its target.
@@ -84,6 +87,9 @@ type Manager struct {
 	paged atomic.Pointer[api.DataBackups] // the last list that had several pages, for a short time
 	waits waits
 
+	browser   browser
+	downloads chan struct{} // limits the workers that send files
+
 	transfers sync.Map  // *transfer by its transferKey, until its host connects
 	activated time.Time // start of [Manager.Run]; only its jobs read it
 }
@@ -95,6 +101,7 @@ type waits struct {
 	components time.Duration // wait for components that are starting
 	workloads  time.Duration // wait for one more workload to run again
 	removal    time.Duration // pause between attempts to remove the snapshots, while the site waits for its data
+	overtaking time.Duration // time of a run after which the items with shorter intervals go first
 }
 
 // New returns a manager.
@@ -110,10 +117,10 @@ func New(config Config) *Manager {
 	}
 	return &Manager{
 		Polls: poll.NewServer[result, order](), config: config, reading: make(chan struct{}, 2),
-		runners: newRunners(config.Store),
+		runners: newRunners(config.Store), downloads: make(chan struct{}, 2),
 		waits: waits{
 			poll: 3 * time.Second, reports: 15 * time.Second, components: 20 * time.Minute, workloads: 10 * time.Minute,
-			removal: time.Minute,
+			removal: time.Minute, overtaking: time.Minute,
 		},
 	}
 }
@@ -151,8 +158,12 @@ func (m *Manager) load(tx *store.Tx) (*spec.SiteConfig, *api.DataBackupStatus, e
 		status = &api.DataBackupStatus{Target: target, Since: tx.Now(), Recovered: status.Recovered}
 	}
 	status.ReadOnly = site.Config.DataBackup().ReadOnly
+	if status.ReadOnly || site.Config.DataBackup().LockDays == 0 {
+		status.Lock = nil
+	}
 	if status.ReadOnly && status.Run != nil {
 		status.Run = nil
+		status.Frequent = nil
 		status.Failure = ""
 	}
 	return site.Config, status, nil
@@ -179,7 +190,7 @@ func (m *Manager) Verify(ctx context.Context, by store.Actor, in *api.BackupVeri
 	if in.Backup == "" {
 		return m.begin(ctx, by, ActionVerify, api.BackupJob{})
 	}
-	all, err := m.list(ctx, nil)
+	all, err := m.list(ctx, origin{})
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +213,7 @@ func (m *Manager) begin(
 		case its == ActionRun && action == its && m.willSaveAll(other) && !want.ForgetDamaged:
 			job = other
 			return nil
-		case other != nil && !(action == ActionRun && its == ActionVerify):
+		case other != nil && its != ActionFrequent && !(action == ActionRun && its == ActionVerify):
 			return api.Conflict.Errorf("cannot %s: a job of %s is in progress; roost backup status shows it",
 				action, other.By)
 		case action == ActionRun && status.ReadOnly:
@@ -241,6 +252,7 @@ func (m *Manager) addJob(tx *store.Tx, to *api.DataBackupStatus, by store.Actor,
 		runner.End(tx, replaced.ID, operation.ErrCanceled)
 	}
 	request := operation.Request{Action: action, Subject: "site", Detail: backup, Cancelable: true}
+	request.Routine = action == ActionFrequent
 	_, _ = runner.Begin(tx, by, request) // only Prepare can refuse
 	*to = *storedStatus(tx)
 	job := *lastJob(to, action)
@@ -277,9 +289,15 @@ func (m *Manager) Cancel(ctx context.Context, by store.Actor) (job *api.BackupJo
 	return job, err
 }
 
-// start starts a worker for a request, which fails at once if the target is unreachable.
-func (m *Manager) start(ctx context.Context, from *api.DataRepository, write, useCeph bool) (Worker, error) {
-	config, err := m.workerConfig(ctx, from, write)
+// origin selects the backups to read. Its zero value is the present state of the site's own repository.
+type origin struct {
+	from *api.DataRepository
+	asOf time.Time
+}
+
+// start starts a reader for a request, which fails at once if the target is unreachable.
+func (m *Manager) start(ctx context.Context, o origin, useCeph bool) (Worker, error) {
+	config, err := m.workerConfig(ctx, o, false)
 	if err != nil {
 		return nil, err
 	}
@@ -287,8 +305,9 @@ func (m *Manager) start(ctx context.Context, from *api.DataRepository, write, us
 }
 
 // workerConfig configures a worker for a repository, by default the site's. One that may write gets the rate limit.
-func (m *Manager) workerConfig(ctx context.Context, from *api.DataRepository, write bool) (worker.Config, error) {
-	config := worker.Config{ReadOnly: true}
+func (m *Manager) workerConfig(ctx context.Context, o origin, write bool) (worker.Config, error) {
+	config := worker.Config{ReadOnly: true, AsOf: o.asOf}
+	from := o.from
 	err := m.config.Store.View(ctx, func(tx *store.Tx) error {
 		site, status, err := m.load(tx)
 		switch {
@@ -300,6 +319,8 @@ func (m *Manager) workerConfig(ctx context.Context, from *api.DataRepository, wr
 			return err
 		case write && !status.ReadOnly:
 			config = worker.Config{Target: site.DataBackup().Target(), Create: !status.Created}
+			config.Lock = site.DataBackup().Lock()
+			config.Every = site.DataBackup().Every
 			config.Limit, _ = site.DataBackup().Limit.Bytes() // it has been validated
 		default:
 			config.Target = site.DataBackup().Target()

@@ -176,9 +176,9 @@ func newSite(t *testing.T) *site {
 	s.Manager = New(Config{
 		Store: records, Site: store.SiteRevisions().Last, Cloud: s, Cluster: cluster{}, Start: s.startWorker,
 		Workloads:  s.workloads,
-		BackUpSite: func(context.Context) (string, error) { return "site.backup", nil },
+		BackUpSite: func(context.Context, time.Duration) (string, error) { return "site.backup", nil },
 	})
-	s.waits = waits{poll: time.Millisecond, components: time.Hour}
+	s.waits = waits{poll: time.Millisecond, components: time.Hour, overtaking: time.Hour}
 	s.report(api.Ready)
 	s.configure(nil)
 	s.activate()
@@ -286,7 +286,7 @@ func (s *site) wantAlarms(after time.Duration, want ...string) {
 	var got []string
 	s.config.Store.View(s.t.Context(), func(tx *store.Tx) error {
 		config, status, _ := s.load(tx)
-		for _, c := range conditions(config, status, waitReason(tx), tx.Now().Add(after)) {
+		for _, c := range conditions(config, status, nil, waitReason(tx), tx.Now().Add(after)) {
 			scenario.SawAlarm(s.t, c.Kind)
 			got = append(got, c.Text)
 		}
@@ -310,7 +310,7 @@ func TestRun(t *testing.T) {
 	s.configure(settings())
 	want := "start create=true; save site stopped; freeze kubernetes/pv; snapshot kubernetes/pv; thaw; save pv frozen; " +
 		"save 1 frozen; snapshot cinder/volume-5; save 5 stopped; snapshot cinder/volume-6; save 6 crash; " +
-		"sweep [claim/pv vm/1 volume/4 volume/5 vm/6] blind=false; prune {7 4 6}"
+		"sweep [claim/pv vm/1 volume/4 volume/5 vm/6] blind=false; prune {36 7 4 6}"
 	if got := s.await(ended); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

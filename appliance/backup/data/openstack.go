@@ -49,7 +49,10 @@ func (r *run) listCloud(ctx context.Context) (all []*item, err error) {
 		i.save = func(ctx context.Context) error { return r.saveInCloud(ctx, s) }
 		i.restoreLost = func(ctx context.Context) error { return r.restoreLostDisks(ctx, s, index) }
 		i.replace = func(ctx context.Context, b *api.DataBackup) error { return r.replaceInCloud(ctx, s, b) }
-		if s.Failed && r.action == ActionRun {
+		if s.NovaDisk {
+			i.untracked = "it has a disk of Nova, which is read in full, unlike a volume"
+		}
+		if s.Failed && isBackup(r.action) {
 			r.checkFailedVolume(i)
 		}
 	}

@@ -24,6 +24,7 @@ type localSource struct {
 
 // localItem sets the functions of its item.
 func (r *run) localItem(i *item, listed vm.Source) {
+	i.untracked = "it is on a local disk, which is read in full"
 	i.save = func(ctx context.Context) error {
 		err := r.saveLocal(ctx, listed)
 		if err != nil {

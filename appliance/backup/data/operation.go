@@ -10,12 +10,17 @@ import (
 	"roost/appliance/store"
 )
 
-// actions returns the actions that have jobs, by priority.
-func actions() []string { return []string{ActionRestore, ActionRun, ActionVerify} }
+// actions returns the actions that have jobs, by priority. Frequent runs would let no large verification end.
+func actions() []string { return []string{ActionRestore, ActionRun, ActionVerify, ActionFrequent} }
+
+func isBackup(action string) bool { return action == ActionRun || action == ActionFrequent }
 
 // kindOf returns the kind of the operations of an action.
 func kindOf(action string) string {
-	return map[string]string{ActionRestore: "restore", ActionRun: "backup", ActionVerify: "verify-backup"}[action]
+	return map[string]string{
+		ActionRestore: api.OperationRestore, ActionRun: api.OperationBackup, ActionVerify: api.OperationVerifyBackup,
+		ActionFrequent: api.OperationSaveChanges,
+	}[action]
 }
 
 // newRunners returns the runner of each action. [Manager.Run] executes their operations, one at a time.
@@ -100,10 +105,13 @@ func storedStatus(tx *store.Tx) *api.DataBackupStatus {
 	return cmp.Or(store.DataBackups().Get(tx, kind), &api.DataBackupStatus{})
 }
 
-// lastJob returns the field of the status that has the last backup or the last verification.
+// lastJob returns the field of the status that has the last job of an action.
 func lastJob(status *api.DataBackupStatus, action string) **api.BackupJob {
-	if action == ActionVerify {
+	switch action {
+	case ActionVerify:
 		return &status.Verify
+	case ActionFrequent:
+		return &status.Frequent
 	}
 	return &status.Run
 }
@@ -187,7 +195,7 @@ func apply(tx *store.Tx, job *api.BackupJob, op api.Operation) {
 // recordResult copies the result of a backup or a verification to the status, once it has ended.
 func recordResult(status *api.DataBackupStatus, job *api.BackupJob, action string) {
 	switch {
-	case job.State == api.Running:
+	case job.State == api.Running || action == ActionFrequent: // the alarm of those follows the ages of the items
 	case job.ErrorCode == api.CodeCanceled && job.Failed == 0: // it neither raises nor clears the alarm
 	case action == ActionVerify:
 		status.VerifyFailure = reason(job)

@@ -16,7 +16,7 @@ import (
 // checkRestore checks the fields of a request against each other.
 func checkRestore(in *api.DataRestoreRequest) error {
 	switch {
-	case in.All && *in != api.DataRestoreRequest{All: true, From: in.From, DryRun: in.DryRun}:
+	case in.All && *in != api.DataRestoreRequest{All: true, From: in.From, AsOf: in.AsOf, DryRun: in.DryRun}:
 		return errors.New("a restore of all items takes no backup, name or other option")
 	case !in.All && (in.Backup == "" || in.Name == "" && !in.Replace):
 		return errors.New("want a backup, and a name for the new item or replace")
@@ -65,6 +65,9 @@ func (m *Manager) precheck(ctx context.Context, in *api.DataRestoreRequest, b *a
 	replaced, err := toReplace(items, b, name)
 	if err != nil {
 		return nil, refuse(api.Conflict, err)
+	}
+	if in.DryRun && replaced.usedOn != "" { // the job asks Ceph, which knows sooner that a pod has ended
+		return nil, refuse(api.Conflict, fmt.Errorf("it is in use on %s; stop its pods first", replaced.usedOn))
 	}
 	if replaced.id != b.Item {
 		return []string{erasureNote(replaced)}, nil

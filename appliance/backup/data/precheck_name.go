@@ -63,7 +63,7 @@ func (m *Manager) askCeph(
 		return verdict{}, false
 	}
 	var err error
-	r.worker, err = m.start(ctx, in.From, false, true)
+	r.worker, err = m.start(ctx, origin{in.From, in.AsOf}, true)
 	if err != nil {
 		return verdict{}, false
 	}

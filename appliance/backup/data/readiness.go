@@ -33,6 +33,9 @@ func (r *run) awaitComponents(ctx context.Context) error {
 				hosts = store.Hosts().Scan(tx)
 			}
 			for _, b := range blockers(r.site, r.placement, hosts) {
+				if r.action == ActionFrequent && b.component != "ceph" { // the disks of the others must not wait
+					continue
+				}
 				if found == nil && (all || b.since.IsZero() || tx.Now().Sub(b.since) < r.waits.components) {
 					found = &b
 				}

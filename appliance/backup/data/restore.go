@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/operation"
@@ -58,7 +59,7 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 	if err := checkRestore(in); err != nil {
 		return nil, api.Invalid.Errorf("cannot restore data: %v", err)
 	}
-	all, err := m.list(ctx, in.From)
+	all, err := m.list(ctx, origin{in.From, in.AsOf})
 	if err != nil {
 		return nil, err
 	}
@@ -80,6 +81,9 @@ func (m *Manager) Restore(ctx context.Context, by store.Actor, in *api.DataResto
 		if in.Replace {
 			detail += ", in its place"
 		}
+	}
+	if !in.AsOf.IsZero() {
+		detail += ", as of " + in.AsOf.UTC().Format(time.RFC3339)
 	}
 	if in.From != nil {
 		request.From = &api.DataRepository{Target: *in.From.Target.WithoutPassword()}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
+	"slices"
 	"time"
 
 	"roost/appliance/api"
@@ -24,6 +26,9 @@ const (
 // backUp saves all items unless the target has failed, and then removes what is obsolete.
 func (r *run) backUp(ctx context.Context, err error) error {
 	sweep := &worker.Sweep{Blind: true}
+	if err == nil {
+		err = r.extendLocks(ctx)
+	}
 	if err == nil {
 		err = r.saveAll(ctx, sweep)
 	}
@@ -81,29 +86,37 @@ func (r *run) sweep(in *worker.Sweep) (err error) {
 
 // saveAll saves the items that are not excluded, and adds them to a sweep.
 func (r *run) saveAll(ctx context.Context, sweep *worker.Sweep) error {
-	listed, err := r.listSources(ctx)
+	listed, err := r.listSources(ctx, sources())
 	if err != nil {
 		return err
 	}
-	for _, i := range listed.items {
-		if i.save != nil {
-			sweep.Items = append(sweep.Items, i.key())
-		}
-	}
-	sweep.Blind = !listed.complete
+	*sweep = listed.sweep()
 	err = r.reportUnsaved(ctx, listed)
 	r.underWay.Store(r.job.ID)
 	if err == nil {
 		err = r.attempt(ctx, "saving", "the site", func() error { return r.saveSite(ctx, sweep) })
 	}
-	saved := r.newestByKey()
-	for _, i := range listed.items {
-		last := saved[i.key()]
-		if err == nil && i.save != nil && (last == nil || !r.hasDone(last.Time)) {
-			err = r.attempt(ctx, "saving", i.String(), func() error { return saveItem(ctx, i, last) })
+	if err != nil {
+		return err
+	}
+	q, err := r.newQueue(ctx, listed)
+	if err != nil {
+		return err
+	}
+	return q.save(ctx, slices.DeleteFunc(slices.Clone(q.entries), func(e *entry) bool {
+		return e.last != nil && r.hasDone(e.last.Time)
+	}))
+}
+
+// sweep returns the request that keeps the snapshots of the items.
+func (v inventory) sweep() worker.Sweep {
+	out := worker.Sweep{Blind: !v.complete}
+	for _, i := range v.items {
+		if i.save != nil {
+			out.Items = append(out.Items, i.key())
 		}
 	}
-	return err
+	return out
 }
 
 // saveItem saves an item, given its last backup, which may be nil.
@@ -117,7 +130,11 @@ func saveItem(ctx context.Context, i *item, last *api.DataBackup) error {
 
 // saveSite saves the site's own backup, which a restore of the run's items needs for longer than its target keeps it.
 func (r *run) saveSite(ctx context.Context, sweep *worker.Sweep) error {
-	path, err := r.config.BackUpSite(ctx)
+	var maxAge time.Duration
+	if r.action == ActionFrequent { // the site makes one every hour anyway
+		maxAge = time.Hour
+	}
+	path, err := r.config.BackUpSite(ctx, maxAge)
 	if err != nil {
 		return err
 	}
@@ -146,6 +163,13 @@ func (r *run) retire(ctx context.Context) (err error) {
 	if err != nil && !errors.Is(err, worker.ErrMissing) {
 		return err
 	}
-	_, err = r.config.Store.Update(ctx, func(tx *store.Tx) error { store.DataBackups().Delete(tx, kind); return nil })
+	if err := os.RemoveAll(r.cacheDir()); err != nil {
+		return err
+	}
+	_, err = r.config.Store.Update(ctx, func(tx *store.Tx) error {
+		store.DataBackups().Delete(tx, kind)
+		store.PutDataItems(tx, &store.DataItems{})
+		return nil
+	})
 	return err
 }

@@ -20,6 +20,7 @@ const (
 	retryPause   = 45 * time.Minute // pause after a repetition that was incomplete too
 	maxAge       = 48 * time.Hour   // maximum age of the last complete run
 	testInterval = 7 * 24 * time.Hour
+	tick         = 15 * time.Second // precision of the schedule
 	scheduler    = "manager/backup"
 )
 
@@ -32,10 +33,11 @@ func (m *Manager) Run(ctx context.Context) error {
 	m.activated = time.Now()
 	var group sync.WaitGroup
 	defer group.Wait()
+	defer m.closeBrowser()
 	var current *run
 	stop := func() {}
 	kinds := []string{kind, restoreKind, "siteconfig", "placement", "fleet"}
-	m.config.Store.Follow(ctx, kinds, 0, time.Minute, func(context.Context) {
+	m.config.Store.Follow(ctx, kinds, 0, tick, func(context.Context) {
 		next, err := m.reconcile(ctx, epoch)
 		if err != nil || next != nil && current != nil && next.job.ID == current.job.ID &&
 			(next.action == ActionRestore || reflect.DeepEqual(next.site.DataBackup(), current.site.DataBackup())) {
@@ -88,7 +90,7 @@ func (m *Manager) step(tx *store.Tx) *run {
 			store.DataBackups().PutAs(tx, kind, status)
 		}
 		rememberRecovery(tx, status)
-		tx.Reconcile(kind, "site", conditions(r.site, status, waitReason(tx), tx.Now()))
+		tx.Reconcile(kind, "site", conditions(r.site, status, store.DataItemsOf(tx), waitReason(tx), tx.Now()))
 	}
 	// A job that was canceled keeps its turn until it has cleaned up.
 	if job, action := firstJob(tx, status, func(job *api.BackupJob) bool { return job.CleaningUp }); job != nil {
@@ -122,7 +124,11 @@ func (m *Manager) schedule(tx *store.Tx, site *spec.SiteConfig, status *api.Data
 		if status.Run != nil && status.Run.State == api.Running {
 			status.Run = nil
 		}
+		status.Frequent = nil
 	case job != nil && action != ActionVerify || status.ReadOnly:
+	case hasNewLock(site.DataBackup(), status.Lock):
+		status.Lock = &api.DataBackupLock{Days: site.DataBackup().LockDays}
+		m.addJob(tx, status, by, ActionRun, "")
 	case isDue(site.DataBackup(), status, tx.Now().In(zone)):
 		m.addJob(tx, status, by, ActionRun, "")
 	case job != nil && !status.Run.Completes.IsZero(): // an item that keeps failing must not starve a verification
@@ -135,6 +141,8 @@ func (m *Manager) schedule(tx *store.Tx, site *spec.SiteConfig, status *api.Data
 		test := m.addJob(tx, status, by, ActionVerify, "")
 		test.Sample = status.VerifyFailure == "" // a sample must not clear the alarm of a failure
 		status.Tested = tx.Now()
+	case needsFrequentRun(site, status, tx.Now()):
+		m.addJob(tx, status, by, ActionFrequent, "")
 	}
 }
 
@@ -162,7 +170,7 @@ func savedSince(run *api.BackupJob) time.Time { return cmp.Or(run.Completes, run
 
 // conditions returns the alarms of a site that has the setting, given its [waitReason].
 func conditions(
-	site *spec.SiteConfig, status *api.DataBackupStatus, waiting string, now time.Time,
+	site *spec.SiteConfig, status *api.DataBackupStatus, items []store.DataItem, waiting string, now time.Time,
 ) (out []api.Condition) {
 	add := func(id, text string) {
 		k, _ := catalogue.Of(site.Alarms, id)
@@ -180,6 +188,12 @@ func conditions(
 		add(failed, "no backup of data has completed since "+last.UTC().Format(time.DateOnly))
 	case status.VerifyFailure != "":
 		add(failed, "the last verification of the backups has failed: "+status.VerifyFailure)
+	}
+	if text := lateness(site.DataBackup(), items, now); text != "" && waiting == "" && !status.ReadOnly {
+		add("data-backup-late", text)
+	}
+	if text := lockProblem(site.DataBackup(), status.Lock, now); text != "" {
+		add("data-backup-lock", text)
 	}
 	if len(status.Unsaved) > 0 {
 		add("data-backup-incomplete", "backups do not contain "+strings.Join(status.Unsaved, ", "))

@@ -69,6 +69,8 @@ func sourceOf(kind string) (source, bool) {
 type item struct {
 	kind, id, name string
 	unsaved        string // the part of its data that no backup has, such as "the ephemeral disk"
+	untracked      string // why Ceph does not track its changes, although it is of a kind that can be a disk
+	usedOn         string // host whose use of it makes a replacement fail, if that is known
 	grantsAccess   bool   // the item has users, so an admin may have removed the missing ones on purpose
 	otherProject   bool   // a restore can give its name to a new item
 
@@ -106,14 +108,14 @@ type inventory struct {
 
 // listItems returns the items that are not excluded, and whether it could list all sources.
 func (r *run) listItems(ctx context.Context) (all []*item, complete bool, err error) {
-	listed, err := r.listSources(ctx)
+	listed, err := r.listSources(ctx, sources())
 	return listed.items, listed.complete, err
 }
 
-// listSources lists the sources. One that cannot be listed counts as a failed item.
-func (r *run) listSources(ctx context.Context) (inventory, error) {
+// listSources lists some sources. One that cannot be listed counts as a failed item.
+func (r *run) listSources(ctx context.Context, from []source) (inventory, error) {
 	listed := inventory{complete: true}
-	for _, s := range sources() {
+	for _, s := range from {
 		if !slices.ContainsFunc(s.kinds, func(kind string) bool { return !r.excludes(&item{kind: kind, id: "\x00"}) }) {
 			continue
 		}

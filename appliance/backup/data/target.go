@@ -19,7 +19,7 @@ func CheckOutside(tx *store.Tx, site *spec.SiteConfig) error {
 func (m *Manager) CheckOwner(ctx context.Context, target *spec.BackupTarget) error {
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
-	w, err := m.start(ctx, &api.DataRepository{Target: *target}, false, false)
+	w, err := m.start(ctx, origin{from: &api.DataRepository{Target: *target}}, false)
 	if err != nil {
 		return fmt.Errorf("cannot check whose backups it has: %w", err)
 	}

@@ -93,7 +93,9 @@ func newRealSite(t *testing.T, to *realTarget) *site {
 	s := &site{t: t}
 	s.Manager = New(Config{
 		Store: records, Site: store.SiteRevisions().Last, Start: to.start, Name: "shop", Workloads: s.workloads,
-		BackUpSite: func(context.Context) (string, error) { return own, os.WriteFile(own, nil, 0o600) },
+		BackUpSite: func(context.Context, time.Duration) (string, error) {
+			return own, os.WriteFile(own, nil, 0o600)
+		},
 	})
 	s.waits = waits{poll: time.Millisecond, components: time.Hour}
 	s.report(api.Ready)

@@ -14,7 +14,6 @@ import (
 	"roost/appliance/api"
 	"roost/appliance/backup/repository"
 	"roost/appliance/backup/worker/serve"
-	"roost/appliance/spec"
 	"roost/images/filesystem"
 )
 
@@ -22,18 +21,23 @@ import (
 type Reader struct{}
 
 // Password returns the password of a repository, which is sealed for the site's root key.
-func (Reader) Password(ctx context.Context, target *spec.BackupTarget, root *ecdsa.PrivateKey) (string, error) {
-	return repository.Unlock(ctx, target, root)
+func (Reader) Password(ctx context.Context, from *api.DataRepository, root *ecdsa.PrivateKey) (string, error) {
+	return repository.Unlock(ctx, &from.Target, from.AsOf, root)
 }
 
 // Signature returns the signature of a repository's password, or nil if it has none.
-func (Reader) Signature(ctx context.Context, target *spec.BackupTarget) ([]byte, error) {
-	return repository.ReadSignature(ctx, target)
+func (Reader) Signature(ctx context.Context, from *api.DataRepository) ([]byte, error) {
+	return repository.ReadSignature(ctx, &from.Target, from.AsOf)
+}
+
+func open(ctx context.Context, from *api.DataRepository) (*repository.Repository, error) {
+	config := repository.Config{Target: &from.Target, Password: from.Password, AsOf: from.AsOf, ReadOnly: true}
+	return repository.Open(ctx, config)
 }
 
 // List returns the backups at a target.
-func (Reader) List(ctx context.Context, target *spec.BackupTarget, password string) (*api.DataBackups, error) {
-	r, err := repository.Open(ctx, repository.Config{Target: target, Password: password, ReadOnly: true})
+func (Reader) List(ctx context.Context, from *api.DataRepository) (*api.DataBackups, error) {
+	r, err := open(ctx, from)
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +53,7 @@ func (Reader) List(ctx context.Context, target *spec.BackupTarget, password stri
 
 // Export writes the backup that ref selects to a new directory. It reports to notes what this system omits.
 func (Reader) Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error {
-	r, err := repository.Open(ctx, repository.Config{Target: &from.Target, Password: from.Password, ReadOnly: true})
+	r, err := open(ctx, from)
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,8 @@ func TestExportBackup(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if all, err := (Reader{}).List(t.Context(), config.Target, "p"); err != nil || len(all.Items) != 1 {
+	location := &api.DataRepository{Target: *config.Target, Password: "p"}
+	if all, err := (Reader{}).List(t.Context(), location); err != nil || len(all.Items) != 1 {
 		t.Fatalf("the backups are %v: %v", all, err)
 	}
 	from := &api.DataRepository{Target: *config.Target, Password: "p"}

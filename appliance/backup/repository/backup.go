@@ -6,25 +6,31 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"iter"
-	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
-	// ChunkSize is the size of a disk's chunks, and the default size of RBD's objects.
+	// ChunkSize is the largest size of a disk's chunks, and the default size of RBD's objects.
 	ChunkSize = 4 << 20
+	// SmallChunkSize is the size of the chunks of new items. A changed chunk is sent entirely, and each needs memory.
+	SmallChunkSize = 512 << 10
 
-	groupSize = 256 // chunks in a directory
+	groupSize = 256 // chunks in a directory, unless they are small
 	schema    = 1
 )
+
+// groupSizeOf returns the number of chunks in a directory. frozen: part of the format
+func groupSizeOf(chunkSize int64) int64 {
+	if chunkSize == SmallChunkSize {
+		return groupSize * ChunkSize / SmallChunkSize
+	}
+	return groupSize
+}
 
 // Backup describes a complete backup of an item.
 type Backup struct {
@@ -40,6 +46,11 @@ type Backup struct {
 	Files     []string          `json:"files,omitempty"` // names
 	Tree      *SavedTree        `json:"tree,omitempty"`
 	Read      int64             `json:"read"` // bytes that were read from the disks and the tree
+
+	// Frequent marks a backup between the daily ones, which expires sooner.
+	Frequent bool `json:"frequent,omitempty"`
+	// Reread is set if a disk was read in full, because its changes since the previous backup were unknown.
+	Reread bool `json:"reread,omitempty"`
 
 	root object.ID
 }
@@ -89,7 +100,8 @@ func (r *Repository) List(ctx context.Context, item string) (out []*Backup, err 
 	if err := r.loadCatalog(ctx); err != nil {
 		return nil, err
 	}
-	return r.catalog.backups(item), r.catalog.check()
+	out, err = selectAsOf(r.catalog.backups(item), r.asOf)
+	return out, cmp.Or(err, r.catalog.check())
 }
 
 func compareBackups(a, b *Backup) int {
@@ -138,65 +150,4 @@ func (r *Repository) OpenFile(ctx context.Context, b *Backup, name string) (_ io
 		return nil, err
 	}
 	return object.Open(ctx, r.contents, id)
-}
-
-// ReadDisk writes the chunks of a disk that are not all zeros, one at a time and in ascending order. The destination
-// must read as zeros, and have the disk's size.
-func (r *Repository) ReadDisk(ctx context.Context, b *Backup, name string, to io.WriterAt) (err error) {
-	defer wrap(&err, "read backup "+b.ID)
-	ctx, end := abortable(ctx)
-	defer end(&err)
-	disk := b.Disk(name)
-	if disk == nil {
-		return fmt.Errorf("it has no disk %.80q", name)
-	}
-	id, err := r.lookUp(ctx, b, name)
-	if err != nil {
-		return err
-	}
-	buffer := make([]byte, b.ChunkSize)
-	var writing errgroup.Group // of one chunk, while the next is decrypted
-	needs := func(e *snapshot.DirEntry) (object.ID, int) { return e.ObjectID, 0 }
-	err = readAhead(ctx, r, r.walk(ctx, id), needs, func(ctx context.Context, e *snapshot.DirEntry) error {
-		index, err := strconv.ParseInt(e.Name, 10, 40)
-		offset := index * b.ChunkSize
-		if err != nil || index < 0 || offset >= disk.Size || e.FileSize != min(b.ChunkSize, disk.Size-offset) {
-			return fmt.Errorf("%.80q is no chunk of disk %s", e.Name, name)
-		}
-		reader, err := object.Open(ctx, r.contents, e.ObjectID)
-		if err != nil {
-			return err
-		}
-		defer reader.Close()
-		if err := writing.Wait(); err != nil {
-			return err
-		}
-		if _, err = io.ReadFull(reader, buffer[:e.FileSize]); err == nil {
-			writing.Go(func() error { _, err := to.WriteAt(buffer[:e.FileSize], offset); return err })
-		}
-		return err
-	})
-	return cmp.Or(err, writing.Wait())
-}
-
-// walk yields the files below a directory, in the order of their names.
-func (r *Repository) walk(ctx context.Context, id object.ID) iter.Seq2[*snapshot.DirEntry, error] {
-	return func(yield func(*snapshot.DirEntry, error) bool) {
-		entries, err := r.readDirectory(ctx, id)
-		if err != nil {
-			yield(nil, err)
-			return
-		}
-		for _, name := range slices.Sorted(maps.Keys(entries)) {
-			files := each([]*snapshot.DirEntry{entries[name]})
-			if entries[name].Type == snapshot.EntryTypeDirectory {
-				files = r.walk(ctx, entries[name].ObjectID)
-			}
-			for e, err := range files {
-				if !yield(e, err) {
-					return
-				}
-			}
-		}
-	}
 }

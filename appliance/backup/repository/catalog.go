@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/kopia/kopia/repo"
 	"github.com/kopia/kopia/repo/content"
 	"github.com/kopia/kopia/repo/content/index"
 	"github.com/kopia/kopia/repo/manifest"
@@ -80,6 +81,16 @@ func (r *Repository) loadCatalog(ctx context.Context) error {
 	if err == nil && r.repairs.Load() != repairs {
 		return r.loadCatalog(ctx)
 	}
+	return err
+}
+
+// compact lets kopia join the contents of the manifests, once there are many. Each process reads all of them.
+func (c *catalog) compact(ctx context.Context, w repo.RepositoryWriter) error {
+	const least, share = 32, 16 // a compaction rewrites every manifest
+	if c.cause != nil || len(c.loaded) < max(least, len(c.records)/share) {
+		return nil
+	}
+	_, err := w.FindManifests(ctx, map[string]string{manifest.TypeLabelKey: damageType})
 	return err
 }
 

@@ -35,16 +35,9 @@ func (r *Repository) copyIndex(ctx context.Context, b *Backup, to io.Writer) (er
 	defer wrap(&err, "read backup "+b.ID)
 	ctx, end := abortable(ctx)
 	defer end(&err)
-	id, err := r.lookUp(ctx, b, IndexFile)
+	segments, err := r.indexSegments(ctx, b)
 	if err != nil {
 		return err
-	}
-	segments := []object.IndirectObjectEntry{{Object: id}}
-	if list, indirect := id.IndexObjectID(); indirect {
-		segments, err = object.LoadIndexObject(ctx, r.contents, list)
-		if err != nil {
-			return err
-		}
 	}
 	needs := func(s object.IndirectObjectEntry) (object.ID, int) { return s.Object, 0 }
 	return readAhead(ctx, r, each(segments), needs, func(ctx context.Context, s object.IndirectObjectEntry) error {
@@ -56,6 +49,14 @@ func (r *Repository) copyIndex(ctx context.Context, b *Backup, to io.Writer) (er
 		_, err = io.Copy(to, segment)
 		return err
 	})
+}
+
+func (r *Repository) indexSegments(ctx context.Context, b *Backup) ([]object.IndirectObjectEntry, error) {
+	id, err := r.lookUp(ctx, b, IndexFile)
+	if list, indirect := id.IndexObjectID(); indirect {
+		return object.LoadIndexObject(ctx, r.contents, list)
+	}
+	return []object.IndirectObjectEntry{{Object: id}}, err
 }
 
 func parseIndex(index io.Reader) iter.Seq2[*Entry, error] {
@@ -91,6 +92,12 @@ func (r *Repository) ReadTree(ctx context.Context, b *Backup, visit func(*Entry,
 	defer wrap(&err, "restore backup "+b.ID)
 	ctx, end := abortable(ctx)
 	defer end(&err)
+	return r.readEntries(ctx, r.Entries(ctx, b), visit)
+}
+
+func (r *Repository) readEntries(
+	ctx context.Context, entries iter.Seq2[*Entry, error], visit func(*Entry, io.Reader) error,
+) error {
 	needs := func(e *Entry) (object.ID, int) {
 		size := len(e.Path) + len(e.Target)
 		for _, a := range e.Attributes {
@@ -101,7 +108,7 @@ func (r *Repository) ReadTree(ctx context.Context, b *Backup, visit func(*Entry,
 		}
 		return e.Object, size
 	}
-	return readAhead(ctx, r, r.Entries(ctx, b), needs, func(ctx context.Context, e *Entry) error {
+	return readAhead(ctx, r, entries, needs, func(ctx context.Context, e *Entry) error {
 		open := func() (io.Reader, error) { return object.Open(ctx, r.contents, e.Object) } // it has nothing to close
 		if err := visit(e, &exactReader{&contentReader{open: open}, e.Size}); err != nil {
 			return fmt.Errorf("%.200q: %w", e.Path, err)

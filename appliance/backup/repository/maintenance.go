@@ -30,6 +30,9 @@ func (r *Repository) Prune(ctx context.Context, keep Retention) (err error) {
 	if err := cmp.Or(r.checkWritable(ctx), r.clock.check()); err != nil {
 		return err
 	}
+	if err := r.target.dropLockBlob(ctx); err != nil {
+		return err
+	}
 	_ = r.mergeIndex(ctx, maxLargeLoose) // it is only for speed here, and a full target must be pruned
 	found, err := r.inspect(ctx)
 	if err != nil {
@@ -85,7 +88,7 @@ func (r *Repository) collect(
 		return err
 	}
 	expired := map[manifest.ID]bool{}
-	for _, b := range keep.expired(r.catalog.backups("")) {
+	for _, b := range keep.expired(r.catalog.backups(""), start) {
 		expired[manifest.ID(b.ID)] = true
 	}
 	s := r.newSurvey(found.lost)

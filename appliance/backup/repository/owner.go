@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/kopia/kopia/repo/blob"
 	"github.com/kopia/kopia/repo/format"
@@ -117,16 +118,17 @@ func (r *Repository) Sign(ctx context.Context, password, signer string, signatur
 	return o.write(ctx, r.target, password)
 }
 
-// ReadSignature returns the signature of the repository at a target, or nil if it has none. It writes nothing.
-func ReadSignature(ctx context.Context, at *spec.BackupTarget) (signature []byte, err error) {
+// ReadSignature returns the signature of the repository at a target, or nil if it has none. It writes nothing. asOf is
+// as in [Config].
+func ReadSignature(ctx context.Context, at *spec.BackupTarget, asOf time.Time) (signature []byte, err error) {
 	defer wrap(&err, "read the signature of the backups in "+at.String())
-	o, err := readOwner(ctx, at)
+	o, err := readOwner(ctx, at, asOf)
 	return o.Signature, err
 }
 
 // readOwner returns what it can decode of the owner at a target. Nothing authenticates it.
-func readOwner(ctx context.Context, at *spec.BackupTarget) (owner, error) {
-	storage, err := connect(ctx, nil, at, false)
+func readOwner(ctx context.Context, at *spec.BackupTarget, asOf time.Time) (owner, error) {
+	storage, err := (&Config{Target: at, AsOf: asOf, ReadOnly: true}).connect(ctx)
 	if err != nil {
 		return owner{}, withAdvice(err)
 	}
@@ -159,9 +161,11 @@ func (o *owner) repairFormat(ctx context.Context, in blob.Storage) error {
 // Unlock returns the password of the repository at a target, given the root key of its site. It writes nothing.
 //
 // With the public root key, anybody can seal a password of their own. Verify the result with [ReadSignature].
-func Unlock(ctx context.Context, at *spec.BackupTarget, root *ecdsa.PrivateKey) (password string, err error) {
+func Unlock(
+	ctx context.Context, at *spec.BackupTarget, asOf time.Time, root *ecdsa.PrivateKey,
+) (password string, err error) {
 	defer wrap(&err, "unlock the backups in "+at.String())
-	o, err := readOwner(ctx, at)
+	o, err := readOwner(ctx, at, asOf)
 	if err != nil {
 		return "", err
 	}

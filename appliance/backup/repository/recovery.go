@@ -27,6 +27,7 @@ func (r *Repository) openIndex(ctx context.Context, c *Config) (err error) {
 		return withAdvice(err)
 	}
 	defer r.view.unpin()
+	r.view.cache = openIndexCache(c.IndexCache, blobs)
 	found := parseLayout(blobs)
 	var failure error
 	if !found.hasGap() {

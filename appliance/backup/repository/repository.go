@@ -18,6 +18,7 @@ import (
 	"github.com/kopia/kopia/repo/ecc"
 	"github.com/kopia/kopia/repo/format"
 	"github.com/kopia/kopia/repo/maintenance"
+	"github.com/kopia/kopia/repo/object"
 	"golang.org/x/time/rate"
 
 	"roost/appliance/linux/egress"
@@ -45,6 +46,15 @@ type Config struct {
 	Site string           // name of the site, for the errors of other sites
 	Root *ecdsa.PublicKey // root key of the site
 
+	// Lock is the time for which S3 Object Lock keeps each state of the repository readable; 0: no lock.
+	Lock time.Duration
+	// AsOf makes a read-only repository show the backups of an earlier time; zero: the present.
+	AsOf time.Time
+
+	// IndexCache is a directory in which a writer keeps the index for the next one; empty: none. It hides damage to
+	// the target's index, so the daily backup must not have it.
+	IndexCache string
+
 	Limit int64 // bytes per second to and from the target, averaged over packs of 12 MiB; 0: no limit
 
 	// Progress is called whenever a request to the target has succeeded, and whenever an item's data has been read. It
@@ -66,7 +76,10 @@ type Repository struct {
 	catalog  *catalog
 	repairs  atomic.Int64 // repairs of the index, since Prune has reported them
 
-	chunkSize  int64 // chunk size of new backups
+	asOf        time.Time
+	directories map[object.ID]directory // cache of [Repository.ReadChunk]
+
+	chunkSize  int64 // chunk size of new items
 	maxEntries int   // most entries of a directory in new backups
 	safety     maintenance.SafetyParameters
 }
@@ -84,13 +97,20 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 	if c.Password == "" || !c.ReadOnly && c.Root == nil {
 		return nil, errors.New("the password or the root key is missing")
 	}
+	if !c.AsOf.IsZero() && !c.ReadOnly {
+		return nil, errors.New("an earlier state can only be read")
+	}
 	c.Create = c.Create && !c.ReadOnly
 	storage, err := c.connect(ctx)
 	if err != nil {
 		return nil, withAdvice(err)
 	}
-	r := &Repository{chunkSize: ChunkSize, safety: maintenance.SafetyFull}
+	r := &Repository{chunkSize: SmallChunkSize, safety: maintenance.SafetyFull, asOf: c.AsOf}
+	r.directories = map[object.ID]directory{}
 	r.target = &target{Storage: storage, progress: c.Progress}
+	if c.Target.S3 != nil && !c.ReadOnly {
+		r.target.lock = &objectLock{bucket: c.Target.S3, period: c.Lock}
+	}
 	r.view = &view{target: r.target, readOnly: c.ReadOnly, overlay: map[blob.ID][]byte{}}
 	r.contents = &contents{Repository: r}
 	r.catalog = newCatalog()
@@ -113,7 +133,12 @@ func Open(ctx context.Context, c Config) (_ *Repository, err error) {
 
 // connect returns the blobs of the target, and waits for it if that is configured.
 func (c *Config) connect(ctx context.Context) (blob.Storage, error) {
-	dial := func() (blob.Storage, error) { return connect(ctx, c.Guard, c.Target, c.Create) }
+	dial := func() (blob.Storage, error) {
+		if c.Target.S3 != nil && !c.AsOf.IsZero() {
+			return connectAsOf(ctx, c.Target.S3, c.AsOf)
+		}
+		return connect(ctx, c.Guard, c.Target, c.Create)
+	}
 	if c.ReadOnly && !c.Wait {
 		return dial()
 	}
@@ -157,6 +182,9 @@ func (r *Repository) open(ctx context.Context, c *Config) error {
 func (r *Repository) ensureFormat(ctx context.Context, c *Config) error {
 	if text, err := readBlob(ctx, r.target, format.KopiaRepositoryBlobID); text != nil || err != nil {
 		return err
+	}
+	if !c.AsOf.IsZero() {
+		return fmt.Errorf("as of %s, %w, and the time", c.AsOf.UTC().Format(time.RFC3339), ErrMissing)
 	}
 	if !c.Create {
 		return ErrMissing

@@ -266,11 +266,12 @@ func TestFullRead(t *testing.T) {
 		s.save(s.item(day))
 		s.data[0]++ // no diff has this
 		item := s.item(day)
+		item.Refine = true
 		change(&item.Disks[0])
 		b := s.save(item)
 		s.compare(b)
-		if b.Read != int64(len(s.data)) {
-			t.Errorf("%s: read %d bytes", name, b.Read)
+		if b.Read != int64(len(s.data)) || b.Reread != (name == "unknown base") {
+			t.Errorf("%s: read %d bytes; marked as reread: %t", name, b.Read, b.Reread)
 		}
 		s.forgot = 0
 	}
@@ -308,9 +309,9 @@ func TestFailedJobIsResumed(t *testing.T) {
 	t.Parallel()
 	s := inDirectory(t)
 	s.chunkSize = 64 << 10
-	s.fill(20 * 64 << 10)
+	s.fill(20 * maxRun * 64 << 10)
 	item := s.item(day)
-	item.Disks[0].Data = failingDisk{item.Disks[0].Data, 18 * 64 << 10}
+	item.Disks[0].Data = failingDisk{item.Disks[0].Data, 18 * maxRun * 64 << 10}
 	if _, err := s.Save(t.Context(), item); !errors.Is(err, syscall.EIO) || s.compareAll() != 0 {
 		t.Fatal(err)
 	}
@@ -393,7 +394,7 @@ func TestKeys(t *testing.T) {
 	before := files(s.config.Target.Directory)
 	other := must(ecdsa.GenerateKey(elliptic.P256(), nil))
 
-	_, err := Unlock(t.Context(), s.config.Target, other)
+	_, err := Unlock(t.Context(), s.config.Target, time.Time{}, other)
 	wantError(t, err, `the root key of the site "harbor"`)
 	for want, c := range map[string]Config{
 		`belongs to another site, "harbor"`: {Password: "its own", Root: &other.PublicKey, Create: true},
@@ -406,7 +407,7 @@ func TestKeys(t *testing.T) {
 	}
 
 	s.config = Config{Target: s.config.Target, ReadOnly: true}
-	s.config.Password = must(Unlock(t.Context(), s.config.Target, s.key))
+	s.config.Password = must(Unlock(t.Context(), s.config.Target, time.Time{}, s.key))
 	s.reopen()
 	check(t, s.Verify(t.Context(), must(s.List(t.Context(), ""))[0]))
 	_, err = s.Save(t.Context(), s.item(day))

@@ -1,15 +1,12 @@
 package repository
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
-	"math/big"
 	"slices"
 	"strings"
 	"sync"
@@ -22,12 +19,12 @@ import (
 	"github.com/kopia/kopia/repo/object"
 	"github.com/kopia/kopia/snapshot"
 	"github.com/kopia/kopia/snapshot/snapshotfs"
-	"golang.org/x/sync/errgroup"
 )
 
 const (
 	compressor = "zstd-fastest"
-	workers    = 2 // each needs about 50 MB, with a pack that it sends
+	workers    = 2                          // each needs about 50 MB, with a pack that it sends
+	maxRun     = ChunkSize / SmallChunkSize // adjacent chunks that are read together
 )
 
 // Item is the content of a new backup. It must not change while it is saved.
@@ -39,6 +36,10 @@ type Item struct {
 	Disks  []Disk
 	Files  map[string]*io.SectionReader // files by name, which no disk has; they are read in full
 	Stream Stream                       // provides further disks, which are listed first; may be nil
+
+	Frequent bool // see [Backup.Frequent]
+	// Refine gives an item with large chunks small ones, for which all its data is sent once more.
+	Refine bool
 
 	// Confirm is called after the last read. Its error discards the backup. It may be nil.
 	Confirm func(context.Context) error
@@ -68,8 +69,29 @@ type saver struct {
 	last   *Backup // last backup of the same item; nil: none
 	damage *damage
 	read   atomic.Int64
-	chunks sync.Pool // pool of *[]byte
+	reread bool
+
+	frequent  bool
+	isDamaged bool // the repository had known damage at the start
+
+	chunkSize, groupSize int64
+	chunks, runs         sync.Pool // pools of *[]byte
 }
+
+func (r *Repository) newSaver(item *Item, last *Backup) *saver {
+	s := &saver{Repository: r, time: fs.UTCTimestampFromTime(item.Time), last: last, chunkSize: r.chunkSize}
+	s.frequent = item.Frequent
+	if last != nil && !item.Refine {
+		s.chunkSize = last.ChunkSize
+	}
+	s.groupSize = groupSizeOf(s.chunkSize)
+	s.chunks.New = func() any { return new(make([]byte, s.chunkSize)) }
+	s.runs.New = func() any { return new(make([]byte, s.runLength()*s.chunkSize)) }
+	return s
+}
+
+// runLength returns the most chunks that are read together.
+func (s *saver) runLength() int64 { return min(maxRun, ChunkSize/s.chunkSize) }
 
 // Save adds a backup of an item.
 func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error) {
@@ -83,22 +105,26 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 	if err != nil && !errors.Is(err, ErrIncomplete) {
 		return nil, err
 	}
-	s := &saver{Repository: r, time: fs.UTCTimestampFromTime(item.Time)}
-	s.chunks.New = func() any { return new(make([]byte, r.chunkSize)) }
-	b := &Backup{Schema: schema, Sequence: 1, Labels: item.Labels, ChunkSize: r.chunkSize}
-	if len(earlier) > 0 {
-		s.last = earlier[0]
-		b.Sequence = earlier[0].Sequence + 1
+	s := r.newSaver(item, append(earlier, nil)[0])
+	b := &Backup{Schema: schema, Sequence: 1, Labels: item.Labels, ChunkSize: s.chunkSize, Frequent: item.Frequent}
+	if s.last != nil {
+		b.Sequence = s.last.Sequence + 1
 	}
 	s.damage, err = r.loadDamage(ctx)
 	if err != nil {
 		return nil, err
 	}
+	s.isDamaged = len(s.damage.contents) > 0
 	m := &snapshot.Manifest{Source: sourceOf(item.Name), StartTime: s.time}
 	err = r.write(ctx, func(ctx context.Context, w repo.DirectRepositoryWriter) (err error) {
 		s.writer = w
 		if err := r.mergeIndex(ctx, maxLoose); err != nil {
 			return err
+		}
+		if item.Frequent {
+			if err := r.catalog.compact(ctx, w); err != nil {
+				return err
+			}
 		}
 		m.RootEntry, err = s.saveItem(ctx, item, b)
 		if err == nil && item.Confirm != nil {
@@ -115,6 +141,7 @@ func (r *Repository) Save(ctx context.Context, item *Item) (_ *Backup, err error
 		}
 		b.Files = slices.Sorted(maps.Keys(item.Files))
 		b.Read = s.read.Load()
+		b.Reread = s.reread
 		text, _ := json.Marshal(b) // these types always encode
 		m.Description = string(text)
 		m.EndTime = fs.UTCTimestampFromTime(w.Time())
@@ -181,124 +208,10 @@ func (s *saver) saveItem(ctx context.Context, item *Item, b *Backup) (*snapshot.
 	return s.saveDirectory(ctx, "backup", root.Build(s.time, ""))
 }
 
-// baseOf returns the groups of a disk in the last backup, and its version. Both are empty if there is no usable one.
-func (s *saver) baseOf(ctx context.Context, d *Disk) (groups directory, version string) {
-	if s.last == nil || s.last.ChunkSize != s.chunkSize {
-		return nil, ""
-	}
-	saved := s.last.Disk(d.Name)
-	if saved == nil || saved.Version == "" || saved.Size > d.Size {
-		return nil, ""
-	}
-	id, err := s.lookUp(ctx, s.last, d.Name)
-	if err == nil {
-		groups, err = s.readDirectory(ctx, id)
-	}
-	if err != nil {
-		return nil, ""
-	}
-	return groups, saved.Version
-}
-
-// plan returns the groups on which the backup of a disk builds, and a function that selects the chunks to read.
-func (s *saver) plan(ctx context.Context, d *Disk) (base directory, changed func(index int64) bool, err error) {
-	if d.Changes == nil {
-		return nil, func(int64) bool { return true }, nil
-	}
-	var bitmap big.Int
-	report := func(offset, length int64) {
-		for i := max(offset, 0) / s.chunkSize; i*s.chunkSize < min(offset+length, d.Size); i++ {
-			bitmap.SetBit(&bitmap, int(i), 1)
-		}
-	}
-	base, since := s.baseOf(ctx, d)
-	if err = d.Changes(ctx, since, report); errors.Is(err, ErrUnknownVersion) {
-		base = nil
-		err = d.Changes(ctx, "", report)
-	}
-	return base, func(index int64) bool { return bitmap.Bit(int(index)) == 1 }, err
-}
-
-func (s *saver) saveDisk(ctx context.Context, d *Disk) (*snapshot.DirEntry, error) {
-	base, changed, err := s.plan(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	var groups snapshotfs.DirManifestBuilder
-	for first := int64(0); first*s.chunkSize < d.Size; first += groupSize {
-		name := numbered(first / groupSize)
-		g := group{disk: d, first: first, changed: changed}
-		if base[name] != nil {
-			g.base, err = s.readDirectory(ctx, base[name].ObjectID)
-			if err != nil {
-				g.changed = func(int64) bool { return true }
-			}
-		}
-		chunks, err := s.saveChunks(ctx, g)
-		if err != nil {
-			return nil, err
-		}
-		if len(chunks.Entries) == 0 {
-			continue
-		}
-		entry, err := s.saveDirectory(ctx, name, chunks)
-		if err != nil {
-			return nil, err
-		}
-		groups.AddEntry(entry)
-	}
-	return s.saveDirectory(ctx, d.Name, groups.Build(s.time, ""))
-}
-
-// group is the chunks of one directory.
-type group struct {
-	disk    *Disk
-	first   int64     // index
-	base    directory // its chunks in the last backup
-	changed func(index int64) bool
-}
-
-func (s *saver) saveChunks(parent context.Context, g group) (*snapshot.DirManifest, error) {
-	var chunks snapshotfs.DirManifestBuilder
-	running, ctx := errgroup.WithContext(parent)
-	running.SetLimit(workers)
-	for i := g.first; i < g.first+groupSize && i*s.chunkSize < g.disk.Size && ctx.Err() == nil; i++ {
-		size := min(s.chunkSize, g.disk.Size-i*s.chunkSize)
-		switch saved := g.base[numbered(i)]; {
-		case g.changed(i) || saved != nil && (saved.FileSize != size || !s.isIntact(ctx, saved.ObjectID)):
-			running.Go(func() error { return s.saveChunk(parent, g.disk, i, &chunks) })
-		case saved != nil:
-			chunks.AddEntry(saved)
-		}
-	}
-	err := cmp.Or(running.Wait(), parent.Err())
-	return chunks.Build(s.time, ""), err
-}
-
 // isIntact reports whether an object is in the index, and not known to be damaged.
 func (s *saver) isIntact(ctx context.Context, id object.ID) bool {
 	contents, err := s.writer.VerifyObject(ctx, id)
 	return err == nil && !s.damage.affects(contents)
-}
-
-func (s *saver) saveChunk(ctx context.Context, d *Disk, index int64, to *snapshotfs.DirManifestBuilder) error {
-	buffer := s.chunks.Get().(*[]byte)
-	defer s.chunks.Put(buffer)
-	offset := index * s.chunkSize
-	chunk := (*buffer)[:min(s.chunkSize, d.Size-offset)]
-	if n, err := d.Data.ReadAt(chunk, offset); n < len(chunk) {
-		return fmt.Errorf("cannot read at byte %d: %w", offset, err)
-	}
-	s.read.Add(int64(len(chunk)))
-	s.target.reportProgress()
-	if isZero(chunk) {
-		return nil
-	}
-	entry, err := s.saveFile(ctx, numbered(index), io.NewSectionReader(bytes.NewReader(chunk), 0, int64(len(chunk))))
-	if err == nil {
-		to.AddEntry(entry)
-	}
-	return err
 }
 
 func (s *saver) saveFile(ctx context.Context, name string, data *io.SectionReader) (*snapshot.DirEntry, error) {

@@ -91,8 +91,8 @@ func (d *streamedDisk) seek(ctx context.Context, index int64) (err error) {
 		return nil
 	}
 	d.flushChunk(ctx)
-	if index < d.index || d.index < 0 || index/groupSize != d.index/groupSize {
-		if err := cmp.Or(d.flushGroup(ctx), d.loadGroup(ctx, index/groupSize)); err != nil {
+	if index < d.index || d.index < 0 || index/d.groupSize != d.index/d.groupSize {
+		if err := cmp.Or(d.flushGroup(ctx), d.loadGroup(ctx, index/d.groupSize)); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (d *streamedDisk) flushGroup(ctx context.Context) (err error) {
 	if err := d.running.Wait(); err != nil || d.index < 0 {
 		return err
 	}
-	name := numbered(d.index / groupSize)
+	name := numbered(d.index / d.groupSize)
 	m := d.manifest(d.chunks)
 	d.groups[name] = nil
 	if len(m.Entries) > 0 {

@@ -26,11 +26,12 @@ import (
 )
 
 // ErrMissing reports that a target has no repository.
-var ErrMissing = errors.New("it has no repository; check its location")
+var ErrMissing = errors.New("it has no repository; check its location, or if somebody has deleted locked backups, " +
+	"read them with --as-of")
 
 // withAdvice adds the next step to the error of the first request to a target.
 func withAdvice(err error) error {
-	if errors.Is(err, ErrMissing) || errors.Is(err, errNoResponse) {
+	if errors.Is(err, ErrMissing) || errors.Is(err, errNoResponse) || errors.Is(err, errNoVersions) {
 		return err
 	}
 	return fmt.Errorf("%w; check the target, and its location and credentials in backup.data", err)
@@ -44,7 +45,7 @@ func connect(ctx context.Context, guard *egress.Guard, to *spec.BackupTarget, cr
 	}
 	switch {
 	case to.S3 != nil:
-		return connectS3(ctx, to.S3)
+		return connectS3(ctx, to.S3, time.Time{})
 	case to.SMB != nil:
 		return connectSMB(ctx, *guard, to.SMB, create)
 	}
@@ -66,7 +67,8 @@ func missing(err, replacement error) error {
 	return err
 }
 
-func connectS3(ctx context.Context, to *spec.S3Bucket) (blob.Storage, error) {
+// connectS3 returns the objects of a bucket, or their versions of a time unless that is zero.
+func connectS3(ctx context.Context, to *spec.S3Bucket, asOf time.Time) (blob.Storage, error) {
 	endpoint, err := url.Parse(to.Endpoint)
 	if err != nil || to.AccessKey == "" || to.Password == "" { // kopia would search for other credentials
 		return nil, errors.New("it needs an endpoint, an access key and a password")
@@ -74,14 +76,19 @@ func connectS3(ctx context.Context, to *spec.S3Bucket) (blob.Storage, error) {
 	options := &s3.Options{
 		Endpoint: endpoint.Host, DoNotUseTLS: endpoint.Scheme == "http", RootCA: []byte(to.Authority),
 		BucketName: to.Bucket, Region: cmp.Or(to.Region, "us-east-1"),
-		AccessKeyID: to.AccessKey, SecretAccessKey: to.Password,
-	}
-	if to.Prefix != "" { // without the slash, site1 would list and delete the blobs of site1p
-		options.Prefix = strings.TrimSuffix(to.Prefix, "/") + "/"
+		AccessKeyID: to.AccessKey, SecretAccessKey: to.Password, Prefix: prefixOf(to), PointInTime: &asOf,
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	return s3.New(ctx, options, false)
+}
+
+// prefixOf returns the prefix of the blobs. Without the slash, site1 would list and delete those of site1p.
+func prefixOf(to *spec.S3Bucket) string {
+	if to.Prefix == "" {
+		return ""
+	}
+	return strings.TrimSuffix(to.Prefix, "/") + "/"
 }
 
 // target adds a rate limit, timeouts and retries to a storage, and hides its foreign objects.
@@ -90,6 +97,7 @@ type target struct {
 	limiter  *rate.Limiter      // nil: none
 	copies   map[blob.ID][]byte // authenticated blobs, which are not read from the storage
 	progress func()             // may be nil
+	lock     *objectLock        // nil unless it is a bucket that is written
 }
 
 // burst is the number of bytes that a rate limit lets pass without delay.
@@ -135,7 +143,12 @@ func (t *target) PutBlob(ctx context.Context, id blob.ID, data blob.Bytes, optio
 	}
 	written := options.GetModTime
 	options.GetModTime = nil
-	err := t.do(ctx, func(ctx context.Context) error { return t.Storage.PutBlob(ctx, id, data, options) })
+	if err := t.beginLock(ctx); err != nil {
+		return err
+	}
+	err := t.do(ctx, func(ctx context.Context) error {
+		return t.Storage.PutBlob(ctx, id, data, t.lock.addTo(id, options))
+	})
 	if err != nil || written == nil {
 		return err
 	}
@@ -153,6 +166,9 @@ func (t *target) GetMetadata(ctx context.Context, id blob.ID) (info blob.Metadat
 }
 
 func (t *target) DeleteBlob(ctx context.Context, id blob.ID) error {
+	if err := t.beginLock(ctx); err != nil {
+		return err
+	}
 	return t.do(ctx, func(ctx context.Context) error { return t.Storage.DeleteBlob(ctx, id) })
 }
 

@@ -83,6 +83,6 @@ func TestSilentTarget(t *testing.T) {
 }
 
 func TestS3NeedsCredentials(t *testing.T) {
-	_, err := connectS3(t.Context(), &spec.S3Bucket{Endpoint: "http://127.0.0.1:1", AccessKey: "roost"})
+	_, err := connectS3(t.Context(), &spec.S3Bucket{Endpoint: "http://127.0.0.1:1", AccessKey: "roost"}, time.Time{})
 	wantError(t, err, "a password")
 }

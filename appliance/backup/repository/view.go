@@ -16,6 +16,7 @@ import (
 type view struct {
 	*target
 	readOnly bool
+	cache    *indexCache // may be nil
 
 	mu      sync.Mutex
 	pinned  bool               // lists of the index are answered from listing
@@ -89,6 +90,8 @@ func (v *view) fromMemory(ctx context.Context, at place) ([]byte, error) {
 		return nil, blob.ErrBlobNotFound
 	case fetched:
 		return data, nil
+	case v.cache.covers(at):
+		return v.cache.get(ctx, v.target, at.pack)
 	case c != nil && isPack(at.pack) && at.length > 0:
 		return c.packs.get(ctx, at)
 	}

@@ -7,6 +7,7 @@ package worker
 
 import (
 	"io"
+	"time"
 
 	"roost/appliance/api"
 	"roost/appliance/component/ceph/rbd"
@@ -23,6 +24,12 @@ type Config struct {
 	Create   bool  // an empty target gets a repository
 	Wait     bool  // a reader waits for an unreachable target, as a writer does
 	Limit    int64 // bytes per second; 0: none
+
+	Lock     time.Duration     // period of Object Lock; 0: none
+	AsOf     time.Time         // time of the state that a reader gets; zero: the present
+	Every    map[string]string // the setting backup.data.every
+	Frequent bool              // the new backups are between the daily ones
+	Cache    string            // directory for the index; empty: none
 
 	Signature []byte // signature of the password, for a repository that is written; see package provenance
 	Signer    string // fingerprint of the CA that has made it
@@ -45,8 +52,14 @@ type Request struct {
 	Prune  *spec.BackupRetention
 	Forget bool // deletes the damaged backups, and returns them
 
+	ExtendLocks bool
+
+	Browse *Path // lists a directory of a tree
+	Fetch  *Path // writes a file or a directory of a tree, in ascending order
+	Chunk  *Chunk
+
 	Read *Part       // writes the chunks of a disk that are not all zeros, in ascending order
-	To   io.WriterAt `json:"-"` // destination of Read
+	To   io.WriterAt `json:"-"` // destination of Read and Fetch
 
 	Images   string // a pool, whose images it lists
 	Describe string // POOL/NAME
@@ -101,6 +114,20 @@ type Part struct {
 	Image        string // POOL/NAME to which a disk is written
 }
 
+// Path is a file or a directory in the tree of a backup.
+type Path struct {
+	Backup, Path string
+	After        string // cursor of a list
+	Limit        int    // entries of a list
+	Raw          bool   // Fetch writes only the content of a file, instead of a tar archive
+}
+
+// Chunk is a part of a disk in a backup.
+type Chunk struct {
+	Backup, Disk string
+	Index        int64
+}
+
 // Restoration creates images from the disks of a backup. They get their names only when all are complete.
 type Restoration struct {
 	Backup  string
@@ -129,12 +156,15 @@ type Sweep struct {
 // Response is the result of a request.
 type Response struct {
 	Error   string
+	Missing bool // the error is that a backup does not have what was asked for
 	Crashed bool // a client of Ceph has exited, and only a new process starts it again
 	// Progress marks a response without a result: the request is still making progress, and further responses follow.
 	Progress bool
 
 	Backups api.DataBackups // result of List and Forget
-	Data    []byte          // result of File
+	Data    []byte          // result of File and Chunk
+	Files   api.BackupFiles // result of Browse
+	Until   time.Time       // result of ExtendLocks
 	Image   *rbd.Image      // result of Describe; nil: it does not exist
 
 	Images, Namespaces []string // result of Images

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"roost/appliance/command/jsonfile"
 	"roost/appliance/setup"
@@ -18,6 +19,7 @@ type Replacement struct {
 	Former         images.Digest   `json:"former"`                   // CA of the old host
 	Retired        []images.Digest `json:"retired"`                  // all CAs but the spare's
 	CephGeneration int64           `json:"cephGeneration,omitempty"` // generation in the backup
+	AsOf           time.Time       `json:"asOf,omitzero"`            // time of the spare's backups; zero: the newest
 }
 
 // Grants records the grants for a site's first controller, next to its site file.

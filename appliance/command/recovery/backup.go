@@ -14,15 +14,14 @@ import (
 	"roost/appliance/api/certificate"
 	"roost/appliance/backup"
 	"roost/appliance/command/rootkey"
-	"roost/appliance/spec"
 )
 
 // BackupReader reads backups of data without the site. Package backup/export implements it, so that the other users
 // of this package do not link kopia.
 type BackupReader interface {
-	Password(ctx context.Context, target *spec.BackupTarget, root *ecdsa.PrivateKey) (string, error)
-	Signature(ctx context.Context, target *spec.BackupTarget) ([]byte, error)
-	List(ctx context.Context, target *spec.BackupTarget, password string) (*api.DataBackups, error)
+	Password(ctx context.Context, from *api.DataRepository, root *ecdsa.PrivateKey) (string, error)
+	Signature(ctx context.Context, from *api.DataRepository) ([]byte, error)
+	List(ctx context.Context, from *api.DataRepository) (*api.DataBackups, error)
 	Export(ctx context.Context, from *api.DataRepository, ref, dir string, notes io.Writer) error
 }
 

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -187,6 +188,10 @@ func (r *NetworkRestore) DescribeResult(config *seed.Config) string {
 		return ""
 	}
 	text := DescribeHostKey(&config.Site.Config, config.Site.Controller)
+	if asOf := r.Site.AsOf; !asOf.IsZero() {
+		text += "Restore the data of the same time, with roost backup restore --all --as-of " +
+			asOf.Format(time.RFC3339) + "\n"
+	}
 	if !config.TakeOver {
 		text += "It is a drill, and has not replaced the site. Erase it afterwards.\n"
 	}

@@ -34,10 +34,14 @@ func UnlockRepository(c *cobra.Command, reader BackupReader, path, keyFile strin
 		return nil, err
 	}
 	from, err := readDataSource(c, path, key)
-	if err != nil || from.Password != "" {
-		return from, err
+	if err != nil {
+		return nil, err
 	}
-	from.Password, err = reader.Password(c.Context(), &from.Target, key)
+	from.AsOf = AsOf(c)
+	if from.Password != "" {
+		return from, nil
+	}
+	from.Password, err = reader.Password(c.Context(), from, key)
 	if err != nil {
 		return nil, err
 	}
@@ -99,7 +103,7 @@ func checkKitSigner(c *cobra.Command, k *kit.Kit, key *ecdsa.PrivateKey) error {
 
 // checkOwnership refuses a wrong signature. It asks if there is none, or that of a retired controller.
 func checkOwnership(c *cobra.Command, reader BackupReader, from *api.DataRepository, key *ecdsa.PrivateKey) error {
-	signature, err := reader.Signature(c.Context(), &from.Target)
+	signature, err := reader.Signature(c.Context(), from)
 	if err != nil {
 		return err
 	}

@@ -43,6 +43,8 @@ type Site struct {
 	path string   // path of the kit or the site file, as the user has given it
 	dir  string   // directory of that file
 
+	AsOf time.Time // time of the backups to read; zero: the newest
+
 	Root    *trust.Authority
 	Key     *ecdsa.PrivateKey
 	keyText []byte
@@ -54,7 +56,7 @@ type Site struct {
 
 // OpenSite reads a recovery kit, a site file or its directory. The root key is next to it, unless keyFile is set.
 func OpenSite(c *cobra.Command, path, keyFile string) (s *Site, err error) {
-	s = &Site{path: path, dir: filepath.Dir(path), Users: ownDirs()}
+	s = &Site{path: path, dir: filepath.Dir(path), AsOf: AsOf(c), Users: ownDirs()}
 	sealed := kit.ReadFile(path)
 	if sealed == nil && kit.IsFile(path) {
 		_, err := os.Stat(path)
@@ -155,14 +157,14 @@ func (s *Site) FetchBackup(ctx context.Context, reader BackupReader, dir string)
 	return filepath.Join(dir, "site.backup"), all, nil
 }
 
-const otherBackupAdvice = "to use another backup of the site, see docs/operate/backups.md#use-another-backup"
+const otherBackupAdvice = "to use an earlier time or another backup of the site, see docs/operate/backups.md#use-another-backup"
 
 // Repository returns the repository of data that the kit names, or nil.
 func (s *Site) Repository() *api.DataRepository {
 	if s.kit == nil || s.kit.Backup.Data == nil {
 		return nil
 	}
-	return &api.DataRepository{Target: *s.kit.Backup.Data.Target(), Password: s.kit.Password}
+	return &api.DataRepository{Target: *s.kit.Backup.Data.Target(), Password: s.kit.Password, AsOf: s.AsOf}
 }
 
 // ListBackups returns the backups of data at the target that the kit names.
@@ -172,7 +174,7 @@ func (s *Site) ListBackups(ctx context.Context, reader BackupReader) (*api.DataB
 		return nil, fmt.Errorf("cannot find a backup of site %s: %s names no target of backups of data; %s",
 			s.File.Name, s.path, otherBackupAdvice)
 	}
-	all, err := reader.List(ctx, &from.Target, from.Password)
+	all, err := reader.List(ctx, from)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the backups of site %s: %w; %s", s.File.Name, err, otherBackupAdvice)
 	}

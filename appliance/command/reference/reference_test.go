@@ -281,7 +281,8 @@ func TestDefaults(t *testing.T) {
 		"fencing.silence":  new(spec.Fencing).SilenceLimit().String(),
 		"fencing.bootTime": strings.TrimSuffix(new(spec.Fencing).BootLimit().String(), "0s"),
 
-		"backup.data.at": new(spec.DataBackup).LastStart(time.Unix(0, 0).UTC()).Format("15:04"),
+		"backup.data.keep.hourly": new(spec.DataBackup).Retention().Hourly,
+		"backup.data.at":          new(spec.DataBackup).LastStart(time.Unix(0, 0).UTC()).Format("15:04"),
 
 		"openstack.shutdownGracePeriod": strings.TrimSuffix(spec.OpenStack{}.Grace().String(), "0s"),
 

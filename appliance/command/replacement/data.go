@@ -116,10 +116,15 @@ func (r *Replacement) restoreAll(ctx context.Context, site *client.Client, s *sp
 	}
 	job := s.lastRestore(restores.Items)
 	if job == nil {
-		if all, err := site.DataBackups(ctx); err == nil && r.saved == nil { // the restore reports the error
+		saved := api.DataBackupFilter{AsOf: r.grants.Replacement.AsOf} // a repeated command may have another time
+		if !saved.AsOf.IsZero() {
+			r.Log.Print("The data is restored as of " + saved.AsOf.Local().Format(time.DateTime) + ", like the site.")
+		}
+		all, err := site.SelectDataBackups(ctx, saved)
+		if err == nil && r.saved == nil { // the restore reports the error
 			fmt.Fprintln(r.command.ErrOrStderr(), "Data backup ", recovery.DescribeDataBackups(all))
 		}
-		job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true})
+		job, err = site.RestoreData(ctx, api.DataRestoreRequest{All: true, AsOf: saved.AsOf})
 		if err != nil {
 			return err
 		}

@@ -34,6 +34,9 @@ func (r *Replacement) Directly(c *cobra.Command, path, address string) (err erro
 	if err != nil {
 		return err
 	}
+	if r.grants.Replacement.Pending && r.lost.AsOf.IsZero() {
+		r.lost.AsOf = r.grants.Replacement.AsOf
+	}
 	file := r.lost.File
 	r.name = file.Name
 	r.Root = r.lost.Root

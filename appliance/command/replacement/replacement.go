@@ -5,6 +5,7 @@ package replacement
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"errors"
@@ -248,6 +249,7 @@ func (r *Replacement) recordSpare(ctx context.Context, m *setup.Machine, a *api.
 	record.Former = o.Authority
 	record.Retired = a.Retired
 	record.CephGeneration = o.CephGeneration
+	record.AsOf = cmp.Or(r.lost, &recovery.Site{}).AsOf
 	r.grants.Installed = true
 	if err := r.grants.Save(); err != nil {
 		return nil, err

@@ -1,5 +1,5 @@
-// Package nbd is a client for QEMU's servers of the Network Block Device protocol (doc/proto.md in
-// NetworkBlockDevice/nbd). It has one request in flight, and needs no kernel module.
+// Package nbd is a client and a read-only server of the Network Block Device protocol (doc/proto.md in
+// NetworkBlockDevice/nbd), whose peer is QEMU. Each has one request in flight, and needs no kernel module.
 package nbd
 
 import (

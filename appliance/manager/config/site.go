@@ -344,6 +344,9 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		if err := checkApplications(tx, have.Config, &next); err != nil && !m.undo {
 			return nil, err
 		}
+		if err := checkBackupIntervals(store.DataItemsOf(tx), have.Config, &next); err != nil && !m.undo {
+			return nil, err
+		}
 		if err := checkStoreShareOfSite(tx, have.Config.Kubernetes, next.Kubernetes); err != nil && !m.undo {
 			return nil, err
 		}
@@ -360,6 +363,7 @@ func (m *Manager) propose(tx *store.Tx, want siteSource) (*siteChange, error) {
 		serviceWarnings(have.Config, &next), placementWarnings(tx, hosts, have.Config, &next),
 		loadBalancerWarnings(have.Config, &next), backupWarnings(have.Config, &next),
 		windowWarnings(have.Config, &next), applicationWarnings(have.Config, &next),
+		backupChangeWarnings(store.DataItemsOf(tx), have.Config, &next),
 		m.config.Trial(tx, have.Config, &next), removalWarnings(plan))
 	if m.config.Released != nil {
 		plan.Releases = m.config.Released(tx, &next)

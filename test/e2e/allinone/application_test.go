@@ -151,6 +151,9 @@ func (f *feeds) check(ctx context.Context) error {
 		stored, err = f.call(ctx, http.MethodGet, "")
 		return err
 	})
+	if strings.Contains(stored, mistake) {
+		return fmt.Errorf("the application still has a later write: %s", stored)
+	}
 	for _, title := range f.categories {
 		if !strings.Contains(stored, `"`+title+`"`) {
 			return cmp.Or(err, fmt.Errorf("the application has %s, want the category %s", stored, title))
@@ -170,6 +173,14 @@ func (f *feeds) write(ctx context.Context) error {
 	return err
 }
 
+const mistake = "A mistake"
+
+// writeMistake adds a category that a restore must discard.
+func (f *feeds) writeMistake(ctx context.Context) error {
+	_, err := f.call(ctx, http.MethodPost, `{"title": "`+mistake+`"}`)
+	return err
+}
+
 // restoreSnapshots keeps the writes before an upgrade, and discards those after it.
 func (f *feeds) restoreSnapshots(ctx context.Context) error {
 	if err := f.write(ctx); err != nil {
@@ -181,8 +192,7 @@ func (f *feeds) restoreSnapshots(ctx context.Context) error {
 	if err := f.Roost(ctx, "app", "show", "feeds", "--wait"); err != nil {
 		return err
 	}
-	const discarded = "After the upgrade"
-	if _, err := f.call(ctx, http.MethodPost, `{"title": "`+discarded+`"}`); err != nil {
+	if err := f.writeMistake(ctx); err != nil {
 		return err
 	}
 	var status api.Application
@@ -197,9 +207,6 @@ func (f *feeds) restoreSnapshots(ctx context.Context) error {
 		return err
 	}
 	f.Figure("return of the application to its snapshots", e2e.Since(began))
-	if stored, err := f.call(ctx, http.MethodGet, ""); err != nil || strings.Contains(stored, discarded) {
-		return cmp.Or(err, fmt.Errorf("the application still has a later write: %s", stored))
-	}
 	volumes, err := f.Kubectl(ctx, "", "get", "persistentvolumeclaims", "--namespace=feeds", "--output=name")
 	if err == nil && strings.TrimSpace(volumes) != "persistentvolumeclaim/data-feeds-db-0" {
 		err = fmt.Errorf("the application has the claims %s", volumes)

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"roost/appliance/lab"
 	"roost/test/e2e"
@@ -124,6 +125,15 @@ func (s *shop) checkWorkloads() {
 // replace restores the shop from a computer that has nothing but the safe.
 func (s *shop) replace() {
 	blocks := s.ManualBlocks(restorePage, "A site with one host")
+	if !s.local { // the other variant restores the newest
+		s.Step("a mistake is backed up, so the restore names an earlier time", func(ctx context.Context) error {
+			blocks[1] = strings.TrimSpace(blocks[1]) + " --as-of " + time.Now().Format(time.RFC3339Nano)
+			if err := s.feeds.writeMistake(ctx); err != nil {
+				return err
+			}
+			return s.BackUpData(ctx)
+		})
+	}
 	s.Step("the host is destroyed, and so is the admin's computer", func(context.Context) error {
 		if err := s.destroy(); err != nil {
 			return err

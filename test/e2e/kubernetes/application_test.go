@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -391,4 +392,39 @@ func (a *till) grantCluster(ctx context.Context) error {
 	}
 	_, err := a.Kubectl(ctx, "", "get", "clusterrole", "till")
 	return err
+}
+
+// restoreSnapshots discards a sale that the second version has recorded. It needs a class with snapshots.
+func (a *till) restoreSnapshots(ctx context.Context) error {
+	if err := a.Roost(ctx, "app", "push", a.Path("2.package")); err != nil {
+		return err
+	}
+	if err := a.change(ctx, a.entry(2, ""), "version 2, password first-word, sales 1"); err != nil {
+		return err
+	}
+	if err := a.sell(ctx); err != nil {
+		return err
+	}
+	var status api.Application
+	if err := a.Query(ctx, &status, "app", "show", "till"); err != nil || len(status.Snapshots) != 1 {
+		return errors.Join(err, fmt.Errorf("the snapshots are %+v, want one set", status.Snapshots))
+	}
+	if err := a.Roost(ctx, "app", "rollback", "till", "--wait"); err != nil {
+		return err
+	}
+	if err := a.serves(ctx, "version 1, password first-word, sales 2"); err != nil {
+		return err
+	}
+	if err := a.Roost(ctx, "app", "restore", "till", status.Snapshots[0].ID, "--yes", "--wait"); err != nil {
+		return err
+	}
+	a.claims = "" // the restore has replaced them
+	return a.runsAgain(ctx)
+}
+
+func (a *till) runsAgain(ctx context.Context) error {
+	if err := a.await(ctx, api.ApplicationReady); err != nil {
+		return err
+	}
+	return a.serves(ctx, "version 1, password first-word, sales 1")
 }

@@ -128,7 +128,7 @@ func (o *savedObjects) deleteSnapshot(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return o.Roost(ctx, "backup", "restore", "--all")
+	return o.Roost(ctx, o.WithAsOf("backup", "restore", "--all")...)
 }
 
 // defineClaim returns a claim and its volume, with placeholders for their names.

@@ -16,6 +16,7 @@ import (
 	"roost/appliance/lab"
 	"roost/appliance/spec"
 	"roost/test/e2e"
+	"roost/test/scenario"
 )
 
 const (
@@ -37,13 +38,15 @@ type databases struct {
 func TestBackups(t *testing.T) {
 	const size = 5 << 30 // sparse
 	s := start(t, "kubernetes/backups")
+	scenario.UseGuestfish(t)
 	d := &databases{s, map[string]int{}}
 	objects := &savedObjects{site: s}
+	a := &till{site: s}
 	s.Build("1", "kubernetes-postgres")
 	s.MakeSingle(lab.Spec{Disks: []int64{size}, Memory: 6 << 30}, "--ceph", s.Disk(1), "--ceph-copies", "1",
 		"--kubernetes")
 	s.BringUp("ceph", "kubernetes")
-	s.Step("an S3 server starts outside the site", s.StartS3)
+	s.Step("an S3 server starts outside the site", s.StartLockableS3)
 	s.Step("PostgreSQL commits in a pod and in a service group", d.create)
 	s.Step("the claim gets annotations and a snapshot, and the registry an image", objects.create)
 	s.Step("the first backups start", s.EnableBackups)
@@ -54,14 +57,22 @@ func TestBackups(t *testing.T) {
 	s.Step("a claim is restored beside the original, and deleted with its image", d.restoreBeside)
 	s.Step("a claim is restored in place, but not while it is in use", d.restoreInPlace)
 	s.Step("a directory is restored in place, while its service is stopped", d.restoreDirectory)
+	s.Step("pack two versions of an application", a.packVersions)
+	s.Step("it is installed", a.install)
+	s.Step("it returns to the snapshots of an upgrade", a.restoreSnapshots)
+	s.Step("single files come from a directory and from a disk", d.fetchFiles)
+	s.Step("the setup locks the backups, but not in a bucket without versioning", d.lock)
+	s.Step("a busy database is saved every five minutes", d.saveFrequently)
 	s.Step("a last backup", d.backUp)
 	s.Step("it reports that directory", func(ctx context.Context) error { return s.CheckUnsaved(ctx, notesItem) })
 	s.Step("read all objects and images", objects.read)
+	s.Step("an intruder empties the databases, backs that up, and destroys the backups", d.intrude)
 	s.Step("the site is destroyed, and installed on a blank host", s.DestroyAndReinstall)
 	s.Step("nothing starts without its data, and one command restores every record", d.restoreAll)
+	s.Step("the application runs again", a.runsAgain)
 	s.Step("all objects and images equal the originals", objects.compare)
 	s.Step("once the lost snapshot is deleted, nothing is missing", objects.deleteSnapshot)
-	s.Step("backups continue in the same repository", s.BackUpData)
+	s.Step("backups continue at a new location", d.moveBackups)
 }
 
 func (d *databases) query(ctx context.Context, item, sql string) (string, error) {
@@ -283,6 +294,9 @@ func (d *databases) restoreInPlace(ctx context.Context) error {
 		return err
 	}
 	restore := []string{"backup", "restore", podItem, "--replace", "--yes"}
+	if err := d.Refused(ctx, []string{"stop its pods"}, append(restore, "--dry-run")...); err != nil {
+		return err
+	}
 	if err := d.Refused(ctx, []string{"is in use"}, restore...); err != nil {
 		return err
 	}
@@ -334,7 +348,8 @@ func (d *databases) restoreAll(ctx context.Context) error {
 	if err := d.Refused(ctx, []string{"restore --all"}, "backup", "run"); err != nil {
 		return err
 	}
-	if err := d.Refused(ctx, []string{"snapshot/default/monday", notesItem}, "backup", "restore", "--all"); err != nil {
+	restore := d.WithAsOf("backup", "restore", "--all")
+	if err := d.Refused(ctx, []string{"snapshot/default/monday", notesItem}, restore...); err != nil {
 		return err
 	}
 	err := d.checkRows(ctx, serviceItem, nil)

@@ -197,6 +197,30 @@
         - do: If a verification has failed, repeat it after that backup.
           run: roost backup verify
 
+    - id: data-backup-late
+      title: Frequent backup is late
+      entity: site
+      severity: minor
+      means: An item has had no backup for twice its interval and 15 minutes. Or it cannot be saved so often.
+      effect: If the item is lost now, more of its changes are lost than its interval allows.
+      remedy:
+        - do: Show the failures, and any job that the backups wait for.
+          run: roost backup status
+        - do: If the item cannot be saved so often, give it a longer interval in backup.data.every.
+          run: roost site config --edit
+
+    - id: data-backup-lock
+      title: Locks of backups are not extended
+      entity: site
+      severity: major
+      means: The site has failed to extend the locks of its backups, or has missed a quarter of their period.
+      effect: When the locks end, anybody with the site's access key can delete the backups.
+      remedy:
+        - do: Show the end of the locks, and the reason.
+          run: roost backup status
+        - do: Let the key set locks in the bucket, and back up again.
+          run: roost backup run
+
     - id: data-backup-incomplete
       title: Backups miss some data
       entity: site

@@ -176,14 +176,16 @@ func (s *server) checkReplaceable(in *worker.Restoration) error {
 // comparison receives the chunks of a restore, and compares them with a snapshot.
 type comparison struct {
 	snapshot  *rbd.Snapshot
-	remaining map[int64]bool // offsets of the chunks that have data in the snapshot
+	remaining map[int64]bool // offsets of the small chunks that have data in the snapshot
 	buffer    []byte
 }
 
 var errDifferent = errors.New("the backup differs from its snapshot in Ceph")
 
 func (c *comparison) WriteAt(p []byte, offset int64) (int, error) {
-	delete(c.remaining, offset)
+	for at := offset; at < offset+int64(len(p)); at += repository.SmallChunkSize {
+		delete(c.remaining, at)
+	}
 	n, err := c.snapshot.ReadAt(c.buffer[:len(p)], offset)
 	if err == nil && !bytes.Equal(p, c.buffer[:len(p)]) {
 		err = fmt.Errorf("%w, in the chunk at byte %d", errDifferent, offset)
@@ -205,10 +207,10 @@ func (s *server) compare(ctx context.Context, part *worker.Part) error {
 	if _, err = snapshot.Changes("", func(offset, _ int64) { c.remaining[offset] = true }); err == nil {
 		err = s.repository.ReadDisk(ctx, b, part.Name, c)
 	}
-	zeros := make([]byte, repository.ChunkSize)
+	zeros := make([]byte, repository.SmallChunkSize)
 	for _, offset := range slices.Sorted(maps.Keys(c.remaining)) {
 		if err == nil {
-			_, err = c.WriteAt(zeros[:min(repository.ChunkSize, snapshot.Size-offset)], offset)
+			_, err = c.WriteAt(zeros[:min(repository.SmallChunkSize, snapshot.Size-offset)], offset)
 		}
 	}
 	if errors.Is(err, errDifferent) && snapshot.Confirm() != nil {

@@ -25,6 +25,7 @@ import (
 	"roost/appliance/component/ceph/rbd"
 	"roost/appliance/component/ceph/script"
 	"roost/appliance/linux/egress"
+	"roost/appliance/spec"
 )
 
 // Labels of a backup. frozen: part of the format
@@ -73,6 +74,7 @@ func Serve(ctx context.Context, guard egress.Guard, in io.Reader, out io.Writer)
 		var response worker.Response
 		if err := s.serve(ctx, r, &response); err != nil {
 			response.Error = err.Error()
+			response.Missing = errors.Is(err, repository.ErrNotInBackup)
 			response.Crashed = errors.Is(err, script.ErrStopped)
 		}
 		if err := s.out.send(response); err != nil {
@@ -99,7 +101,8 @@ func (s *server) open(ctx context.Context) (err error) {
 		root, _ := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), c.Root) // Open refuses nil if it needs the key
 		s.repository, err = repository.Open(ctx, repository.Config{
 			Target: c.Target, Password: c.Password, ReadOnly: c.ReadOnly, Create: c.Create, Site: c.Site, Root: root,
-			Wait: c.Wait, Limit: c.Limit, Progress: s.out.progress, Guard: &s.guard,
+			Wait: c.Wait, Limit: c.Limit, Progress: s.out.progress, Guard: &s.guard, Lock: c.Lock, AsOf: c.AsOf,
+			IndexCache: c.Cache,
 		})
 		if err == nil && !c.ReadOnly {
 			err = s.repository.Sign(ctx, c.Password, c.Signer, c.Signature)
@@ -134,6 +137,7 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 	case r.Prune != nil:
 		return s.repository.Prune(ctx, repository.Retention{
 			Daily: r.Prune.Daily, Weekly: r.Prune.Weekly, Monthly: r.Prune.Monthly, Recent: keepAll,
+			Hourly: time.Duration(r.Prune.Hourly) * time.Hour,
 		})
 	case r.List:
 		s.backups, err = s.repository.List(ctx, "")
@@ -146,6 +150,16 @@ func (s *server) serve(ctx context.Context, r worker.Request, out *worker.Respon
 	case r.Forget:
 		forgotten, err := s.repository.ForgetDamaged(ctx)
 		out.Backups = *Describe(forgotten)
+		return err
+	case r.ExtendLocks:
+		out.Until, err = s.repository.ExtendLocks(ctx)
+		return err
+	case r.Browse != nil:
+		return s.browse(ctx, r.Browse, &out.Files)
+	case r.Fetch != nil:
+		return s.fetch(ctx, r.Fetch)
+	case r.Chunk != nil:
+		out.Data, err = s.readChunk(ctx, r.Chunk)
 		return err
 	case r.Read != nil:
 		return s.readDisk(ctx, r.Read)
@@ -209,12 +223,13 @@ func Describe(backups []*repository.Backup) *api.DataBackups {
 	for _, b := range backups {
 		d := api.DataBackup{
 			ID: b.ID, Name: b.Labels[labelName], Time: b.Time, Consistency: b.Labels[labelConsistency],
-			Files: b.Files, Read: b.Read, Disks: []api.DataBackupDisk{},
+			Files: b.Files, Read: b.Read, Disks: []api.DataBackupDisk{}, Tree: b.Tree != nil, Reread: b.Reread,
 		}
 		d.Kind, d.Item, _ = strings.Cut(b.Item, "/")
 		for _, disk := range b.Disks {
 			d.Disks = append(d.Disks, api.DataBackupDisk{Name: disk.Name, Size: disk.Size})
 			d.Size += disk.Size
+			d.ChunkSize = b.ChunkSize
 		}
 		if b.Tree != nil {
 			d.Size += b.Tree.Size
@@ -228,7 +243,10 @@ func (s *server) save(ctx context.Context, in *worker.Item, tree *repository.Tre
 	item := &repository.Item{
 		Name: in.Kind + "/" + in.ID, Time: time.Now(), Files: map[string]*io.SectionReader{},
 		Labels: map[string]string{labelName: in.Name, labelConsistency: in.Consistency}, Tree: tree,
+		Frequent: s.config.Frequent,
 	}
+	interval := (&spec.DataBackup{Every: s.config.Every}).IntervalOf(item.Name, in.Kind+"/"+in.Name)
+	item.Refine = len(in.Disks) > 0 && spec.NeedsSmallChunks(interval)
 	for name, data := range in.Files {
 		item.Files[name] = io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 	}

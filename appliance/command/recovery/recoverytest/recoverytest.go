@@ -32,15 +32,15 @@ type SavedSite struct {
 	Err     error
 }
 
-func (s SavedSite) Password(context.Context, *spec.BackupTarget, *ecdsa.PrivateKey) (string, error) {
+func (s SavedSite) Password(context.Context, *api.DataRepository, *ecdsa.PrivateKey) (string, error) {
 	return "", errors.ErrUnsupported
 }
 
-func (s SavedSite) Signature(context.Context, *spec.BackupTarget) ([]byte, error) {
+func (s SavedSite) Signature(context.Context, *api.DataRepository) ([]byte, error) {
 	return nil, errors.ErrUnsupported
 }
 
-func (s SavedSite) List(context.Context, *spec.BackupTarget, string) (*api.DataBackups, error) {
+func (s SavedSite) List(context.Context, *api.DataRepository) (*api.DataBackups, error) {
 	return &api.DataBackups{Items: s.Items}, s.Err
 }
 

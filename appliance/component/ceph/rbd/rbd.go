@@ -26,8 +26,8 @@ import (
 const SnapshotPrefix = "backup.roost.snap." // frozen: such snapshots outlast a release
 
 const (
-	chunkSize  = 4 << 20 // the same as in the script
-	diffWindow = 8 << 30 // bytes of an image for one request
+	chunkSize  = 512 << 10 // unit of changes; the same as in the script
+	diffWindow = 8 << 30   // bytes of an image for one request
 )
 
 //go:embed rbd.py

@@ -10,7 +10,7 @@ import time
 import rados
 import rbd
 
-CHUNK = 4 << 20
+CHUNK = 512 << 10
 WRITES = 4  # in flight
 NEARLY_FULL = 0.8  # of a pool; Ceph warns at 0.85
 TOO_FULL = 0.9  # for a restore; Ceph blocks all writes at 0.95

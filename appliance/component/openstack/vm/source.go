@@ -24,6 +24,7 @@ type Source struct {
 	Unsaved        string // the part of its data that no backup has; empty if there is none
 	Outside        bool   // that is its main part, so it can have no backup
 	Local          bool   // the item is on the own disk of a host
+	NovaDisk       bool   // the item is a VM with a disk that is no volume
 	Failed         bool   // the item is a volume in an error status, which may never have had data
 	OtherProject   bool   // the item is a VM that is not in the default project
 
@@ -163,6 +164,7 @@ func (m *Manager) Sources(ctx context.Context) (out []Source, err error) {
 		}
 		s := add(KindVM, l)
 		s.OtherProject = l.Project != c.site.Project()
+		s.NovaDisk = l.Image != "" || l.Flavor.Ephemeral > 0
 		if l.Image != "" && isLocal(l.Host) {
 			s.Local = true
 			covered[l.ID] = false

@@ -39,3 +39,9 @@
     - EndpointSlice/*/*/metadata/generation
   when: [entire site]
   reason: The pods were not ready for a while.
+- paths: ["EndpointSlice/*/*/endpoints/*/addresses", "Endpoints/*/*/subsets/*/addresses/*/ip"]
+  when: [entire site]
+  reason: The new host gives the pods other addresses.
+- paths: ["images/*/lastUsed"]
+  when: [entire site]
+  reason: The new host has pulled them, and the application needs its packages.
