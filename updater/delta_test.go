@@ -37,6 +37,7 @@ func newDeltaMachine(t *testing.T) *deltaMachine {
 	_, d.one.Parts[images.KindUKI] = boottest.UKI("edge", "1")
 	_, d.two.Parts[images.KindUKI] = boottest.UKI("edge", "2")
 	document := m.documents["2"]
+	document.RootHash = d.two.Document.RootHash
 	document.Root = d.two.Document.Root
 	document.Verity = d.two.Document.Verity
 	m.documents["2"] = document

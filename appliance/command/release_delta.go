@@ -63,7 +63,8 @@ func prepareDelta(c *cobra.Command, base, target *depot.Release, depots []string
 	}
 	fmt.Fprintf(c.ErrOrStderr(), "Making a delta from %s %s to %s. This can take minutes.\n", base.Document.Name,
 		base.Document.Version, target.Document.Version)
-	d, err := depot.MakeDelta(c.Context(), base, target)
+	// An archive has no image to fall back to, so a command or a site of release 0.4 must be able to read it.
+	d, err := depot.MakeDelta(c.Context(), base, target, depot.DeltaOptions{Dense: to.Kind == depot.KindArchive})
 	if err != nil {
 		return err
 	}

@@ -297,7 +297,7 @@ func (h *Hub) makeDelta(ctx context.Context, request api.DeltaRequest) error {
 	if err := errors.Join(h.checkSpace(base.Document.Root.Size), os.MkdirAll(h.depot.scratch, 0o700)); err != nil {
 		return err
 	}
-	delta, err := depot.MakeDeltaIn(ctx, h.depot.scratch, base, target)
+	delta, err := depot.MakeDelta(ctx, base, target, depot.DeltaOptions{Dir: h.depot.scratch})
 	if err != nil {
 		return err
 	}

@@ -206,7 +206,8 @@ func TestDeltaArchive(t *testing.T) {
 	key := releasetest.Key(t)
 	source := depottest.Open(t, "./depot")
 	base := deltatest.New(t, "1", 1).Publish(t, source, key)
-	d, err := depot.MakeDelta(t.Context(), base, deltatest.New(t, "2", 1).Publish(t, source, key))
+	target := deltatest.New(t, "2", 1).Publish(t, source, key)
+	d, err := depot.MakeDelta(t.Context(), base, target, depot.DeltaOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/klauspost/compress/zstd"
+	"roost/images/frame"
 )
 
 // Prepare packs the parts of the initrd whose inputs are set: the modules if in has Kernel and Tree (which only needs
@@ -139,7 +139,7 @@ const largeDriver = 512 << 10
 // addModules adds the module files. Large drivers make up most of the initrd and a machine needs few of them, so each
 // is compressed individually as NAME.ko.zst, and /init decompresses only those that it loads.
 func addModules(a *cpio, in Input, modules *moduleSet) error {
-	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
+	encoder, err := frame.NewEncoder(1)
 	if err != nil {
 		return err
 	}
@@ -161,13 +161,10 @@ func addModules(a *cpio, in Input, modules *moduleSet) error {
 	return nil
 }
 
-// packArchive compresses one archive into a single zstd frame, because the kernel treats each frame as a separate
-// archive.
+// packArchive compresses one archive.
 func packArchive(ctx context.Context, s stages, name, key string, write func(a *cpio) error) (File, error) {
 	return s.one(ctx, name, key, func(w io.Writer) error {
-		// The best level takes ten times as long and saves a tenth of the size.
-		encoder, err := zstd.NewWriter(w, zstd.WithEncoderLevel(zstd.SpeedDefault), zstd.WithWindowSize(8<<20),
-			zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(true))
+		encoder, err := frame.NewArchiveWriter(w)
 		if err != nil {
 			return err
 		}

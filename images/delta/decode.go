@@ -15,14 +15,15 @@ import (
 // slack is the number of bytes by which a section may exceed the output of its segment.
 const slack = 4096
 
-// Decode returns the size bytes that a patch makes of base. It needs at most 24 MiB of memory.
-func Decode(patch io.Reader, base io.ReaderAt, size int64) io.Reader {
+// Decode returns the size bytes that a patch makes of base. It needs at most 28 MiB of memory.
+func Decode(schema Schema, patch io.Reader, base io.ReaderAt, size int64) io.Reader {
 	decoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true),
 		zstd.WithDecoderMaxMemory(maxSegment+slack))
-	return &reader{patch: bufio.NewReader(patch), base: base, left: size, decoder: decoder, err: err}
+	return &reader{schema: schema, patch: bufio.NewReader(patch), base: base, left: size, decoder: decoder, err: err}
 }
 
 type reader struct {
+	schema  Schema
 	patch   *bufio.Reader
 	base    io.ReaderAt
 	left    int64 // bytes that later segments must produce
@@ -30,7 +31,7 @@ type reader struct {
 	unread  []byte // the end of output
 	err     error
 
-	packed, commands, differences, literals, output []byte // reused for each segment
+	packed, commands, runs, differences, literals, output []byte // reused for each segment
 }
 
 func (r *reader) Read(p []byte) (int, error) {
@@ -69,7 +70,11 @@ func (r *reader) segment() error {
 	if limit := min(r.left, maxSegment); size == 0 || limit <= 0 || size > uint64(limit) {
 		return fmt.Errorf("a segment has %d bytes, want 1 to %d", size, limit)
 	}
-	for _, section := range []*[]byte{&r.commands, &r.differences, &r.literals} {
+	sections := []*[]byte{&r.commands, &r.runs, &r.differences, &r.literals}
+	if r.schema == Dense {
+		sections = []*[]byte{&r.commands, &r.differences, &r.literals}
+	}
+	for _, section := range sections {
 		*section, err = r.section(*section, int(size)+slack)
 		if err != nil {
 			return err
@@ -98,7 +103,10 @@ func (r *reader) section(buffer []byte, limit int) ([]byte, error) {
 // execute fills the output of a segment from its sections.
 func (r *reader) execute() error {
 	commands := bytes.NewReader(r.commands)
-	differences := r.differences
+	var differences adder = &sparseAdder{runs: r.runs, others: r.differences}
+	if r.schema == Dense {
+		differences = &denseAdder{r.differences}
+	}
 	literals := r.literals
 	out := r.output
 	for offset := int64(0); len(out) > 0; {
@@ -106,7 +114,7 @@ func (r *reader) execute() error {
 		add, err2 := binary.ReadUvarint(commands)
 		insert, err3 := binary.ReadUvarint(commands)
 		offset += move
-		if err1 != nil || err2 != nil || err3 != nil || offset < 0 || add > uint64(len(differences)) ||
+		if err1 != nil || err2 != nil || err3 != nil || offset < 0 || add > uint64(len(out)) ||
 			insert > uint64(len(literals)) || add+insert == 0 || add+insert > uint64(len(out)) {
 			return errors.New("a command is invalid")
 		}
@@ -115,16 +123,15 @@ func (r *reader) execute() error {
 				return fmt.Errorf("cannot read %d bytes of the base at %d: %w", add, offset, err)
 			}
 		}
-		for i, d := range differences[:add] {
-			out[i] += d
+		if !differences.add(out[:add]) {
+			return errors.New("differences are missing")
 		}
 		copy(out[add:], literals[:insert])
-		differences = differences[add:]
 		literals = literals[insert:]
 		out = out[add+insert:]
 		offset += int64(add)
 	}
-	if commands.Len()+len(differences)+len(literals) > 0 {
+	if commands.Len()+len(literals) > 0 || !differences.isUsedUp() {
 		return errors.New("a segment has unused data")
 	}
 	return nil

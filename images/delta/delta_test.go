@@ -26,24 +26,27 @@ func noise(seed uint64, size int) []byte {
 	return out
 }
 
-func encode(t testing.TB, base, target []byte) []byte {
+func encode(t testing.TB, schema delta.Schema, base, target []byte) []byte {
 	t.Helper()
 	var patch bytes.Buffer
-	if err := delta.Encode(t.Context(), &patch, base, bytes.NewReader(target)); err != nil {
+	if err := delta.Encode(t.Context(), schema, &patch, base, bytes.NewReader(target)); err != nil {
 		t.Fatal(err)
 	}
 	return patch.Bytes()
 }
 
-func decode(patch, base []byte, size int) ([]byte, error) {
-	return io.ReadAll(delta.Decode(bytes.NewReader(patch), bytes.NewReader(base), int64(size)))
+func decode(schema delta.Schema, patch, base []byte, size int) ([]byte, error) {
+	return io.ReadAll(delta.Decode(schema, bytes.NewReader(patch), bytes.NewReader(base), int64(size)))
 }
 
-func roundTrip(t testing.TB, base, target []byte) []byte {
+// roundTrip checks both schemas, and returns the sparse patch.
+func roundTrip(t testing.TB, base, target []byte) (patch []byte) {
 	t.Helper()
-	patch := encode(t, base, target)
-	if got, err := decode(patch, base, len(target)); err != nil || !bytes.Equal(got, target) {
-		t.Fatalf("got %d bytes that are not the target's %d: %v", len(got), len(target), err)
+	for _, schema := range []delta.Schema{delta.Dense, delta.Sparse} {
+		patch = encode(t, schema, base, target)
+		if got, err := decode(schema, patch, base, len(target)); err != nil || !bytes.Equal(got, target) {
+			t.Fatalf("schema %d: got %d bytes that are not the target's %d: %v", schema, len(got), len(target), err)
+		}
 	}
 	return patch
 }
@@ -113,18 +116,18 @@ func TestSegments(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	one := roundTrip(t, base, target)
 	runtime.GOMAXPROCS(4)
-	if four := encode(t, base, target); !bytes.Equal(one, four) || len(one) > 4000 {
+	if four := encode(t, delta.Sparse, base, target); !bytes.Equal(one, four) || len(one) > 4000 {
 		t.Errorf("patches of %d and %d bytes", len(one), len(four))
 	}
 }
 
 func TestEncodeFails(t *testing.T) {
-	if err := delta.Encode(t.Context(), io.Discard, nil, iotest.ErrReader(io.ErrUnexpectedEOF)); err == nil {
+	if err := delta.Encode(t.Context(), delta.Sparse, io.Discard, nil, iotest.ErrReader(io.ErrUnexpectedEOF)); err == nil {
 		t.Error("a truncated target was encoded")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := delta.Encode(ctx, io.Discard, nil, rand.NewChaCha8([32]byte{})); !errors.Is(err, context.Canceled) {
+	if err := delta.Encode(ctx, delta.Sparse, io.Discard, nil, rand.NewChaCha8([32]byte{})); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }
@@ -153,7 +156,7 @@ func TestFormat(t *testing.T) {
 	base := []byte("abcd")
 	two := []byte{0, 1}
 	good := segment(t, 4, command(1, 2, 2), two, []byte("xy"))
-	if got, err := decode(good, base, 4); err != nil || string(got) != "bdxy" {
+	if got, err := decode(delta.Dense, good, base, 4); err != nil || string(got) != "bdxy" {
 		t.Fatalf("got %q, %v", got, err)
 	}
 	for name, patch := range map[string][]byte{
@@ -171,14 +174,48 @@ func TestFormat(t *testing.T) {
 		"command without data": segment(t, 4, append(command(0, 0, 0), command(0, 2, 2)...), two, two),
 		"unused data":          segment(t, 4, command(0, 2, 2), two, base),
 	} {
-		if got, err := decode(patch, base, 4); err == nil || len(got) > 4 {
+		if got, err := decode(delta.Dense, patch, base, 4); err == nil || len(got) > 4 {
 			t.Errorf("%s: got %q, %v", name, got, err)
 		}
 	}
 	for n := range len(good) {
-		if _, err := decode(good[:n], base, 4); err == nil || errors.Is(err, io.EOF) ||
+		if _, err := decode(delta.Dense, good[:n], base, 4); err == nil || errors.Is(err, io.EOF) ||
 			errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("truncated to %d bytes: %v", n, err)
+		}
+	}
+}
+
+func TestSparseFormat(t *testing.T) {
+	base := []byte("abcdef")
+	commands := append(command(0, 2, 1), command(1, 3, 0)...)
+	x := []byte("x")
+	good := segment(t, 6, commands, []byte{0, 2}, []byte{1, 2}, x)
+	if got, err := decode(delta.Sparse, good, base, 6); err != nil || string(got) != "bbxdgf" {
+		t.Fatalf("got %q, %v", got, err)
+	}
+	for name, runs := range map[string][]byte{
+		"missing run": {0}, "unused run": {0, 2, 0}, "run beyond the end": {0, 4}, "truncated run": {0, 0x80},
+	} {
+		if got, err := decode(delta.Sparse, segment(t, 6, commands, runs, []byte{1, 2}, x), base, 6); err == nil {
+			t.Errorf("%s: got %q", name, got)
+		}
+	}
+}
+
+// TestApplyVerifiesRoot damages the base, which nothing but the root hash detects.
+func TestApplyVerifiesRoot(t *testing.T) {
+	base := deltatest.New(t, "1", 1)
+	d := deltatest.New(t, "2", 1).DeltaFrom(t, base)
+	damaged := bytes.Clone(base.Parts[images.KindRoot])
+	clear(damaged[:512<<10])
+	for _, kind := range []images.Kind{images.KindRoot, images.KindVerity} {
+		content, err := d.Apply(t.Context(), kind, bytes.NewReader(damaged))
+		if err == nil {
+			_, err = io.ReadAll(content)
+		}
+		if err == nil || !strings.Contains(err.Error(), "root hash") {
+			t.Errorf("%s: got %v", kind, err)
 		}
 	}
 }
@@ -186,10 +223,11 @@ func TestFormat(t *testing.T) {
 // TestDecodeMemory checks that the decoder's memory does not grow with its output.
 func TestDecodeMemory(t *testing.T) {
 	base := noise(1, 2<<20)
-	patch := bytes.Repeat(encode(t, base, append(noise(2, 2<<20), base...)), 16)
+	patch := bytes.Repeat(encode(t, delta.Sparse, base, append(noise(2, 2<<20), base...)), 16)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	_, err := io.Copy(io.Discard, delta.Decode(bytes.NewReader(patch), bytes.NewReader(base), 64<<20))
+	content := delta.Decode(delta.Sparse, bytes.NewReader(patch), bytes.NewReader(base), 64<<20)
+	_, err := io.Copy(io.Discard, content)
 	runtime.ReadMemStats(&after)
 	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > 48<<20 {
 		t.Errorf("allocated %d bytes, %v", allocated, err)
@@ -220,11 +258,14 @@ func TestApply(t *testing.T) {
 
 func FuzzDecode(f *testing.F) {
 	base := noise(1, 500)
-	f.Add(encode(f, base, slices.Concat(base[200:], []byte("new"), base[:200])), uint16(503))
+	f.Add(encode(f, delta.Sparse, base, slices.Concat(base[200:], []byte("new"), base[:200])), uint16(503))
 	f.Add(segment(f, 4, command(1, 2, 2), []byte{0, 1}, []byte("xy")), uint16(4))
 	f.Fuzz(func(t *testing.T, patch []byte, size uint16) {
-		if got, err := decode(patch, base, int(size)); len(got) > int(size) || err == nil && len(got) != int(size) {
-			t.Errorf("got %d of %d bytes, %v", len(got), size, err)
+		for _, schema := range []delta.Schema{delta.Dense, delta.Sparse} {
+			got, err := decode(schema, patch, base, int(size))
+			if len(got) > int(size) || err == nil && len(got) != int(size) {
+				t.Errorf("got %d of %d bytes, %v", len(got), size, err)
+			}
 		}
 	})
 }
@@ -232,12 +273,16 @@ func FuzzDecode(f *testing.F) {
 // FuzzCommands reaches the commands, which the checksums of zstd hide from FuzzDecode.
 func FuzzCommands(f *testing.F) {
 	base := noise(1, 500)
-	f.Add(append(command(7, 2, 1), command(-3, 1, 0)...), []byte{1, 2, 3}, []byte("x"))
-	f.Fuzz(func(t *testing.T, commands, differences, literals []byte) {
+	f.Add(append(command(7, 2, 1), command(-3, 1, 0)...), []byte{0, 0, 0}, []byte{1, 2, 3}, []byte("x"))
+	f.Fuzz(func(t *testing.T, commands, runs, differences, literals []byte) {
 		size := len(differences) + len(literals)
-		got, err := decode(segment(t, uint64(size), commands, differences, literals), base, size)
-		if err == nil && len(got) != size {
-			t.Errorf("got %d of %d bytes", len(got), size)
+		for schema, patch := range map[delta.Schema][]byte{
+			delta.Dense:  segment(t, uint64(size), commands, differences, literals),
+			delta.Sparse: segment(t, uint64(size), commands, runs, differences, literals),
+		} {
+			if got, err := decode(schema, patch, base, size); err == nil && len(got) != size {
+				t.Errorf("got %d of %d bytes", len(got), size)
+			}
 		}
 	})
 }
@@ -250,11 +295,12 @@ func FuzzRoundTrip(f *testing.F) {
 
 func FuzzParseConfig(f *testing.F) {
 	f.Add([]byte(`{"schema":1,"salt":"AAAA"}`))
-	f.Add([]byte(`{"schema":2}`))
+	f.Add([]byte(`{"schema":2,"frames":[{"packed":1,"size":2,"inner":[{"packed":1,"size":1}]}]}`))
 	f.Add([]byte(`{"schema":1,"sbom":{"digest":"sha256:../x","size":1}}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := delta.ParseConfig(data)
-		if err == nil && (c.Schema != 1 || c.SBOM.Size > 64<<20 || strings.Contains(string(c.SBOM.Digest), "/")) {
+		if err == nil && (c.Schema < 1 || c.Schema > 2 || c.Frames.Growth() > 512<<20 ||
+			c.SBOM.Size > 64<<20 || strings.Contains(string(c.SBOM.Digest), "/")) {
 			t.Errorf("accepted %+v", c)
 		}
 	})

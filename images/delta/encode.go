@@ -22,17 +22,17 @@ const (
 )
 
 // Encode writes the patch that turns base into target. Besides base, it needs a quarter of its size in memory.
-func Encode(ctx context.Context, w io.Writer, base []byte, target io.Reader) error {
-	return encode(ctx, w, newIndex(base, stride), target, min(runtime.GOMAXPROCS(0), maxWorkers))
+func Encode(ctx context.Context, schema Schema, w io.Writer, base []byte, target io.Reader) error {
+	return encode(ctx, schema, w, newIndex(base, stride), target, min(runtime.GOMAXPROCS(0), maxWorkers))
 }
 
 // EncodeSmall is like Encode, but uses one CPU and about 120 MB besides base. Its patch for a base above 256 MiB is
 // larger, because it misses short matches.
-func EncodeSmall(ctx context.Context, w io.Writer, base []byte, target io.Reader) error {
-	return encode(ctx, w, newIndex(base, stride*(1+len(base)/stride/smallIndex)), target, 1)
+func EncodeSmall(ctx context.Context, schema Schema, w io.Writer, base []byte, target io.Reader) error {
+	return encode(ctx, schema, w, newIndex(base, stride*(1+len(base)/stride/smallIndex)), target, 1)
 }
 
-func encode(ctx context.Context, w io.Writer, x *index, target io.Reader, parallel int) error {
+func encode(ctx context.Context, schema Schema, w io.Writer, x *index, target io.Reader, parallel int) error {
 	segments := make([][]byte, parallel)
 	encoder, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedBetterCompression),
 		zstd.WithEncoderConcurrency(len(segments)), zstd.WithWindowSize(maxSegment), zstd.WithLowerEncoderMem(true))
@@ -47,7 +47,7 @@ func encode(ctx context.Context, w io.Writer, x *index, target io.Reader, parall
 			content, err = io.ReadAll(io.LimitReader(target, maxSegment))
 			more = err == nil && len(content) == maxSegment
 			if len(content) > 0 {
-				workers.Go(func() { segments[i] = x.segment(content, encoder) })
+				workers.Go(func() { segments[i] = x.segment(schema, content, encoder) })
 			}
 		}
 		workers.Wait()
@@ -88,7 +88,7 @@ func (x *index) entry(b []byte) *uint32 {
 }
 
 // segment encodes one segment.
-func (x *index) segment(target []byte, encoder *zstd.Encoder) []byte {
+func (x *index) segment(schema Schema, target []byte, encoder *zstd.Encoder) []byte {
 	s := &scanner{base: x.base, target: target, differences: make([]byte, 0, len(target))}
 	for at, matched := 0, 0; at+stride <= len(target); {
 		if n := s.exact(at, s.shift); n >= 8 {
@@ -117,7 +117,12 @@ func (x *index) segment(target []byte, encoder *zstd.Encoder) []byte {
 	}
 	s.emit(s.extendForward(len(target)), len(target))
 	out := binary.AppendUvarint(nil, uint64(len(target)))
-	for _, section := range [][]byte{s.commands, s.differences, s.literals} {
+	sections := [][]byte{s.commands, s.differences, s.literals}
+	if schema != Dense {
+		runs, others := sparse(s.differences)
+		sections = [][]byte{s.commands, runs, others, s.literals}
+	}
+	for _, section := range sections {
 		packed := encoder.EncodeAll(section, nil)
 		out = append(binary.AppendUvarint(out, uint64(len(packed))), packed...)
 	}

@@ -21,7 +21,7 @@ type Delta struct {
 	manifest []byte
 	config   delta.Config
 	target   *Release
-	encoder  patchEncoder // encoder of the delta while it is being made
+	options  DeltaOptions // used while the delta is being made
 	// the location of the blobs
 	depot      *Depot
 	repository string
@@ -97,8 +97,8 @@ func (d *Delta) layers(kinds ...images.Kind) (out []item) {
 	return out
 }
 
-// open prepares the delta for use.
-func (d *Delta) open() *delta.Delta {
+// open prepares the delta for use. scratch is the directory for temporary files.
+func (d *Delta) open(scratch string) *delta.Delta {
 	patch := func(ctx context.Context, kind images.Kind) (io.ReadCloser, error) {
 		var readers []io.Reader
 		var all closers
@@ -109,7 +109,7 @@ func (d *Delta) open() *delta.Delta {
 		}
 		return readCloser{io.MultiReader(readers...), all}, nil
 	}
-	return &delta.Delta{Config: d.config, Target: d.target.Document, Patch: patch}
+	return &delta.Delta{Config: d.config, Target: d.target.Document, Patch: patch, Scratch: scratch}
 }
 
 type readCloser struct {
@@ -185,7 +185,8 @@ func (r *Release) FetchDelta(
 	}
 	l, err := openLayout(dir, true)
 	if err == nil {
-		err = l.checkSpace(size + 2*r.Document.UKI.Size) // the caller stores the base's UKI and the new one
+		// The caller stores the base's UKI and the new one, and the delta expands the former.
+		err = l.checkSpace(size + 3*r.Document.UKI.Size + d.config.BaseFrames.Growth())
 	}
 	if err == nil {
 		err = d.copier(l, "").items(ctx, layers, full-size, progress)
@@ -194,7 +195,7 @@ func (r *Release) FetchDelta(
 		return nil, fmt.Errorf("cannot download the delta: %w", err)
 	}
 	d.depot = &Depot{storage: l}
-	return d.open(), nil
+	return d.open(dir), nil
 }
 
 // headroom is the least number of bytes that work with a delta leaves free for the other users of a file system.
@@ -214,21 +215,18 @@ func (l *layout) checkSpace(size int64) error {
 	return nil
 }
 
-// unpack writes the content of a part to a file in dir that has no name, so that a crash leaves nothing behind.
+// unpack writes the content of a part to a file in dir that has no name.
 func (r *Release) unpack(ctx context.Context, kind images.Kind, dir string) (*os.File, error) {
 	content, _, err := r.Content(ctx, kind)
 	if err != nil {
 		return nil, err
 	}
 	defer content.Close()
-	f, err := filesystem.CreateTemp(dir, "base")
+	f, err := filesystem.CreateUnnamed(dir)
 	if err != nil {
 		return nil, err
 	}
-	if err = os.Remove(f.Name()); err == nil {
-		_, err = io.Copy(f, cancelable(ctx, content))
-	}
-	if err != nil {
+	if _, err := io.Copy(f, cancelable(ctx, content)); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot unpack %s of %s: %w", kind, r.Document.Version, err), f.Close())
 	}
 	return f, nil

@@ -49,7 +49,7 @@ func (d *Delta) SBOM(ctx context.Context, base []byte) ([]byte, error) {
 	if err := d.Verify(ctx, delta.KindSBOM); err != nil {
 		return nil, err
 	}
-	content, err := d.open().Apply(ctx, delta.KindSBOM, bytes.NewReader(base))
+	content, err := d.open("").Apply(ctx, delta.KindSBOM, bytes.NewReader(base))
 	if err != nil {
 		return nil, err
 	}

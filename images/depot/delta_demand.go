@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"roost/images"
-	"roost/images/delta"
 )
 
 // A Registry makes a delta between two of its releases on demand. This is an extension of the distribution API. It
@@ -94,7 +93,7 @@ func (l *layout) storeDelta(ctx context.Context, base, target *Release) error {
 	if err := l.checkSpace(base.Document.Root.Size + 2*sizeOf(target.items())); err != nil {
 		return err
 	}
-	d, err := makeDeltaIn(ctx, scratch, delta.EncodeSmall, base, target)
+	d, err := MakeDelta(ctx, base, target, DeltaOptions{Dir: scratch, small: true})
 	if err != nil {
 		return err
 	}

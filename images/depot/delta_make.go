@@ -17,36 +17,38 @@ import (
 	"roost/images/release"
 )
 
+// DeltaOptions are the options of [MakeDelta].
+type DeltaOptions struct {
+	Dir string // directory for temporary files; empty for the system's
+	// Dense selects the schema that release 0.4 reads, even if the hosts that run the base read a later one.
+	Dense bool
+
+	small bool // use delta.EncodeSmall
+}
+
 // MakeDelta makes the delta from base to target. It needs space for the base's root image and for the delta in the
 // directory for temporary files. The caller closes the result.
-func MakeDelta(ctx context.Context, base, target *Release) (*Delta, error) {
-	return MakeDeltaIn(ctx, os.TempDir(), base, target)
-}
-
-// MakeDeltaIn is [MakeDelta] with another directory for temporary files.
-func MakeDeltaIn(ctx context.Context, dir string, base, target *Release) (*Delta, error) {
-	return makeDeltaIn(ctx, dir, delta.Encode, base, target)
-}
-
-type patchEncoder func(ctx context.Context, w io.Writer, base []byte, target io.Reader) error
-
-func makeDeltaIn(ctx context.Context, dir string, encoder patchEncoder, base, target *Release) (*Delta, error) {
-	d := &Delta{target: target, encoder: encoder, Delta: &release.Delta{Target: target.Manifest.Descriptor(),
+func MakeDelta(ctx context.Context, base, target *Release, o DeltaOptions) (*Delta, error) {
+	d := &Delta{target: target, options: o, Delta: &release.Delta{Target: target.Manifest.Descriptor(),
 		Base: base.Manifest.Digest, BaseVersion: base.Document.Version,
 		Patches: map[images.Kind][]release.Descriptor{}}}
-	if err := d.make(ctx, dir, base); err != nil {
+	if err := d.make(ctx, base); err != nil {
 		return nil, errors.Join(fmt.Errorf("cannot make a delta from %s to %s: %w", base.Document.Version,
 			target.Document.Version, err), d.Close())
 	}
 	return d, nil
 }
 
-func (d *Delta) make(ctx context.Context, dir string, base *Release) (err error) {
-	d.config, err = newDeltaConfig(ctx, d.target)
+func (d *Delta) make(ctx context.Context, base *Release) (err error) {
+	schema := delta.SchemaFor(base.Document)
+	if d.options.Dense {
+		schema = delta.Dense
+	}
+	d.config, err = newDeltaConfig(ctx, schema, d.target)
 	if err != nil {
 		return err
 	}
-	d.temporary, err = os.MkdirTemp(dir, "roost-delta")
+	d.temporary, err = os.MkdirTemp(d.options.Dir, "roost-delta")
 	if err != nil {
 		return err
 	}
@@ -76,13 +78,13 @@ func (d *Delta) make(ctx context.Context, dir string, base *Release) (err error)
 
 // newDeltaConfig returns the config of a delta to r. It names this program's encoder if that reproduces the beginning
 // of the root blob: another version of Roost may have built the release.
-func newDeltaConfig(ctx context.Context, r *Release) (delta.Config, error) {
+func newDeltaConfig(ctx context.Context, schema delta.Schema, r *Release) (delta.Config, error) {
 	verity, _, err := r.Content(ctx, images.KindVerity)
 	if err != nil {
 		return delta.Config{}, err
 	}
 	defer verity.Close()
-	config, err := delta.NewConfig(verity)
+	config, err := delta.NewConfig(schema, verity)
 	if err != nil {
 		return config, err
 	}
@@ -103,22 +105,57 @@ func newDeltaConfig(ctx context.Context, r *Release) (delta.Config, error) {
 }
 
 func (d *Delta) encodePart(ctx context.Context, base *Release, kind images.Kind) error {
-	f, err := base.unpack(ctx, kind, d.temporary)
+	from, err := mapFile(base.unpack(ctx, kind, d.temporary))
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	mapped, err := mmap.MapRegion(f, int(base.Document.Part(kind).Size), mmap.RDONLY, 0, 0)
-	if err != nil {
-		return fmt.Errorf("cannot map %s: %w", kind, err)
+	defer from.Unmap()
+	if kind == images.KindUKI && d.config.Schema != delta.Dense {
+		return d.encodeExpandedUKI(ctx, from)
 	}
-	defer mapped.Unmap()
 	target, _, err := d.target.Content(ctx, kind)
 	if err != nil {
 		return err
 	}
 	defer target.Close()
-	return d.encode(ctx, kind, mapped, target)
+	return d.encode(ctx, kind, from, target)
+}
+
+// encodeExpandedUKI adds the patch between two UKIs whose changed archives are expanded.
+func (d *Delta) encodeExpandedUKI(ctx context.Context, base []byte) error {
+	target, err := mapFile(d.target.unpack(ctx, images.KindUKI, d.temporary))
+	if err != nil {
+		return err
+	}
+	defer target.Unmap()
+	d.config.BaseFrames, d.config.Frames, err = delta.FindFrames(base, target)
+	if err != nil {
+		return err
+	}
+	from, err := mapFile(d.config.BaseFrames.ExpandToFile(d.temporary, bytes.NewReader(base)))
+	if err != nil {
+		return err
+	}
+	defer from.Unmap()
+	to, err := mapFile(d.config.Frames.ExpandToFile(d.temporary, bytes.NewReader(target)))
+	if err != nil {
+		return err
+	}
+	defer to.Unmap()
+	return d.encode(ctx, images.KindUKI, from, bytes.NewReader(to))
+}
+
+// mapFile maps the result of a function that opens a file, and closes the file.
+func mapFile(f *os.File, err error) (mmap.MMap, error) {
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	mapped, err := mmap.Map(f, mmap.RDONLY, 0)
+	if err != nil {
+		return nil, fmt.Errorf("cannot map a part: %w", err)
+	}
+	return mapped, nil
 }
 
 // encodeSBOM adds the patch of the SBOM, if both releases have one.
@@ -148,7 +185,11 @@ func (d *Delta) encode(ctx context.Context, kind images.Kind, base []byte, targe
 		}
 		return nil
 	}
-	err := d.encoder(ctx, writerFunc(func(p []byte) (int, error) {
+	encode := delta.Encode
+	if d.options.small {
+		encode = delta.EncodeSmall
+	}
+	err := encode(ctx, d.config.Schema, writerFunc(func(p []byte) (int, error) {
 		pending.Write(p)
 		return len(p), flush(release.DeltaLayer)
 	}), base, target)

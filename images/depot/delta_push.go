@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 
+	"roost/images/delta"
 	"roost/images/frame"
 )
 
@@ -36,7 +37,7 @@ func (c *copier) sendDelta(ctx context.Context, o CopyOptions) error {
 	if encoder == "" {
 		return errors.New("the site runs a release that does not support deltas")
 	}
-	d, err := c.chooseDelta(ctx, bases, encoder, o)
+	d, err := c.chooseDelta(ctx, bases, encoder, header.Get(headerSchema) == "", o)
 	if err != nil {
 		return err
 	}
@@ -83,12 +84,16 @@ var (
 	errNoBase  = errors.New("has none of the site's releases, and no delta from one")
 )
 
-// chooseDelta returns the delta for the first base for which the source has one, or can make one.
-func (c *copier) chooseDelta(ctx context.Context, bases []Entry, encoder string, o CopyOptions) (*Delta, error) {
+// chooseDelta returns the delta for the first base for which the source has one, or can make one. dense is whether
+// the destination reads only that schema.
+func (c *copier) chooseDelta(
+	ctx context.Context, bases []Entry, encoder string, dense bool, o CopyOptions,
+) (*Delta, error) {
 	prepared, err := c.from.deltas(ctx)
 	if err != nil {
 		return nil, err
 	}
+	prepared = slices.DeleteFunc(prepared, func(d *Delta) bool { return dense && d.config.Schema != delta.Dense })
 	for _, e := range bases {
 		if d := deltaFrom(prepared, e.Digest); d != nil {
 			return d, nil
@@ -105,11 +110,11 @@ func (c *copier) chooseDelta(ctx context.Context, bases []Entry, encoder string,
 		case encoder != frame.Fingerprint:
 			return nil, errEncoder
 		}
-		if config, err := newDeltaConfig(ctx, c.from); err != nil || config.Encoder != encoder {
+		if config, err := newDeltaConfig(ctx, delta.Dense, c.from); err != nil || config.Encoder != encoder {
 			return nil, cmp.Or(err, errEncoder)
 		}
 		o.notify(fmt.Sprintf("Making a delta from %s %s.", e.Name, e.Version))
-		return MakeDelta(ctx, base, c.from)
+		return MakeDelta(ctx, base, c.from, DeltaOptions{Dense: dense})
 	}
 	return nil, fmt.Errorf("%s %w", c.from.depot, errNoBase)
 }

@@ -46,7 +46,12 @@ type deltaSite struct {
 
 func newDeltaSite(t *testing.T, seed byte) *deltaSite {
 	t.Helper()
-	s := &deltaSite{key: releasetest.Key(t), one: deltatest.New(t, "1", 1), two: deltatest.New(t, "2", seed),
+	return newDeltaSiteOf(t, deltatest.New(t, "1", 1), deltatest.New(t, "2", seed))
+}
+
+func newDeltaSiteOf(t *testing.T, one, two *deltatest.Release) *deltaSite {
+	t.Helper()
+	s := &deltaSite{key: releasetest.Key(t), one: one, two: two,
 		source: depottest.Open(t, "oci:"+tempDir(t)), dir: t.TempDir()}
 	s.base = s.one.Publish(t, s.source, s.key)
 	s.target = s.two.Publish(t, s.source, s.key)
@@ -114,7 +119,7 @@ func (s *deltaSite) check(t *testing.T, note string) *depot.Release {
 
 func (s *deltaSite) makeDelta(t *testing.T) *depot.Delta {
 	t.Helper()
-	d, err := depot.MakeDelta(t.Context(), s.base, s.target)
+	d, err := depot.MakeDelta(t.Context(), s.base, s.target, depot.DeltaOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,9 +265,9 @@ func TestPushFallsBack(t *testing.T) {
 		"another base": {1, withLayers(func(s *deltaSite, _ []byte) []byte {
 			var patch bytes.Buffer
 			root := s.two.Parts[images.KindRoot]
-			_ = delta.Encode(t.Context(), &patch, root, bytes.NewReader(root))
+			_ = delta.Encode(t.Context(), delta.Sparse, &patch, root, bytes.NewReader(root))
 			return patch.Bytes()
-		}), "does not match its digest"},
+		}), "root hash"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newDeltaSite(t, test.seed)
@@ -350,7 +355,11 @@ func TestUntrustedDelta(t *testing.T) {
 func TestDeltaArchive(t *testing.T) {
 	s := newDeltaSite(t, 1)
 	file := filepath.Join(t.TempDir(), "delta.roost")
-	if err := s.makeDelta(t).Export(t.Context(), file); err != nil {
+	dense, err := depot.MakeDelta(t.Context(), s.base, s.target, depot.DeltaOptions{Dense: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(dense.Export(t.Context(), file), dense.Close()); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Size() > 110e3 {

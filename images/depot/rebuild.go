@@ -17,6 +17,7 @@ import (
 // A Registry rebuilds the blobs of a release from a delta. This is an extension of the distribution API.
 const (
 	headerEncoder = "Roost-Delta-Encoder"   // frozen: in the response to /v2/, with the value frame.Fingerprint
+	headerSchema  = "Roost-Delta-Schema"    // frozen: in that response, the newest delta.Schema; 0.4 omits it
 	rebuildPath   = "/_roost/delta/rebuild" // frozen: follows the repository
 )
 
@@ -80,10 +81,10 @@ func (l *layout) rebuild(ctx context.Context, d *Delta) error {
 	if err != nil {
 		return fmt.Errorf("cannot read the base %s: %w", d.BaseVersion, err)
 	}
-	if err := l.checkSpace(base.Document.Root.Size + d.Full()); err != nil {
+	if err := l.checkSpace(base.Document.Root.Size + d.Full() + d.config.BaseFrames.Growth()); err != nil {
 		return err
 	}
-	patches := d.open()
+	patches := d.open(l.at(partialDirectory))
 	for _, kinds := range [][]images.Kind{{images.KindRoot, images.KindVerity}, {images.KindUKI}, {images.KindLoader}} {
 		f, err := base.unpack(ctx, kinds[0], l.at(partialDirectory))
 		if err != nil {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"roost/images"
+	"roost/images/delta"
 	"roost/images/filesystem"
 	"roost/images/frame"
 	"roost/images/release"
@@ -215,6 +216,7 @@ func writeJSON(w http.ResponseWriter, status int, mediaType string, v any) {
 
 func (g *Registry) base(w http.ResponseWriter, _ *http.Request, _ route) error {
 	w.Header().Set(headerEncoder, frame.Fingerprint)
+	w.Header().Set(headerSchema, strconv.Itoa(int(delta.Sparse)))
 	writeJSON(w, http.StatusOK, "application/json", struct{}{})
 	return nil
 }

@@ -154,7 +154,7 @@ func measureDelta(ctx context.Context, from, baseName, targetName, dir string) (
 	f.root = target.Document.Root.Size
 	f.verity = target.Manifest.Parts[images.KindVerity].Size
 	stop := stopwatch()
-	made, err := depot.MakeDelta(ctx, base, target)
+	made, err := depot.MakeDelta(ctx, base, target, depot.DeltaOptions{})
 	if err != nil {
 		return f, err
 	}
@@ -209,6 +209,10 @@ func applyPatch(ctx context.Context, d *delta.Delta, kind images.Kind, baseFile 
 		return err
 	}
 	defer content.Close()
+	if kind == images.KindRoot { // the delta verifies its root hash
+		_, err := io.Copy(io.Discard, content)
+		return err
+	}
 	sum := sha256.New()
 	if _, err := io.Copy(sum, content); err != nil {
 		return err

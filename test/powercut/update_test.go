@@ -155,8 +155,9 @@ func (m *machine) writeDelta(t *testing.T, base version) error {
 		return err
 	}
 	defer running.Close()
-	two := deltatest.Release{Document: &images.Release{Root: target.Root}, Parts: m.two.parts}
-	d := two.DeltaFrom(t, &deltatest.Release{Parts: base.parts})
+	document := &images.Release{Root: target.Root, RootHash: target.RootHash, Declaration: images.Declare(nil)}
+	two := deltatest.Release{Document: document, Parts: m.two.parts}
+	d := two.DeltaFrom(t, &deltatest.Release{Document: document, Parts: base.parts})
 	target.Open = func(ctx context.Context, kind images.Kind) (io.ReadCloser, error) {
 		return d.Apply(ctx, kind, running)
 	}

@@ -195,7 +195,8 @@ type writer struct {
 
 const chunkSize = 256 << 10
 
-// part copies one part to offset, and verifies its size and digest.
+// part copies one part to offset, and verifies its size. It also verifies the digest of the hash tree, whose superblock
+// the root hash does not cover. [Disk.Seal] verifies the root image.
 func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want images.Part, offset int64) error {
 	source, err := c.Open(ctx, kind)
 	if err != nil {
@@ -214,7 +215,9 @@ func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want ima
 		if int64(n) > want.Size-at {
 			return fmt.Errorf("%s: more than %d bytes", kind, want.Size)
 		}
-		hash.Write(chunk[:n])
+		if kind != images.KindRoot {
+			hash.Write(chunk[:n])
+		}
 		if err := w.put(chunk[:n], have[:n], offset+at); err != nil {
 			return fmt.Errorf("%s: %w", kind, err)
 		}
@@ -230,8 +233,12 @@ func (w *writer) part(ctx context.Context, kind images.Kind, c Content, want ima
 			return fmt.Errorf("%s after %d of %d bytes: %w", kind, at, want.Size, err)
 		}
 	}
-	if got := images.Digest("sha256:" + hex.EncodeToString(hash.Sum(nil))); at != want.Size || got != want.Digest {
-		return fmt.Errorf("%s: %d bytes with digest %s, want %d with %s", kind, at, got, want.Size, want.Digest)
+	if at != want.Size {
+		return fmt.Errorf("%s: %d bytes, want %d", kind, at, want.Size)
+	}
+	got := images.Digest("sha256:" + hex.EncodeToString(hash.Sum(nil)))
+	if kind != images.KindRoot && got != want.Digest {
+		return fmt.Errorf("%s: digest %s, want %s", kind, got, want.Digest)
 	}
 	return nil
 }

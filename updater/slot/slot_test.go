@@ -146,7 +146,7 @@ func TestBadContent(t *testing.T) {
 		root io.Reader
 		want string
 	}{
-		"flipped":   {bytes.NewReader(flipped), "digest"},
+		"flipped":   {bytes.NewReader(flipped), "cannot verify slot"},
 		"truncated": {bytes.NewReader(root[:len(root)-1]), "after 2097151 of 2097152 bytes"},
 		"empty":     {bytes.NewReader(nil), "0 bytes"},
 		"too long":  {io.MultiReader(bytes.NewReader(root), strings.NewReader("x")), "more than"},
@@ -162,6 +162,9 @@ func TestBadContent(t *testing.T) {
 				return good.Open(ctx, kind)
 			}
 			err := d.Write(context.Background(), slot.A, c)
+			if err == nil {
+				err = d.Seal(context.Background(), slot.A, c.RootHash)
+			}
 			if err == nil || !strings.Contains(err.Error(), test.want) {
 				t.Errorf("got %v, want %q in it", err, test.want)
 			}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"crypto/ecdsa"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
@@ -98,14 +99,45 @@ func (r *Release) Publish(t testing.TB, to *depot.Depot, key *ecdsa.PrivateKey) 
 // DeltaFrom returns the delta from base to the release, in memory.
 func (r *Release) DeltaFrom(t testing.TB, base *Release) *delta.Delta {
 	t.Helper()
-	config, err := delta.NewConfig(bytes.NewReader(r.Parts[images.KindVerity]))
+	config, err := delta.NewConfig(delta.SchemaFor(base.Document), bytes.NewReader(r.Parts[images.KindVerity]))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return &delta.Delta{Config: config, Target: r.Document,
 		Patch: func(ctx context.Context, kind images.Kind) (io.ReadCloser, error) {
 			var patch bytes.Buffer
-			err := delta.Encode(ctx, &patch, base.Parts[kind], bytes.NewReader(r.Parts[kind]))
+			err := delta.Encode(ctx, config.Schema, &patch, base.Parts[kind], bytes.NewReader(r.Parts[kind]))
 			return io.NopCloser(&patch), err
 		}}
+}
+
+// WithInitrd replaces the UKI with one that has a compressed archive, and a compressed driver in that. All seeds give
+// nearly the same content, which compresses to different bytes.
+func (r *Release) WithInitrd(t testing.TB, seed byte) *Release {
+	t.Helper()
+	text := func(kind byte) []byte {
+		random := rand.New(rand.NewChaCha8([32]byte{kind}))
+		out := bytes.Repeat([]byte{seed}, int(seed))
+		for range 50_000 {
+			out = fmt.Appendf(out, "%d ", random.IntN(5000))
+		}
+		return out
+	}
+	encoder, err := frame.NewEncoder(1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	uki := bytes.NewBufferString("kernel")
+	archive, err := frame.NewArchiveWriter(uki)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = archive.Write(slices.Concat(text(1), encoder.EncodeAll(text(2), nil), []byte("trailer")))
+	if err := errors.Join(err, archive.Close()); err != nil {
+		t.Fatal(err)
+	}
+	uki.WriteString("signature")
+	r.Parts[images.KindUKI] = uki.Bytes()
+	r.Document.UKI = images.Part{Digest: images.DigestOf(uki.Bytes()), Size: int64(uki.Len())}
+	return r
 }

@@ -61,13 +61,11 @@ func seekable(f *os.File, info fs.FileInfo) (*os.File, error) {
 }
 
 func spoolOf(content io.Reader) (*os.File, error) {
-	spool, err := filesystem.CreateTemp("", "roost-import-")
+	spool, err := filesystem.CreateUnnamed("")
 	if err != nil {
 		return nil, err
 	}
-	if err = os.Remove(spool.Name()); err == nil {
-		_, err = io.Copy(struct{ io.Writer }{spool}, content) // File.ReadFrom would blame the file for all errors
-	}
+	_, err = io.Copy(struct{ io.Writer }{spool}, content) // File.ReadFrom would blame the file for all errors
 	if err != nil {
 		return nil, errors.Join(err, spool.Close())
 	}
