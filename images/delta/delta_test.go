@@ -122,12 +122,14 @@ func TestSegments(t *testing.T) {
 }
 
 func TestEncodeFails(t *testing.T) {
-	if err := delta.Encode(t.Context(), delta.Sparse, io.Discard, nil, iotest.ErrReader(io.ErrUnexpectedEOF)); err == nil {
+	truncated := iotest.ErrReader(io.ErrUnexpectedEOF)
+	if err := delta.Encode(t.Context(), delta.Sparse, io.Discard, nil, truncated); err == nil {
 		t.Error("a truncated target was encoded")
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if err := delta.Encode(ctx, delta.Sparse, io.Discard, nil, rand.NewChaCha8([32]byte{})); !errors.Is(err, context.Canceled) {
+	endless := rand.NewChaCha8([32]byte{})
+	if err := delta.Encode(ctx, delta.Sparse, io.Discard, nil, endless); !errors.Is(err, context.Canceled) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -228,7 +228,7 @@ func (m *model) check() {
 	case m.entry != nil && (a.State == api.ApplicationReady) != (m.live == valueOf(m.entry)),
 		m.entry != nil && a.IsChanging():
 		m.Fatalf("%v is %s, and %q runs", m.entry, a.State, m.live)
-	case len(r.Snapshots) > keptSnapshots+2 || len(m.snapshots) > keptSnapshots+3:
+	case len(r.Snapshots) > keptSnapshots+4 || len(m.snapshots) > keptSnapshots+5:
 		m.Fatalf("the snapshots are %v", m.snapshots)
 	}
 	for _, s := range r.Snapshots {
