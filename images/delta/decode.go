@@ -93,7 +93,7 @@ func (r *reader) section(buffer []byte, limit int) ([]byte, error) {
 	if length > uint64(limit) {
 		return nil, fmt.Errorf("a section has %d bytes, limit %d", length, limit)
 	}
-	r.packed = slices.Grow(r.packed[:0], limit)[:length]
+	r.packed = slices.Grow(r.packed[:0], int(length))[:length]
 	if _, err := io.ReadFull(r.patch, r.packed); err != nil {
 		return nil, err
 	}
