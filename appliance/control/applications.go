@@ -5,10 +5,12 @@ import (
 	"maps"
 
 	"roost/appliance/api"
+	"roost/appliance/api/poll/call"
 	"roost/appliance/component"
 	"roost/appliance/component/application"
 	"roost/appliance/component/application/helm"
 	"roost/appliance/component/kubernetes"
+	"roost/appliance/component/volume/freeze"
 	"roost/appliance/server"
 	"roost/appliance/spec"
 	"roost/appliance/store"
@@ -20,11 +22,12 @@ func (c *Control) applicationModule() module {
 	access := kubernetes.Applications{Secrets: func(ctx context.Context) (component.Secrets, error) {
 		return c.components.Secrets(ctx, api.Kubernetes)
 	}}
+	flusher := claimFlusher{c.store, c.claims().List, call.NewCaller[string, struct{}](freeze.FlushTopic)}
 	c.applications = application.New(application.Config{
 		Store: c.store, Site: c.configs.Site, Configure: c.configureApplication, Registry: c.images,
-		Kubernetes: access, Helm: helm.Run, Log: c.config.Log,
+		Kubernetes: access, Helm: helm.Run, Flush: flusher.flush, Log: c.config.Log,
 	})
-	return module{routes: server.ApplicationRoutes(c.applications), run: c.applications.Run}
+	return module{routes: server.ApplicationRoutes(c.applications), topic: flusher.hosts.Topic(), run: c.applications.Run}
 }
 
 func (c *Control) configureApplication(

@@ -36,9 +36,7 @@ func (c *Control) dataBackupModule() module {
 }
 
 func (c *core) dataConfig() data.Config {
-	claims := kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
-		return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
-	}}
+	claims := c.claims()
 	creator := &admin.BackupUserCreator{}
 	start := func(ctx context.Context, config worker.Config, useCeph bool) (data.Worker, error) {
 		if useCeph {
@@ -119,4 +117,10 @@ func (c *core) startBackupWorker(ctx context.Context, config worker.Config) (_ d
 		config.Root, _ = root.Bytes() // backupd refuses a missing key
 	}
 	return worker.Start(ctx, "backupd", config)
+}
+
+func (c *core) claims() kubernetes.Claims {
+	return kubernetes.Claims{Secrets: func(ctx context.Context) (component.Secrets, error) {
+		return c.components.Secrets(ctx, kubernetes.Authority{}.Name())
+	}}
 }

@@ -95,7 +95,7 @@ func (s space) snapshotPath(claim, id string) string {
 
 func (k *kubernetes) snapshot(ctx context.Context, t target, id string) (names []string, err error) {
 	err = k.in(ctx, t, func(s space) error {
-		names, err = s.requestSnapshots(ctx, id)
+		names, err = k.requestSnapshots(ctx, s, id)
 		for _, name := range names {
 			if err == nil {
 				err = s.checkSnapshot(ctx, name, id)
@@ -107,7 +107,7 @@ func (k *kubernetes) snapshot(ctx context.Context, t target, id string) (names [
 }
 
 // requestSnapshots creates a snapshot of each claim whose driver has a class for that, and returns those claims.
-func (s space) requestSnapshots(ctx context.Context, id string) (names []string, err error) {
+func (k *kubernetes) requestSnapshots(ctx context.Context, s space, id string) (names []string, err error) {
 	classes, err := s.snapshotClasses(ctx)
 	if err != nil || len(classes) == 0 {
 		return nil, err
@@ -127,13 +127,25 @@ func (s space) requestSnapshots(ctx context.Context, id string) (names []string,
 			return nil, err
 		}
 		if class := classes[volume.Spec.CSI.Driver]; class != "" {
-			if err := s.Apply(ctx, s.newSnapshot(c.Metadata.Name, class, id)); err != nil {
-				return nil, refuseIfInvalid(err)
+			if err := k.requestSnapshot(ctx, s, c.Metadata.Name, class, id); err != nil {
+				return nil, err
 			}
 			names = append(names, c.Metadata.Name)
 		}
 	}
 	return names, nil
+}
+
+// requestSnapshot creates a snapshot unless it exists. It first flushes the claim, or the snapshot would miss the files
+// that were written without fsync in the last half minute. A host that is down does not prevent an upgrade.
+func (k *kubernetes) requestSnapshot(ctx context.Context, s space, claim, class, id string) error {
+	if err := s.Get(ctx, s.snapshotPath(claim, id), new(volumeSnapshot)); !errors.Is(err, kube.ErrNotFound) {
+		return err
+	}
+	if err := k.flush(ctx, s.namespace(), claim); err != nil {
+		k.log.Warn("cannot flush a claim before its snapshot", "application", s.name, "claim", claim, "error", err)
+	}
+	return refuseIfInvalid(s.Apply(ctx, s.newSnapshot(claim, class, id)))
 }
 
 // snapshotClasses returns a VolumeSnapshotClass for each driver that has one, by preference its default.

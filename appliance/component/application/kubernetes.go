@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/url"
@@ -43,6 +44,8 @@ const (
 type kubernetes struct {
 	access Access
 	run    func(context.Context, *helm.Job, io.Reader) error
+	flush  func(ctx context.Context, namespace, claim string) error
+	log    *slog.Logger
 }
 
 // space is the namespace of an application.

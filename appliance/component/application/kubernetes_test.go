@@ -3,7 +3,9 @@ package application
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
+	"log/slog"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -56,7 +58,7 @@ func newAPIServer(t *testing.T) (*apiServer, *kubernetes) {
 	s.merge("/api/v1/persistentvolumes/ceph", `{"spec": {"csi": {"driver": "rbd"}}}`)
 	s.merge("/api/v1/persistentvolumes/local", `{"spec": {"csi": {"driver": "local"}}}`)
 	s.merge("/apis/snapshot.storage.k8s.io/v1/volumesnapshotclasses/ceph", `{"driver": "rbd"}`)
-	return s, &kubernetes{access: s}
+	return s, &kubernetes{access: s, flush: func(context.Context, string, string) error { return nil }}
 }
 
 func (s *apiServer) Connect(context.Context) (*kube.Client, error) {
@@ -148,6 +150,29 @@ func TestPreparation(t *testing.T) {
 	if err != nil || strings.Contains(s.text(setsAt+"db"), `"Delete"`) ||
 		!strings.Contains(s.text(claimsAt+"local"), "keep") {
 		t.Errorf("%v; the objects are %s and %s", err, s.text(setsAt+"db"), s.text(claimsAt+"local"))
+	}
+}
+
+// TestFlushPrecedesSnapshot also checks that a claim is flushed once, and that a failure of that stops nothing.
+func TestFlushPrecedesSnapshot(t *testing.T) {
+	s, k := newAPIServer(t)
+	k.log = slog.New(slog.DiscardHandler)
+	var flushed []string
+	k.flush = func(_ context.Context, namespace, claim string) error {
+		if s.objects[snapshotsAt+"till-data-db-0-1"] != nil {
+			t.Error("the snapshot already exists")
+		}
+		flushed = append(flushed, namespace+"/"+claim)
+		return errors.New("the host does not respond")
+	}
+	for range 2 {
+		_, err := k.snapshot(t.Context(), till(), "1")
+		if err == nil || !strings.Contains(err.Error(), "not complete") {
+			t.Fatal(err)
+		}
+	}
+	if !slices.Equal(flushed, []string{"till/data-db-0"}) {
+		t.Errorf("flushed %q", flushed)
 	}
 }
 

@@ -29,7 +29,9 @@ type Config struct {
 	Registry   Registry
 	Kubernetes Access
 	Helm       func(context.Context, *helm.Job, io.Reader) error // see [helm.Run]
-	Log        *slog.Logger
+	// Flush writes the cache of a claim to its storage.
+	Flush func(ctx context.Context, namespace, claim string) error
+	Log   *slog.Logger
 }
 
 const (
@@ -62,8 +64,9 @@ type note struct {
 // New returns a manager.
 func New(config Config) *Manager {
 	return &Manager{
-		config: config, cluster: &kubernetes{access: config.Kubernetes, run: config.Helm}, now: time.Now,
-		slots: make(chan struct{}, maxWorkers), notes: map[string]note{},
+		config: config, now: time.Now,
+		cluster: &kubernetes{access: config.Kubernetes, run: config.Helm, flush: config.Flush, log: config.Log},
+		slots:   make(chan struct{}, maxWorkers), notes: map[string]note{},
 	}
 }
 

@@ -92,6 +92,7 @@ func (d *daemon) components(
 	loops = append(loops, func(ctx context.Context) error { return d.serveInspections(ctx, id, site, agent) })
 	loops = append(loops, func(ctx context.Context) error { return d.repairVolumes(ctx, id, site) })
 	loops = append(loops, func(ctx context.Context) error { return d.takeSnapshots(ctx, id, site, agent) })
+	loops = append(loops, func(ctx context.Context) error { return d.flushVolumes(ctx, id, site) })
 	loops = append(loops, func(ctx context.Context) error { return d.sendDumps(ctx, id, site, agent) })
 	config, _ := config.Committed(d.state.Read) // the configuration agent reports the error
 	if config == nil {

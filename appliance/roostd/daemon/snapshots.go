@@ -38,7 +38,7 @@ func (d *daemon) takeSnapshots(
 			agent.Stores[spec.DataImage] = controlplane.ImageFiles{Part: &control.Part}
 		}
 	}
-	if linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) {
+	if d.hasVolumes() {
 		agent.Freeze = freeze.Freezer{Run: d.machine.Run}.Freeze
 		pool := local.Pool{Dir: filepath.Join("/", d.root, local.Dir)}
 		agent.Stores[spec.DataClaim] = local.Backups{Pool: pool, Freeze: agent.Freeze}
@@ -56,3 +56,18 @@ func (d *daemon) takeSnapshots(
 	agent.Site = site
 	return agent.Run(ctx)
 }
+
+// flushVolumes flushes the volumes of which the site is about to take snapshots, if the release has volumes.
+func (d *daemon) flushVolumes(ctx context.Context, id *trust.Identity, sibling *client.Client) error {
+	if !d.hasVolumes() {
+		return nil
+	}
+	site, err := d.poller(id, sibling)
+	if err != nil {
+		return err
+	}
+	defer site.Site.Close()
+	return freeze.Freezer{Run: d.machine.Run}.ServeFlushes(ctx, site)
+}
+
+func (d *daemon) hasVolumes() bool { return linux.Exists(filepath.Join(d.root, "usr/bin/volumed")) }
