@@ -27,7 +27,9 @@ func (c *Control) applicationModule() module {
 		Store: c.store, Site: c.configs.Site, Configure: c.configureApplication, Registry: c.images,
 		Kubernetes: access, Helm: helm.Run, Flush: flusher.flush, Log: c.config.Log,
 	})
-	return module{routes: server.ApplicationRoutes(c.applications), topic: flusher.hosts.Topic(), run: c.applications.Run}
+	return module{
+		routes: server.ApplicationRoutes(c.applications), topic: flusher.hosts.Topic(), run: c.applications.Run,
+	}
 }
 
 func (c *Control) configureApplication(
