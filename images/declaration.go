@@ -45,6 +45,8 @@ const (
 	FeatureSupplicant = "supplicant"
 	// FeatureHelm means that controllers can install applications.
 	FeatureHelm = "helm"
+	// FeatureWitness means that the release is only for a witness: of Ceph, it has only the monitor.
+	FeatureWitness = "witness"
 	// FeatureCephUpgrade means that the release can take part in an upgrade to a new major version of Ceph. With a
 	// later version than the cluster's, it starts no daemon until an operator has confirmed the upgrade.
 	FeatureCephUpgrade = "ceph-upgrade"
@@ -69,6 +71,9 @@ func Declare(components []Component) *Declaration {
 		}
 		if c.Name == "helm" { // recipes/parts/helm.yaml
 			d.Features = append(d.Features, FeatureHelm)
+		}
+		if c.Name == "witness" { // recipes/witness.yaml
+			d.Features = append(d.Features, FeatureWitness)
 		}
 	}
 	if s := d.Of(Ceph); s != nil && CephName(s.Name) != "" {

@@ -249,3 +249,32 @@ func TestReleasedLock(t *testing.T) {
 		t.Errorf("a build warns of %v, want smartmontools", omitted)
 	}
 }
+
+// TestWitnessHasCephOfServers checks that all shipped recipes lock the same monitor.
+func TestWitnessHasCephOfServers(t *testing.T) {
+	names, err := fs.Glob(recipes.FS(), "*.lock")
+	if err != nil {
+		t.Fatal(err)
+	}
+	versions := map[string]string{}
+	for _, name := range names {
+		data, err := fs.ReadFile(recipes.FS(), name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l, err := lock.Decode(data)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for p := range l.Packages() {
+			if p.Name == "ceph-mon" {
+				versions[name] = string(p.Version)
+			}
+		}
+	}
+	for name, version := range versions {
+		if version != versions["witness.lock"] {
+			t.Errorf("%s has Ceph %s, and witness.lock has %q", name, version, versions["witness.lock"])
+		}
+	}
+}

@@ -100,6 +100,18 @@ func CheckInstall(release *Release, hosts []*Host) *Problem {
 	return why
 }
 
+// CheckPersonality returns why a host of a personality cannot run a release, or nil. The caller prefixes the action
+// and the release.
+func CheckPersonality(release *Release, p Personality) *Problem {
+	if p == "witness" || !release.Declaration.Has(images.FeatureWitness) {
+		return nil
+	}
+	return &Problem{
+		Kind: Conflict, Detail: "it is only for the personality witness",
+		Hint: "use a release of another recipe for this host; roost release list shows them",
+	}
+}
+
 // hint returns the next step after a release was refused for the series of a component.
 func (d SiteData) hint(release *Release, component string, depot []Release) string {
 	from := d.Series[component]

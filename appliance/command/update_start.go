@@ -95,6 +95,8 @@ func updateStartCommand() *cobra.Command {
 		if len(u.LeftOut) > 0 {
 			fmt.Fprintf(c.ErrOrStderr(), "Excluded because they run another recipe: %s\n",
 				cli.Printable(u.LeftOutNames()))
+			fmt.Fprintf(c.ErrOrStderr(), "Update them after this update, as in: roost update start %s:%s%s\n",
+				cli.Printable(u.LeftOut[0].Recipe), u.Release.Version, cli.SiteFlag(c))
 		}
 		if !wait.On {
 			printWaitHint(c, site, api.OperationUpdate, "")

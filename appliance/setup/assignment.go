@@ -105,6 +105,9 @@ func (m *Machine) Assign(file *trust.SiteFile) (*api.Assignment, error) {
 	for _, o := range file.Operators {
 		a.Operators = append(a.Operators, string(o.Key)+" "+o.Name+" "+o.Role)
 	}
+	if why := api.CheckPersonality(&m.Release, a.Personality); why != nil {
+		return nil, fmt.Errorf("cannot install %s: %s; boot a medium of another recipe", m.Release.Ref(), why.Detail)
+	}
 	inventory := &m.Enrollment.Inventory
 	if err := a.Config.Validate(); err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package ceph
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -56,6 +57,8 @@ type Config struct {
 	Series     images.Version                  // its major version; empty if that is unknown
 	OnTrial    func() bool                     // the running release is not committed; may be nil
 	FreeSpace  func() (percent int, err error) // free space of the state partition
+	// OnlyMonitor means that the running release has no other daemon of Ceph.
+	OnlyMonitor bool
 	// Dial connects to the daemons of this host; nil outside of tests.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
@@ -137,6 +140,10 @@ func (a *Agent) Steps(c *spec.Config) []component.Step {
 	p, err := a.plan(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
+	}
+	if a.OnlyMonitor && len(p.Spec.On(a.Node)) > 0 {
+		return []component.Step{component.Impossible("image", errors.New("the running release has no OSD; remove this "+
+			"host's disks from ceph.disks, or update it to the servers' recipe with --change-recipe"))}
 	}
 	r := a.reconciler(p)
 	r.gateway.sanSteps = a.sanRenewal.Steps(c, certGateway, a.Keys, a.Now, a.Join)

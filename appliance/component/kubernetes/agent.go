@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -84,8 +85,15 @@ type Agent struct {
 // Name returns the name of the component.
 func (a *Agent) Name() string { return name }
 
-// Wanted reports whether Kubernetes is configured for this host.
-func (a *Agent) Wanted(c *spec.Config) bool { return c.Kubernetes != nil }
+// Wanted reports whether Kubernetes is configured for this host. A witness runs no pods, so its release need not have
+// Kubernetes.
+func (a *Agent) Wanted(c *spec.Config) bool {
+	return c.Kubernetes != nil && (!a.Witness || a.inImage())
+}
+
+func (a *Agent) inImage() bool {
+	return slices.ContainsFunc(a.Image, func(part images.Component) bool { return part.Name == name })
+}
 
 // plan derives the plan of this host from its configuration.
 func (a *Agent) plan(c *spec.Config) (plan, error) {

@@ -45,7 +45,7 @@ func Restarts(
 func predict(
 	h *api.Host, placement *api.Placement, c *spec.Config, storage func(*spec.Config, int64) int64,
 ) component.Deployment {
-	if c.Kubernetes == nil {
+	if c.Kubernetes == nil || h.Personality == "witness" && h.Component(name) == nil {
 		return component.Deployment{}
 	}
 	host := &Agent{Node: h.Name, RunsWorkloads: h.Personality.RunsWorkloads(), Storage: storage}

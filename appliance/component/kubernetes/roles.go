@@ -13,7 +13,6 @@ import (
 	"roost/appliance/component"
 	"roost/appliance/component/kubernetes/kube"
 	"roost/appliance/spec"
-	"roost/images"
 )
 
 // roles is what the placement assigns to this host.
@@ -170,12 +169,11 @@ func (a *Agent) Report(c *spec.Config, out *api.ServiceStatus) {
 	if c != nil && a.Wanted(c) {
 		a.binding.Report(c, spec.RoleCluster, out)
 	}
-	inImage := slices.ContainsFunc(a.Image, func(part images.Component) bool { return part.Name == name })
-	if inImage {
+	if a.inImage() {
 		out.ProtectionBlocker, out.ProtectionPod = a.protectionBlocker(c)
 		out.OSDMemoryBlocker = a.osdMemoryBlocker(c)
 	}
-	if a.Store == nil || !inImage || c != nil && !a.Wanted(c) {
+	if a.Store == nil || !a.inImage() || c != nil && !a.Wanted(c) {
 		return
 	}
 	own := roles{}

@@ -25,7 +25,7 @@ func (r *reconciler) path(name string) string { return filepath.Join("/", r.Root
 
 // Steps returns the steps that install Kubernetes on this host, or remove it.
 func (a *Agent) Steps(c *spec.Config) []component.Step {
-	if c.Kubernetes == nil {
+	if !a.Wanted(c) {
 		return []component.Step{{Name: "uninstall", Check: a.isUninstalled, Apply: a.uninstall, Limit: 2 * time.Minute}}
 	}
 	p, err := a.plan(c)

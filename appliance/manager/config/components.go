@@ -28,7 +28,7 @@ func componentWarnings(h *api.Host, have, next *spec.Config) (warnings []string)
 func needsComponent(h *api.Host, c *spec.Config, family string) bool {
 	switch family {
 	case api.Kubernetes:
-		return c.Kubernetes != nil
+		return c.Kubernetes != nil && h.Personality != "witness"
 	case api.Ceph:
 		return c.Ceph != nil && (h.Personality.RunsControlPlane() || len(c.Ceph.On(h.Name)) > 0)
 	case api.OpenStack:

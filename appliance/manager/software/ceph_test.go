@@ -166,3 +166,38 @@ func TestUpdateWhileCephIsOff(t *testing.T) {
 		t.Errorf("got %+v, %v", u, err)
 	}
 }
+
+// TestWitnessFollowsNewMajorOfCeph updates a witness of its own recipe after the servers, while Ceph is stopped.
+func TestWitnessFollowsNewMajorOfCeph(t *testing.T) {
+	m, s, _ := cephSite(t)
+	own := func(version images.Version, ceph string) *api.Release {
+		r := releaseWith(version, "ceph="+ceph, "witness=")
+		r.Name = "witness"
+		r.Components = []string{"ceph"}
+		return r
+	}
+	depot := m.config.Depot.(lookupDepot)
+	depot.releases = append(depot.releases, *own("21", "18.2.8"), *own("22", "20.2.0"))
+	changeHosts(t, s, func(h *api.Host) {
+		h.Personality = "witness"
+		h.Software.Running = own("20", "18.2.7")
+		h.Components = []api.Component{{Name: "ceph"}}
+	}, "w0")
+	write(t, s, func(tx *store.Tx) {
+		p := store.Placement(tx).Clone()
+		p.Monitors = append(p.Monitors, api.Instance{Host: "w0"})
+		store.Placements().Put(tx, p)
+	})
+	wantText(t, planOf(t, m, "21"), "[w0] []")
+	wantText(t, planOf(t, m, "22"), "must change its ceph from 18 to 20 before host w0")
+	want := &api.Update{Release: api.Release{Version: "21"}, ChangeRecipe: true}
+	_, err := m.Start(t.Context(), store.Actor{}, want)
+	wantText(t, err, "only for the personality witness")
+
+	startCephUpgrade(t, m, s)
+	want = &api.Update{Release: api.Release{Version: "22"}, NoWayBack: true}
+	if _, err := m.Start(t.Context(), store.Actor{}, want); err != nil {
+		t.Fatal(err)
+	}
+	runUpdate(t, m, s)
+}

@@ -49,6 +49,11 @@ func errRecipeChange(why string, release *api.Release) error {
 
 // checkRecipeChange rejects a recipe change that would remove a component that a host runs.
 func checkRecipeChange(h *api.Host, release *api.Release) error {
+	if why := api.CheckPersonality(release, h.Personality); why != nil {
+		why.Detail = fmt.Sprintf("cannot start update of host %s to %s: %s", h.Name, release.Ref(), why.Detail)
+		why.Hint = "name the witness with --only"
+		return why
+	}
 	for _, c := range h.Components {
 		if !slices.Contains(release.Components, c.Name) {
 			return &api.Problem{

@@ -38,9 +38,11 @@ func newCeph(env *componentEnv) (component.Component, func(context.Context) erro
 			return install.Inspect(ctx, filepath.Join("/", env.root, path))
 		},
 	})
-	if s := images.Declare(env.image).Of(images.Ceph); s != nil {
+	declared := images.Declare(env.image)
+	if s := declared.Of(images.Ceph); s != nil {
 		h.Series = s.Name
 	}
+	h.OnlyMonitor = declared.Has(images.FeatureWitness)
 	env.osds = h.OSDs
 	h.Observe(context.Background()) // for the first heartbeat
 	return h, func(ctx context.Context) error {

@@ -114,7 +114,8 @@ func (m *Manager) Approve(ctx context.Context, by store.Actor, ref string, appro
 			return err
 		}
 		h := found.host
-		if why := api.CheckInstall(release, found.others); why != nil {
+		why := cmp.Or(api.CheckInstall(release, found.others), api.CheckPersonality(release, approval.Personality))
+		if why != nil {
 			why.Detail = fmt.Sprintf("cannot approve host %s with %s %s: %s",
 				h.Name, release.Name, release.Version, why.Detail)
 			return why
