@@ -21,7 +21,12 @@ type Line struct {
 }
 
 // Relay copies packets in one direction until a read fails. Each read and each write is one packet.
-func (l Line) Relay(to io.Writer, from io.Reader) (err error) {
+func (l Line) Relay(to io.Writer, from io.Reader) error {
+	return Relay(to, from, func() Line { return l })
+}
+
+// Relay is like [Line.Relay], for a line whose quality changes. It calls line for each packet.
+func Relay(to io.Writer, from io.Reader, line func() Line) (err error) {
 	type packet struct {
 		data []byte
 		due  time.Time
@@ -35,7 +40,7 @@ func (l Line) Relay(to io.Writer, from io.Reader) (err error) {
 			if err != nil {
 				return
 			}
-			if rand.Float64()*100 >= l.Loss && len(queue) < queueLength {
+			if l := line(); rand.Float64()*100 >= l.Loss && len(queue) < queueLength {
 				queue <- packet{slices.Clone(buffer[:n]), time.Now().Add(l.Delay / 2)}
 			}
 		}
