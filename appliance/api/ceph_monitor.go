@@ -27,15 +27,37 @@ type MonitorStatus struct {
 }
 
 // MonHost returns the monitors as a value for mon_host in ceph.conf; empty if there is none. A client needs only one of
-// them to start, and then follows the cluster's monitor map.
+// them to start, and then follows the cluster's monitor map. The tiebreaker is omitted, because the kernel's client
+// chooses at random.
 func (p *Placement) MonHost() string {
 	var list []string
+	tiebreaker := p.Tiebreaker()
 	for _, in := range p.Monitors {
-		if address, err := netip.ParseAddr(in.Address); err == nil && in.State != Leaving {
+		if address, err := netip.ParseAddr(in.Address); err == nil && in.State != Leaving && in.Name != tiebreaker {
 			list = append(list, MonitorAddress(address))
 		}
 	}
 	return strings.Join(list, ",")
+}
+
+// Tiebreaker returns the name of a witness's monitor beside those of two controllers, or "". It may be far away, and
+// every quorum includes one of the other two.
+func (p *Placement) Tiebreaker() (name string) {
+	controllers := 0
+	for _, in := range p.Monitors {
+		switch {
+		case in.State == Leaving:
+			return ""
+		case p.Managers.Has(in.Host):
+			controllers++
+		default:
+			name = in.Name
+		}
+	}
+	if controllers != 2 || len(p.Monitors) != 3 {
+		return ""
+	}
+	return name
 }
 
 // MonitorAddress returns the address vector of a monitor, with both versions of Ceph's messenger protocol.

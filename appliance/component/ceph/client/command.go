@@ -52,6 +52,11 @@ func FailDaemon(kind, host string) Command { return Command{kind, "fail", host} 
 // RemoveMonitor removes a monitor from the monitor map.
 func RemoveMonitor(name string) Command { return Command{"mon", "remove", name} }
 
+// SetMonitorRank moves a monitor to a rank. Of the monitors in a quorum, the one with the lowest rank leads.
+func SetMonitorRank(name string, rank int) Command {
+	return Command{"mon", "set-rank", name, strconv.Itoa(rank)}
+}
+
 // SaveMonitorMap writes the binary monitor map to a file.
 func SaveMonitorMap(path string) Command { return Command{"mon", "getmap", "--out-file", path} }
 

@@ -61,6 +61,7 @@ func (mon *Daemon) Steps() []component.Step {
 	}
 	return append(steps,
 		attempt(component.Step{Name: "monitor map", Check: mon.hasCurrentMap, Apply: mon.shrinkMap}),
+		attempt(component.Step{Name: "monitor rank", Check: mon.hasRank, Apply: mon.takeLastRank}),
 		component.Step{Name: "monitors", Check: mon.reachesMonitors, Limit: 2 * time.Minute, Serves: mon.waitsForPeers})
 }
 
@@ -284,12 +285,34 @@ func (mon *Daemon) shrinkMap(ctx context.Context) error {
 		return nil
 	}
 	if !offline {
-		ctx, cancel := context.WithTimeout(ctx, commandTimeout)
-		defer cancel()
-		own := client.Identity{User: cephx.UserMonitor, Keyring: mon.Path(units.MonitorDir(mon.Node) + "/keyring")}
-		return mon.Client.As(own).Do(ctx, client.RemoveMonitor(name))
+		return mon.changeMap(ctx, client.RemoveMonitor(name))
 	}
 	return mon.isolateMonitor(ctx)
+}
+
+// changeMap runs a command with the monitors' own key.
+func (mon *Daemon) changeMap(ctx context.Context, command client.Command) error {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	own := client.Identity{User: cephx.UserMonitor, Keyring: mon.Path(units.MonitorDir(mon.Node) + "/keyring")}
+	return mon.Client.As(own).Do(ctx, command)
+}
+
+// lastRank is the rank of the tiebreaker, with which it never leads.
+const lastRank = 2
+
+// hasRank returns nil unless this host's monitor is the tiebreaker and could lead. A new rank causes an election, so it
+// waits until all monitors are in the quorum.
+func (mon *Daemon) hasRank(context.Context) error {
+	m := mon.Watcher.Last()
+	if mon.Placement.Tiebreaker() == mon.Node && len(m.quorum) == lastRank+1 && m.names[lastRank] != mon.Node {
+		return errors.New("the monitor of the witness could become the leader")
+	}
+	return nil
+}
+
+func (mon *Daemon) takeLastRank(ctx context.Context) error {
+	return mon.changeMap(ctx, client.SetMonitorRank(mon.Node, lastRank))
 }
 
 // isolateMonitor restarts the monitor with a map that has only itself.

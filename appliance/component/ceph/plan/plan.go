@@ -112,7 +112,7 @@ func (p *Plan) Bind(have []netip.Addr) (err error) {
 	switch {
 	case len(have) == 0:
 		return component.ErrNoAddress
-	case p.Spec.Network != "":
+	case p.Spec.Network != "" && !p.isOutside(have, p.Spec.Network):
 		p.Address, err = addressIn(have, p.Spec.Network)
 	case p.Storage.IsValid():
 		p.Address = p.Storage
@@ -125,10 +125,16 @@ func (p *Plan) Bind(have []netip.Addr) (err error) {
 		p.Own = p.Address
 	}
 	p.ClusterAddr = p.Address
-	if err == nil && p.Spec.Cluster != "" {
+	if err == nil && p.Spec.Cluster != "" && !p.isOutside(have, p.Spec.Cluster) {
 		p.ClusterAddr, err = addressIn(have, p.Spec.Cluster)
 	}
 	return err
+}
+
+// isOutside reports whether this host has only a monitor, and no address in a network. A router may connect it.
+func (p *Plan) isOutside(have []netip.Addr, network string) bool {
+	_, err := addressIn(have, network)
+	return err != nil && p.HasMonitor && !p.Manages && len(p.Spec.On(p.Node)) == 0
 }
 
 // addressIn returns the first address in a network.
