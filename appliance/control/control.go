@@ -77,6 +77,7 @@ type Config struct {
 	dissolve   func(context.Context) error // removes the other members from the cluster; may be nil
 	peers      *software.Peers             // the other controllers' depots; may be nil
 	membership *member.Membership          // nil: this is the only controller
+	remote     []string                    // see [store.Peer.Remote]
 	existing   bool                        // a missing store counts as lost
 	trial      bool                        // the previous release must remain able to open the store
 	onFatal    func(error)                 // called before etcd exits the process; may be nil
@@ -114,6 +115,7 @@ func (c *Config) store() store.Config {
 	if c.membership != nil {
 		out.Name = c.membership.Member
 		out.Peer = c.membership.Peer(c.Dir)
+		out.Peer.Remote = c.remote
 	}
 	return out
 }

@@ -136,6 +136,7 @@ func repeat(ctx context.Context, serve func(context.Context) error) error {
 // restartCauses are the errors after which the control plane restarts within the same process.
 var restartCauses = []error{
 	member.ErrCommitted, ErrRestored, errGrows, errRecovers, member.ErrAddressChanged, store.ErrNotMember,
+	member.ErrRemoteVoter,
 }
 
 // onTrial reports whether the host may still roll back to the previous release. If the update journal is unreadable,
@@ -166,6 +167,7 @@ func (u *Unit) Open(ctx context.Context) (*Control, error) {
 	if config.membership == nil {
 		config.Registry = node.SoleURL()
 	} else {
+		config.remote = node.RemoteVoters(config.membership)
 		config.Registry = config.membership.AdvertisedURL(config.Registry, u.Identity.Assignment.JoinAuthority == "")
 		if err := u.machine.Notify(true, "waiting for the site's other controllers"); err != nil {
 			u.log.Warn("cannot notify systemd", "error", err)

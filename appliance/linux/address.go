@@ -27,6 +27,17 @@ func (m Machine) Addresses() []string {
 	return out
 }
 
+// Prefixes returns the machine's global unicast addresses with their prefix lengths.
+func (m Machine) Prefixes() (out []netip.Prefix) {
+	list, _ := net.InterfaceAddrs() // it is empty after an error
+	for _, a := range list {
+		if p, err := netip.ParsePrefix(a.String()); err == nil && p.Addr().IsGlobalUnicast() {
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
 // DeleteLinks deletes the virtual network interfaces with the given names, if they exist.
 func (m Machine) DeleteLinks(names []string) error {
 	var errs []error

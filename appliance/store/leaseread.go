@@ -6,7 +6,7 @@ import (
 )
 
 // leaderLease is how long a quorum's confirmation of leadership remains valid. A member that has received a heartbeat
-// from its leader votes for no other candidate for one election timeout, which is twice as long.
+// from its leader votes for no other candidate for one election timeout, which is at least twice as long.
 const leaderLease = 500 * time.Millisecond
 
 // confirmation is a linearizable read, which confirms leadership with a quorum.

@@ -28,7 +28,7 @@ type Member struct {
 }
 
 // Members returns this member's view of the cluster, sorted by name. It needs no quorum, and takes up to a second if a
-// member is unreachable.
+// member is unreachable, or three if that is behind a router.
 func (s *Store) Members(ctx context.Context) []Member {
 	out := s.KnownMembers()
 	var wait sync.WaitGroup
@@ -67,6 +67,9 @@ func (s *Store) mayChange(ctx context.Context) error { return s.CheckLeader(ctx)
 
 // Listens reports whether the store was opened with a [Peer], so that other members can join.
 func (s *Store) Listens() bool { return s.peers != nil }
+
+// HasWANTimers reports whether the store was opened with [Peer.Remote].
+func (s *Store) HasWANTimers() bool { return s.peers != nil && len(s.peers.peer.Remote) > 0 }
 
 // member finds a member by name or ID.
 func (s *Store) member(ref string) (types.ID, error) {

@@ -42,6 +42,10 @@ const (
 	joinChecks      = 30          // number of checks for which the leader helps a new member to start
 )
 
+// remoteTimeout replaces peerTimeout and the election timeout for a member behind a router. A round trip may take
+// 500 ms, and a lost packet holds up its connection for more than that.
+const remoteTimeout = 3 * time.Second
+
 // Peer configures the communication with other members. It is required for a store that has or had other members.
 // Without it, a single-member store opens no listener.
 type Peer struct {
@@ -49,6 +53,24 @@ type Peer struct {
 	Dir string // holds the certificate files
 
 	Join map[string]string // peer URLs of the cluster to join, by name; ignored if there is data
+
+	Remote []string // peer URLs of the voters behind a router; with any, elections have the timers for a WAN
+}
+
+// timeout returns the timeout for a small request to the member at a peer URL.
+func (p *Peer) timeout(peerURL string) time.Duration {
+	if slices.Contains(p.Remote, peerURL) {
+		return remoteTimeout
+	}
+	return peerTimeout
+}
+
+// electionTimeout returns the time without a message after which a follower campaigns, and a leader steps down.
+func (p *Peer) electionTimeout() time.Duration {
+	if len(p.Remote) > 0 {
+		return remoteTimeout
+	}
+	return time.Second
 }
 
 func (p *Peer) tls() transport.TLSInfo {
@@ -76,7 +98,7 @@ func (p *Peer) configure(c *embed.Config) error {
 	c.InitialCluster = c.Name + "=" + p.URL
 	c.PeerTLSInfo = p.tls()
 	c.TickMs = 100
-	c.ElectionMs = 1000
+	c.ElectionMs = uint(p.electionTimeout().Milliseconds())
 	return nil
 }
 
@@ -164,7 +186,7 @@ type peerMonitor struct {
 
 // newPeerMonitor binds the peer port.
 func newPeerMonitor(peer *Peer) (*peerMonitor, error) {
-	round, err := rafthttp.NewRoundTripper(peer.tls(), peerTimeout)
+	round, err := rafthttp.NewRoundTripper(peer.tls(), peer.electionTimeout())
 	if err != nil {
 		return nil, err
 	}

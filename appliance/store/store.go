@@ -235,6 +235,9 @@ func (s *Store) startMember(disk diskState, config Config, engine *embed.Config)
 	if err := config.Peer.configure(engine); err != nil {
 		return err
 	}
+	if remote := config.Peer.Remote; len(remote) > 0 {
+		s.log.Info("the store uses the timers for a WAN", "remote", remote)
+	}
 	var listed []*membership.Member
 	if disk.joins(config.Peer) {
 		if err := disk.clear(config.Dir, config.Now()); err != nil {

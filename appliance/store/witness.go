@@ -45,7 +45,7 @@ func (s *Store) YieldLeadership(ctx context.Context) {
 // yield transfers leadership to the first voter that responds and is not stalled. A witness is usually elected because
 // a controller is down.
 func (s *Store) yield(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, s.peers.peer.electionTimeout())
 	defer cancel()
 	server := s.etcd.Server
 	others := server.Cluster().Members()

@@ -27,15 +27,20 @@ type AddressWatch struct {
 	store      *store.Store
 	membership *Membership
 	lastValid  time.Time // time when the peer URL last needed no update
+	lastLocal  time.Time // time when the timers of the store last suited its voters
 }
 
 // WatchAddress returns the watch for an open store. m is nil on a site's only controller.
 func (n *Node) WatchAddress(s *store.Store, m *Membership) *AddressWatch {
-	return &AddressWatch{node: n, store: s, membership: m, lastValid: time.Now()}
+	return &AddressWatch{node: n, store: s, membership: m, lastValid: time.Now(), lastLocal: time.Now()}
 }
 
-// Check is called periodically. It returns [ErrAddressChanged] once a new membership is saved, and nil otherwise.
+// Check is called periodically. It returns [ErrAddressChanged] once a new membership is saved, [ErrRemoteVoter] if the
+// address of another voter needs that, and nil otherwise.
 func (w *AddressWatch) Check(ctx context.Context) error {
+	if w.needsWANTimers() {
+		return ErrRemoteVoter
+	}
 	if address, found := w.node.committed().RoleAddress(spec.RoleManagement); found && w.membership != nil {
 		return w.follow(ctx, address)
 	}

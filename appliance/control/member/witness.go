@@ -53,6 +53,7 @@ func (n *Node) RunWitness(ctx context.Context, check func()) error {
 		Dir: n.Dir, Name: m.Member, Peer: m.Peer(n.Dir), Existing: true, Witness: true, Trial: n.Trial(), Log: n.Log,
 		OnFatal: n.Report,
 	}
+	config.Peer.Remote = n.RemoteVoters(m)
 	var s *store.Store
 	err = n.OpenStore(ctx, func(ctx context.Context) (err error) {
 		s, err = store.Open(ctx, config)
