@@ -10,6 +10,9 @@ import (
 
 const (
 	frozenNotice = 10 * time.Minute // time for which a freeze is an alarm
+
+	relapseTime = 10 * time.Minute // a witness that falls silent again within this time has an unstable link
+	stableTime  = time.Minute      // time for which such a link must work before hosts are armed again
 )
 
 // nextGuard returns a host's guard record, or nil if it has none. It never returns the stored one.
@@ -111,6 +114,8 @@ func (s *site) leaseBlocker(h *host) (code api.Code, reason string) {
 			return "", fmt.Sprintf("voter %s is restarting or changing its network", voter.Name)
 		case !slices.Contains(h.last.Status.Answering, id):
 			return "", fmt.Sprintf("voter %s does not answer its heartbeats", voter.Name)
+		case voter.Personality == "witness" && voter.relapsed && s.now.Sub(voter.returned) < stableTime:
+			return "", fmt.Sprintf("the link to witness %s has failed repeatedly, and is not stable yet", voter.Name)
 		}
 	}
 	return "", ""

@@ -26,6 +26,8 @@ type memory struct {
 	silent   time.Time // time since when it is silent; zero if it is not
 	changing time.Time // time since when the site waits for a sign of life to disarm or excuse it
 	powerCut time.Time // time when a host that was silent together with it last returned in a new boot
+	returned time.Time // time when its last silence ended without a restart
+	relapsed bool      // that silence began soon after the one before
 	partial  partial
 	power    powerState
 	alarms   []api.Condition // alarms as last reconciled; nil before that
@@ -126,6 +128,10 @@ func (s *site) observe(h *host) {
 	}
 	switch {
 	case receive > len(s.voters)/2 || h.last.At.After(h.probed):
+		if !h.silent.IsZero() {
+			h.relapsed = h.silent.Sub(h.returned) < relapseTime
+			h.returned = s.now
+		}
 		h.silent = time.Time{}
 		h.probed = s.now
 	case !h.silent.IsZero():

@@ -250,3 +250,26 @@ func TestHostsThatAreLeftAlone(t *testing.T) {
 		t.Errorf("the busy host has %+v, another %+v", busy.record.guard, w.machines[0].record.guard)
 	}
 }
+
+func TestUnstableWitnessDelaysArming(t *testing.T) {
+	w := newWorld(1)
+	witness := w.machines[2]
+	witness.record.Personality = "witness"
+	witness.record.services = false
+	armed := func() bool { return w.machines[0].record.guard.IsArmed() }
+	for _, c := range []struct{ up, least, most time.Duration }{
+		{0, 0, 5 * time.Second},
+		{time.Minute, stableTime, stableTime + 5*time.Second},
+		{relapseTime, 0, 5 * time.Second},
+	} {
+		w.run(c.up)
+		w.cable(witness.n, true, 0, 1)
+		w.run(15 * time.Second)
+		if armed() || w.machines[0].frozen {
+			t.Fatal("a server is armed or frozen without the witness")
+		}
+		clear(w.cut)
+		w.expect(t, "armed", c.least, c.most, armed)
+	}
+	w.expectUndisturbed(t)
+}
