@@ -394,8 +394,9 @@
                every record back; another site restores an item, and protects its nearly full Ceph"}
     - {name: two-servers, tier: gate, lane: computes, limit: 45m,
        tests: [TestTwoServers],
-       shows: "two servers with one disk each and a witness: each is lost in turn under writes; a laggy placement
-               group recovers, also when the other server is back; a stale server does not serve alone"}
+       shows: "two servers with one disk each and a witness of its own recipe, 100 and 500 ms away with 1 % loss: each
+               is lost in turn under writes; no client notices outages of the uplink; the witness is updated; a laggy
+               placement group recovers, also when the other server is back; a stale server does not serve alone"}
 
 - feature: Kubernetes and Ceph on three hosts
   scenarios:
@@ -524,8 +525,8 @@
                refused"}
     - {name: two-servers, needs: [s3cmd], after: kubernetes-build,
        tests: [TestTwoServersCloud],
-       shows: "two servers with one disk each and a witness: site verify; VMs and pods write while a server and the
-               witness are lost in turn, and all are updated"}
+       shows: "two servers with one disk each and a witness of its own recipe in another subnet: site verify; VMs and
+               pods write while a server, the witness and its slow uplink are lost in turn, and all are updated"}
   - name: cloud-upgrade
     tier: soak
     where: containers

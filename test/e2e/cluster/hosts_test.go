@@ -38,6 +38,9 @@ func (s *site) installFirst(machines []e2e.Machine) {
 	if s.openStack {
 		flags = append(flags, "--openstack", "--personality", s.personality())
 	}
+	if s.routed {
+		flags = append(flags, "--gateway", lab.Gateway)
+	}
 	s.MakeSite(machines, flags...)
 	for i, m := range append([]*lab.Machine{s.Controller, s.Worker}, s.Fleet...) {
 		s.machines[fmt.Sprint("controller-", i)] = m
@@ -195,7 +198,7 @@ func (s *site) checkHosts(ctx context.Context) error {
 		}
 		components := s.components()
 		if name == witness {
-			components = slices.DeleteFunc(components, func(c string) bool { return c == "openstack-compute" })
+			components = []string{"ceph"}
 		}
 		if err := e2e.Ready(time.Time{}, components...)(&hosts[i]); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))

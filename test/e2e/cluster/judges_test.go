@@ -131,14 +131,15 @@ func (s *site) nodes(ctx context.Context) (map[string]readiness, error) {
 	return nodes, nil
 }
 
-// checkNodes checks that the nodes are the site's hosts, and ready.
+// checkNodes checks that the nodes are the site's hosts except a witness, and ready.
 func (s *site) checkNodes(ctx context.Context) error {
 	nodes, err := s.nodes(ctx)
 	if err != nil || !s.kubernetes {
 		return err
 	}
 	notReady := func(name string) bool { return nodes[name].Status != "True" }
-	if all := slices.Concat(s.hosts, s.workers); len(nodes) != len(all) || slices.ContainsFunc(all, notReady) {
+	all := slices.Concat(s.except(witness), s.workers)
+	if len(nodes) != len(all) || slices.ContainsFunc(all, notReady) {
 		return fmt.Errorf("the nodes are %v", nodes)
 	}
 	return nil
@@ -155,7 +156,7 @@ func (s *site) checkMetrics(ctx context.Context, hosts []string) error {
 		name, figures, _ := strings.Cut(line, " ")
 		measured[name] = !strings.Contains(figures, "unknown")
 	}
-	if slices.ContainsFunc(hosts, func(name string) bool { return !measured[name] }) {
+	if slices.ContainsFunc(hosts, func(name string) bool { return !measured[name] && name != witness }) {
 		return fmt.Errorf("kubectl top prints %s", out)
 	}
 	return nil

@@ -43,6 +43,8 @@ type site struct {
 	hosts      []string                // hosts that have joined and not left
 	workers    []string                // further hosts, which have no role and no OSD
 	witnesses  int                     // among hosts; they have only a monitor
+	routed     bool                    // the hosts have a gateway, behind which the witness is
+	wan        *lab.WAN                // the witness's uplink
 	writerPods int                     // 0: one on each of three hosts, except on a witness
 	osds       int                     // that Ceph must have
 	shutdownAt time.Time               // of the last request

@@ -7,25 +7,37 @@ import (
 	"time"
 
 	"roost/appliance/api"
+	"roost/appliance/lab/uplink"
 	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
-const witness = "witness-0"
-
-// TestTwoServers takes each machine away from a site of two servers with one disk each, and a witness.
+// TestTwoServers takes each machine away from a site of two servers with one disk each, and a witness
+// behind a slow uplink.
 func TestTwoServers(t *testing.T) {
 	s := start(t, "ceph-repair/two-servers")
 	s.Build("1", "ceph")
+	s.buildWitness()
 	s.installFirst(containers("1"))
 	s.Step("approve a second controller and a witness", s.joinWitness)
 	s.Step("with two copies and a third monitor, the site becomes redundant", s.mirror)
 	s.Step("clients write to RBD, CephFS and S3", s.startClients)
-	for _, host := range []string{first, second} {
-		s.Step(host+" is armed", func(ctx context.Context) error { return s.AwaitFencing(ctx, host, "armed") })
-		s.loseHost(s.powerCut(), host)
+	for i, line := range []uplink.Line{near, far} {
+		host := s.hosts[i]
+		s.Step(host+" is armed with the witness "+describe(line), func(ctx context.Context) error {
+			s.wan.Set(line)
+			return s.AwaitFencing(ctx, host, "armed")
+		})
+		s.loseHost(fault{fmt.Sprintf("power (witness at %s)", line.Delay), s.powerOff, s.powerOn}, host)
 	}
+	for _, line := range []uplink.Line{far, near} {
+		s.Step("the uplink "+describe(line)+" fails repeatedly: no client notices",
+			func(ctx context.Context) error { return s.interruptUplink(ctx, line) })
+	}
+	s.Step("the witness's monitor gives up the first rank", s.promoteWitness)
+	s.Step("measure the witness", s.measureWitness)
 	s.loseHost(fault{"power (witness)", s.powerOff, s.powerOn}, witness)
+	s.Step("update the witness", s.updateWitness)
 
 	s.Step(second+" is locked and switched off: "+first+" continues alone", s.leaveAlone)
 	s.Step("a placement group turns laggy: I/O resumes", s.expireReadLease)
@@ -47,12 +59,14 @@ func TestTwoServers(t *testing.T) {
 	s.finish()
 }
 
-// TestTwoServersCloud loses a server and the witness, and updates all three, while each server runs a VM and pods.
+// TestTwoServersCloud loses a server, the witness and its uplink, and updates all three hosts, while each server runs a
+// VM and pods.
 func TestTwoServersCloud(t *testing.T) {
 	s := start(t, "cloud/two-servers")
 	s.kubernetes = true
 	s.Build("1", "all-in-one")
 	s.Build("2", "all-in-one-2")
+	s.buildWitness()
 	s.installCloud()
 	s.Step("approve a second controller and a witness", func(ctx context.Context) error {
 		if err := s.joinWitness(ctx); err != nil {
@@ -79,6 +93,13 @@ func TestTwoServersCloud(t *testing.T) {
 	})
 	s.Step(first+" loses its power, with a VM and the control plane, and returns",
 		func(ctx context.Context) error { return s.loseServer(ctx, lost, kept) })
+	for _, line := range []uplink.Line{far, near} {
+		s.Step("the uplink "+describe(line)+" fails repeatedly: no VM notices", func(ctx context.Context) error {
+			figure := fmt.Sprintf("outages of an uplink of %s: longest pause of a guest's writes", line.Delay)
+			return kept.unbroken(ctx, figure, true, func() error { return s.interruptUplink(ctx, line) })
+		})
+	}
+	s.Step("measure the witness", s.measureWitness)
 	s.Step("the witness loses its power, and returns", func(ctx context.Context) error {
 		return kept.unbroken(ctx, "witness lost: longest pause of a guest's writes", true, func() error {
 			return s.sparing(s.except(witness), "witness lost", func(ctx context.Context) error {
@@ -98,8 +119,12 @@ func TestTwoServersCloud(t *testing.T) {
 			})(ctx)
 		})
 	})
+	s.Step("update the witness", func(ctx context.Context) error {
+		return kept.unbroken(ctx, "update of the witness: longest pause of a guest's writes", true,
+			func() error { return s.updateWitness(ctx) })
+	})
 	s.Step("push release 2", func(ctx context.Context) error { return s.Publish(ctx, "2") })
-	s.Step("update all hosts: both VMs keep their boot IDs and their TCP streams", func(ctx context.Context) error {
+	s.Step("update the servers: both VMs keep their boot IDs and their TCP streams", func(ctx context.Context) error {
 		return kept.unbroken(ctx, "rolling update: longest pause of a guest's writes to a volume", true, func() error {
 			return lost.unbroken(ctx, "rolling update: longest pause of a guest's writes to its own disk", true,
 				func() error { return s.update(ctx) })
@@ -140,27 +165,6 @@ func (s *site) loseServer(ctx context.Context, lost, kept *guest) error {
 			return s.awaitHealed(ctx)
 		})(ctx)
 	})
-}
-
-func (s *site) joinWitness(ctx context.Context) error {
-	m := s.machines[third]
-	s.machines[witness] = m
-	delete(s.machines, third)
-	if err := s.join(ctx, second); err != nil {
-		return err
-	}
-	if err := m.PowerOn(ctx); err != nil {
-		return err
-	}
-	if err := s.awaitHost(ctx, m.MAC(), e2e.Discovered); err != nil {
-		return err
-	}
-	s.hosts = append(s.hosts, witness)
-	s.witnesses = 1
-	if err := s.Roost(ctx, "host", "approve", m.MAC(), "--personality", "witness", "--as", witness); err != nil {
-		return err
-	}
-	return s.AwaitVoters(ctx, 3)
 }
 
 func (s *site) mirror(ctx context.Context) error {

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// update installs release 2 on all hosts. With Kubernetes, no request to the service may fail.
+// update installs release 2 on all hosts but a witness. With Kubernetes, no request to the service may fail.
 func (s *site) update(ctx context.Context) error {
 	start := time.Now()
 	if err := s.Roost(ctx, "update", "start", s.Digest("2"), "--parallelism", "3", "--wait"); err != nil {
 		return err
 	}
-	for _, name := range s.hosts {
+	for _, name := range s.except(witness) {
 		if err := s.awaitHost(ctx, name, s.Runs("2")); err != nil {
 			return err
 		}
