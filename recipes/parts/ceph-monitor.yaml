@@ -10,12 +10,25 @@ remove:
   - /usr/lib/x86_64-linux-gnu/gprofng/**
   - /usr/lib/x86_64-linux-gnu/ldscripts/**
   - /usr/lib/x86_64-linux-gnu/libgprofng.*
-  # Tools for S3, CephFS, block devices and debugging.
-  - /usr/bin/radosgw-admin
-  - /usr/bin/cephfs-*
-  - /usr/bin/rbd-replay*
+  # Clients of the data, tools for OSDs, and their libraries.
   - /usr/bin/ceph-kvstore-tool
   - /usr/bin/ceph-syn
+  - /usr/bin/cephfs-*
+  - /usr/bin/rados
+  - /usr/bin/radosgw-admin
+  - /usr/bin/rbd
+  - /usr/bin/rbd-replay*
+  - /usr/sbin/xfs_*
+  - /usr/lib/python3/dist-packages/cephfs.*
+  - /usr/lib/python3/dist-packages/rbd.*
+  - /usr/lib/x86_64-linux-gnu/libcephfs.*
+  - /usr/lib/x86_64-linux-gnu/libicu*
+  - /usr/lib/x86_64-linux-gnu/libradosstriper.*
+  - /usr/lib/x86_64-linux-gnu/librbd.*
+  - /usr/lib/x86_64-linux-gnu/rados-classes/**
+  - /usr/lib/python3/dist-packages/chardet/**
+  - /usr/lib/python3.*/pydoc_data/**
+  - /usr/lib/python3.*/test/**
 state:
   - {path: /var/lib/ceph, owner: ceph, mode: 0750}
   - {path: /var/lib/ceph/crash, owner: ceph, mode: 0750, rollback: drop}

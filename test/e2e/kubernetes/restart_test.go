@@ -29,7 +29,7 @@ func (s *site) restartSteps(components ...string) {
 }
 
 func (s *site) startWitness(ctx context.Context) error {
-	if err := s.Apply(ctx, "witness.yaml"); err != nil {
+	if err := s.Apply(ctx, "witness-pod.yaml"); err != nil {
 		return err
 	}
 	_, err := s.Kubectl(ctx, "", "rollout", "status", "statefulset/witness", e2e.KubectlTimeout)
