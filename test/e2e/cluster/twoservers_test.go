@@ -72,6 +72,9 @@ func TestTwoServersCloud(t *testing.T) {
 		if err := s.joinWitness(ctx); err != nil {
 			return err
 		}
+		if err := s.deactivate(ctx, second); err != nil { // the server that fails must be the active controller
+			return err
+		}
 		return s.addTunnel(ctx, second)
 	})
 	s.Step("with two copies and a third monitor, the cloud becomes redundant", func(ctx context.Context) error {
@@ -181,15 +184,18 @@ func (s *site) mirror(ctx context.Context) error {
 	return s.awaitRedundant(ctx)
 }
 
-func (s *site) leaveAlone(ctx context.Context) error {
+// deactivate hands over if a host is the active controller.
+func (s *site) deactivate(ctx context.Context, host string) error {
 	active, err := s.Active(ctx)
-	if err != nil {
+	if err != nil || active != host {
 		return err
 	}
-	if active == second {
-		if err := s.Roost(ctx, "site", "handover"); err != nil {
-			return err
-		}
+	return s.Roost(ctx, "site", "handover")
+}
+
+func (s *site) leaveAlone(ctx context.Context) error {
+	if err := s.deactivate(ctx, second); err != nil {
+		return err
 	}
 	if err := s.AwaitReport(ctx, second, time.Now()); err != nil {
 		return err
