@@ -33,7 +33,8 @@ func (p *Placement) MonHost() string {
 	var list []string
 	tiebreaker := p.Tiebreaker()
 	for _, in := range p.Monitors {
-		if address, err := netip.ParseAddr(in.Address); err == nil && in.State != Leaving && in.Name != tiebreaker {
+		omitted := in.State == Leaving || tiebreaker != "" && in.Name == tiebreaker
+		if address, err := netip.ParseAddr(in.Address); err == nil && !omitted {
 			list = append(list, MonitorAddress(address))
 		}
 	}
