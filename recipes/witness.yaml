@@ -10,7 +10,7 @@ name: witness
 version: 0.1.0
 description: a witness with the monitor of Ceph 18.2
 architecture: amd64
-component: witness
+component: {name: witness}
 
 # An installation stick loads the image into memory, beside its compressed copy. Both must fit into 1 GiB.
 kernel:
