@@ -33,11 +33,13 @@
       title: Memory is low
       entity: host
       severity: major
-      limit: {value: 10, margin: 5, below: true, unit: "% of the memory available"}
+      limit: {value: 10, margin: 2, below: true, unit: "% of the memory available"}
       worse: {severity: critical, limit: 5}
       after: 5m
       quiet: 5m
-      means: The host has little available memory.
+      means: >-
+        The host has little available memory. The default limits refer to at most 16 GiB of its memory. Limits that
+        you set refer to at most 64 GiB.
       effect: The kernel may soon kill processes to free memory.
       remedy:
         - do: Stop some workloads on this host, or move them to another host.

@@ -13,8 +13,13 @@ import (
 	"roost/appliance/spec"
 )
 
-// maxMemory caps the total that percentages refer to, because a tenth of a terabyte is still plenty.
-const maxMemory = 64 << 30 // bytes
+// Caps of the total that percentages refer to, in bytes.
+const (
+	// A tenth of a terabyte is still plenty.
+	maxMemory = 64 << 30
+	// With the default limits, a host whose VMs use all the memory that it offers must have no alarm.
+	maxMemoryByDefault = 16 << 30
+)
 
 const day = 24 * time.Hour
 
@@ -31,16 +36,26 @@ func (p *Probes) memory(_ context.Context, f *result) {
 	f.pages(t, f.config.HugePages)
 }
 
-// available reports low memory. Huge pages are reserved whether or not they are used, so the total excludes them.
+// MemoryBase returns the bytes that the percentages of the alarm memory-short refer to. Huge pages are reserved whether
+// or not they are used, so they are excluded.
+func MemoryBase(info linux.MemoryInfo, alarms spec.Alarms) int64 {
+	total := info.Total - info.HugePages
+	if own := alarms["memory-short"]; own.Limit != nil || own.Worse != nil {
+		return min(total, maxMemory)
+	}
+	return min(total, maxMemoryByDefault)
+}
+
+// available reports low memory.
 func (f *result) available(info linux.MemoryInfo) {
-	total := min(info.Total-info.HugePages, maxMemory)
+	total := MemoryBase(info, f.config.Alarms)
 	if total <= 0 {
 		return
 	}
 	percent := min(100, 100*float64(info.Available)/float64(total))
 	f.measure("memory-short", "", percent, 1, func(shown float64) string {
-		if total == maxMemory {
-			return fmt.Sprintf("%.0f GB of memory are available", shown*maxMemory/100/(1<<30))
+		if total < info.Total-info.HugePages {
+			return fmt.Sprintf("%.1f GiB of memory is available", shown*float64(total)/100/(1<<30))
 		}
 		return fmt.Sprintf("%.0f %% of memory is available", shown)
 	})

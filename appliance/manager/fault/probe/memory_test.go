@@ -18,17 +18,30 @@ func TestMemoryShort(t *testing.T) {
 			"MemTotal: 8000000 kB\nMemAvailable: 160000 kB\n",
 			"critical memory-short: worker-0: 2 % of memory is available",
 		},
-		"huge pages": {"MemTotal: 64000000 kB\nMemAvailable: 4000000 kB\nHugetlb: 56000000 kB\n", ""},
-		"a terabyte": {"MemTotal: 1056000000 kB\nMemAvailable: 50000000 kB\n", ""},
-		"a full one": {
-			"MemTotal: 1056000000 kB\nMemAvailable: 4100000 kB\n",
-			"major memory-short: worker-0: 4 GB of memory are available",
+		"huge pages":  {"MemTotal: 64000000 kB\nMemAvailable: 4000000 kB\nHugetlb: 56000000 kB\n", ""},
+		"a terabyte":  {"MemTotal: 1056000000 kB\nMemAvailable: 50000000 kB\n", ""},
+		"full of VMs": {"MemTotal: 32500000 kB\nMemAvailable: 1900000 kB\n", ""},
+		"overfull": {
+			"MemTotal: 32500000 kB\nMemAvailable: 1500000 kB\n",
+			"major memory-short: worker-0: 1.4 GiB of memory is available",
 		},
 		"unreadable":  {"", ""},
 		"without sum": {"MemAvailable: 1 kB\n", ""},
 	} {
 		h := newHost(t, map[string]string{"proc/meminfo": test.info})
 		h.want(name, h.after(0, h.memory), lines(test.want)...)
+	}
+}
+
+// TestOwnMemoryLimit checks that a configured limit refers to the memory of the host, up to 64 GiB.
+func TestOwnMemoryLimit(t *testing.T) {
+	for info, want := range map[string]string{
+		"MemTotal: 32000000 kB\nMemAvailable: 4800000 kB\n":    "major memory-short: worker-0: 15 % of memory is available",
+		"MemTotal: 1056000000 kB\nMemAvailable: 50000000 kB\n": "",
+	} {
+		h := newHost(t, map[string]string{"proc/meminfo": info})
+		h.config.Alarms = spec.Alarms{"memory-short": {Limit: new(20.0)}}
+		h.want(info, h.after(0, h.memory), lines(want)...)
 	}
 }
 
