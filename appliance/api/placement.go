@@ -52,6 +52,9 @@ type Placement struct {
 	AutoOSDMemory bool `json:"autoOSDMemory,omitempty"`
 	// An empty openstack.memoryOverhead is in effect as auto; absent until that fits, likewise.
 	AutoMemoryOverhead bool `json:"autoMemoryOverhead,omitempty"`
+	// An automatic ceph.osdMemory is at most 2 GiB on hosts of up to 32 GiB; absent while an older site can roll back
+	// to release 0.4, which gives its OSDs more.
+	CapOSDMemory bool `json:"capOSDMemory,omitempty"`
 	// No host has a release in a slot that needs unencrypted connections to Ceph, so Ceph may refuse them.
 	CephSecure bool `json:"cephSecure,omitempty"`
 	// Major version of Ceph; absent for a cluster that has always had version 18.

@@ -92,13 +92,14 @@ func viewOf(p *api.Placement, host string) *api.Placement {
 
 // rolesDiffer reports whether a host gains or loses a role, or one of its roles moves, or gains or loses its only
 // peer, or OpenStack spreads or is restored, or Ceph's version or the stage of its upgrade changes, or a rotation of
-// secrets advances, or a reserve of memory takes effect.
+// secrets advances, or a reserve of memory changes.
 func rolesDiffer(before, after *api.Placement, host string) bool {
 	if (before.Cloud == nil) != (after.Cloud == nil) || before.Cloud.HasVolume() != after.Cloud.HasVolume() ||
 		before.Databases.Restore != after.Databases.Restore || before.Databases.Restored != after.Databases.Restored ||
 		before.Ceph.Series != after.Ceph.Series || before.Ceph.Stage != after.Ceph.Stage ||
 		before.Secrets.Rotation.Step() != after.Secrets.Rotation.Step() ||
-		before.AutoOSDMemory != after.AutoOSDMemory || before.AutoMemoryOverhead != after.AutoMemoryOverhead {
+		before.AutoOSDMemory != after.AutoOSDMemory || before.AutoMemoryOverhead != after.AutoMemoryOverhead ||
+		before.CapOSDMemory != after.CapOSDMemory {
 		return true
 	}
 	next := after.Roles()

@@ -46,3 +46,45 @@ func TestReserveFollowsUpdate(t *testing.T) {
 		}
 	})
 }
+
+// TestOSDCapAwaitsBothSlots has a site of release 0.4, one of whose hosts can return to that release.
+func TestOSDCapAwaitsBothSlots(t *testing.T) {
+	r, _ := newCephRig(t)
+	if !r.placement().CapOSDMemory {
+		t.Error("a new site has no cap")
+	}
+	current := &api.Release{Declaration: images.Declare(nil)}
+	earlier := &api.Release{Declaration: &images.Declaration{}}
+	setWorker := func(software api.Software) {
+		r.update(func(tx *store.Tx) {
+			for _, h := range store.Hosts().List(tx) {
+				h.Level = images.CurrentLevel
+				h.Software = api.Software{Running: current}
+				if h.Name == "w" {
+					h.Software = software
+				}
+				store.Hosts().Put(tx, h)
+			}
+		})
+	}
+	r.update(func(tx *store.Tx) {
+		p := store.Placement(tx).Clone()
+		p.CapOSDMemory = false
+		store.Placements().Put(tx, p)
+	})
+	for _, stage := range []struct {
+		name     string
+		software api.Software
+		capped   bool
+	}{
+		{"0.4 in the other slot", api.Software{Running: current, Fallback: earlier}, false},
+		{"an update", api.Software{Running: current, Target: api.Target{Wanted: current}}, false},
+		{"0.4 in no slot", api.Software{Running: current, Fallback: current}, true},
+		{"0.4 is installed again", api.Software{Running: earlier}, true},
+	} {
+		setWorker(stage.software)
+		if got := r.placement().CapOSDMemory; got != stage.capped {
+			t.Errorf("%s: the cap is %v", stage.name, got)
+		}
+	}
+}

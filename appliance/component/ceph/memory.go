@@ -17,6 +17,8 @@ const (
 
 	daemonMemory = gib / 2  // memory reserved for a monitor, manager or gateway
 	smallHost    = 12 * gib // below this much memory, headroom for Ceph would leave nothing to workloads
+	mediumHost   = 32 * gib // up to this much memory, the automatic target of an OSD is at most mediumTarget
+	mediumTarget = 2 * gib  // Ceph advises against less
 )
 
 // budget is the memory of the daemons whose caches have a size, in bytes.
@@ -25,8 +27,8 @@ type budget struct {
 	mdsCache, mdsReserved  int64
 }
 
-// budgetOf returns the budget of a host with total bytes. auto is [api.Placement.AutoOSDMemory].
-func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
+// budgetOf returns the budget of a host with total bytes.
+func budgetOf(c spec.Ceph, p *api.Placement, node string, total int64) budget {
 	b := budget{osdTarget: gib, mdsCache: gib, mdsReserved: daemonMemory}
 	if total >= 64*gib {
 		b.osdTarget = 2 * gib
@@ -34,7 +36,7 @@ func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 		b.osdTarget = 3 * gib / 2
 	}
 	b.osdReserved = b.osdTarget
-	if c.OSDMemory == "" && !auto {
+	if c.OSDMemory == "" && !p.AutoOSDMemory {
 		return b // the workloads of an older site may not leave room for more yet
 	}
 	// Ceph warns when the cache of a metadata server has 150 % of its limit (mds_health_cache_threshold).
@@ -50,7 +52,11 @@ func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 		return b
 	default:
 		const step = gib / 2 // rounding makes up for the memory that the kernel does not report
-		share := (total - 8*gib) / 3 / int64(max(len(c.On(node)), 1))
+		osds := int64(max(len(c.On(node)), 1))
+		share := (total - 8*gib) / 3 / osds
+		if p.CapOSDMemory { // the cap rises gradually, so that a larger host does not offer less to workloads
+			share = min(share, mediumTarget+max(total-mediumHost, 0)/3/osds)
+		}
 		b.osdTarget = min(max((share+step/2)/step*step, b.osdTarget), 4*gib)
 	}
 	b.osdReserved = b.osdTarget + b.osdTarget/5 // Ceph's documentation, "Hardware Recommendations"
@@ -58,7 +64,7 @@ func budgetOf(c spec.Ceph, auto bool, node string, total int64) budget {
 }
 
 func plannedBudget(p plan.Plan) budget {
-	return budgetOf(p.Spec, p.Placement.AutoOSDMemory, p.Node, p.Memory)
+	return budgetOf(p.Spec, p.Placement, p.Node, p.Memory)
 }
 
 // Memory returns the bytes of a host's memory that are reserved for Ceph, and so not offered to pods and VMs. control
@@ -67,7 +73,7 @@ func Memory(c *spec.Config, p *api.Placement, node string, control bool, total i
 	if c.Ceph == nil {
 		return 0
 	}
-	b := budgetOf(*c.Ceph, p.AutoOSDMemory, node, total)
+	b := budgetOf(*c.Ceph, p, node, total)
 	need := int64(len(c.Ceph.On(node))) * b.osdReserved
 	if control || c.Ceph.Monitor {
 		need += daemonMemory

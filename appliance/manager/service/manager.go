@@ -104,6 +104,9 @@ func (m *Manager) reconcile(tx *store.Tx) bool {
 	if change.description == "" {
 		change = stepReserves(next, m.memoryFacts(tx, next))
 	}
+	if change.description == "" && !next.CapOSDMemory {
+		change = stepOSDCap(next, f.Hosts, store.Updates().Last(tx))
+	}
 	if change.description == "" {
 		return false
 	}

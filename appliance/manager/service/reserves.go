@@ -58,15 +58,30 @@ func (m *Manager) memoryFacts(tx *store.Tx, p *api.Placement) *memoryFacts {
 		return nil
 	}
 	hosts := store.Hosts().Scan(tx)
-	update := store.Updates().Last(tx)
 	f := &memoryFacts{offered: m.config.Offered, restoring: store.AwaitsWorkloads(tx)}
-	f.committed = api.AllCommitted(hosts) && (update == nil || update.State == api.Done)
+	f.committed = isUpdated(hosts, store.Updates().Last(tx))
 	for _, h := range hosts {
 		if c := store.Configs().Peek(tx, h.ID); c != nil && h.Phase == api.InService {
 			f.hosts = append(f.hosts, configuredHost{h, c})
 		}
 	}
 	return f
+}
+
+// isUpdated reports whether all hosts have committed this release, and the last update is done. last may be nil.
+func isUpdated(hosts []*api.Host, last *api.Update) bool {
+	return api.AllCommitted(hosts) && (last == nil || last.State == api.Done)
+}
+
+// stepOSDCap caps the automatic memory of OSDs once no host can return to release 0.4. Workloads may take the memory
+// that this frees, and the OSDs of that release would grow into it again after a rollback. The cap is never lifted.
+func stepOSDCap(p *api.Placement, hosts []*api.Host, last *api.Update) edit {
+	if !isUpdated(hosts, last) || slices.ContainsFunc(hosts, (*api.Host).MayRunEarlierRelease) ||
+		p.Secrets.Rotation.Active() {
+		return edit{}
+	}
+	p.CapOSDMemory = true
+	return edit{description: "an automatic ceph.osdMemory is at most 2 GiB on hosts of up to 32 GiB"}
 }
 
 // stepReserves puts the reserves into effect that fit, in one change so that services restart once. f may be nil.

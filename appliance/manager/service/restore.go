@@ -44,6 +44,7 @@ func rebuild(backup *api.Placement, self *api.Host, url string) *api.Placement {
 	p.Secrets = backup.Secrets
 	p.AutoOSDMemory = backup.AutoOSDMemory
 	p.AutoMemoryOverhead = backup.AutoMemoryOverhead
+	p.CapOSDMemory = backup.CapOSDMemory
 	p.Clustered = backup.Clustered || self.Later
 	if backup.Founder != "" || backup.Revision == 0 {
 		p.Founder = self.ID

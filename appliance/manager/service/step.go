@@ -23,6 +23,7 @@ func step(p *api.Placement, f *facts) edit {
 		if !f.CephKeys && !f.ReportsCeph() {
 			p.Founder = f.Active
 			p.AutoOSDMemory = true
+			p.CapOSDMemory = true
 			if len(p.Monitors) > 0 {
 				p.Founder = p.Monitors[0].Host
 				p.Monitors[0] = f.Monitor(p, p.Monitors[0])
