@@ -79,6 +79,8 @@ func run() error {
 	routes.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, say) })
 	routes.HandleFunc("/dial", dial)
 	routes.HandleFunc("/claim", claim)
+	routes.HandleFunc("/fill", fill)
+	routes.HandleFunc("/sweep", sweep)
 	return http.ListenAndServe(":80", routes)
 }
 

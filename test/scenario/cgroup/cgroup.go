@@ -1,5 +1,6 @@
 // Package cgroup measures the CPU time of tests with the unified cgroup hierarchy. Unlike getrusage(2), a cgroup also
 // counts daemons and emulators that no parent waits for. Unlike /proc/stat, it does not count another scenario.
+// The package also limits the memory of a lab's container.
 package cgroup
 
 import (
@@ -68,6 +69,10 @@ func Remove(dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, "cgroup.kill"), []byte("1"), 0); err != nil {
 		return err
 	}
+	return removeWhenEmpty(dir)
+}
+
+func removeWhenEmpty(dir string) error {
 	deadline := time.Now().Add(time.Minute)
 	for {
 		err := removeTree(dir)
