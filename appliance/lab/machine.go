@@ -41,6 +41,8 @@ type Spec struct {
 	WriteLog bool   `json:"writeLog"`        // the disk can be recorded, see Machine.Record; virtio only
 	Image    string `json:"image,omitempty"` // raw disk image to start from instead of an empty disk
 	Vars     string `json:"vars,omitempty"`  // variable store of UEFI firmware to start from, keys included
+	// Threads is the number of a VM's CPUs that share a core; default 1. It cannot be combined with Slots.
+	Threads int `json:"threads,omitempty"`
 	// ReadFrom is the UUID of the partition that the firmware reports as the source of the UKI. It is for disks that
 	// OVMF has no driver for, such as SD cards: the UKI itself is loaded from elsewhere.
 	ReadFrom string `json:"readFrom,omitempty"`

@@ -146,6 +146,9 @@ func (m vm) arguments(p platform) []string {
 		a = append(a, "-machine", "kernel-irqchip=split",
 			"-device", "intel-iommu,intremap=on,caching-mode=on,aw-bits=48")
 	}
+	if m.Threads > 1 { // Linux sees the threads of an emulated AMD CPU only with the topology extensions
+		a = append(a, "-smp", fmt.Sprint("threads=", m.Threads), "-global", "x86_64-cpu.topoext=on")
+	}
 	if m.ChipsetWatchdog {
 		a = append(a, "-global", "ICH9-LPC.noreboot=false") // the default since QEMU 8.0
 	} else {
