@@ -11,6 +11,7 @@ import (
 	"testing/fstest"
 	"time"
 
+	"roost/appliance/spec"
 	"roost/builder/lock"
 	"roost/builder/recipe"
 	"roost/recipes"
@@ -275,6 +276,21 @@ func TestWitnessHasCephOfServers(t *testing.T) {
 	for name, version := range versions {
 		if version != versions["witness.lock"] {
 			t.Errorf("%s has Ceph %s, and witness.lock has %q", name, version, versions["witness.lock"])
+		}
+	}
+}
+
+// TestIsolationAddons compares the shipped add-ons with those that a host's configuration asks for.
+func TestIsolationAddons(t *testing.T) {
+	r, err := recipe.Loader{Shipped: recipes.FS()}.Load(recipe.Shipped + "kubernetes-realtime.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, platform := range []spec.CPUs{"0", "0-1", "0-3"} {
+		cpus := spec.CPUAllocation{Platform: platform, Isolate: true}
+		found := r.Kernel.Addons.Select([]string{cpus.IsolationAddon()})
+		if want := cpus.IsolationArguments(0); len(found) != 1 || !slices.Equal(found[0].Arguments, want) {
+			t.Errorf("%s: got %v, want %v", cpus.IsolationAddon(), found, want)
 		}
 	}
 }

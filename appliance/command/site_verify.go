@@ -29,8 +29,10 @@ func siteVerifyCommand() *cobra.Command {
 			"  CHECK       MEASURES                                WARNING     FAILURE\n" +
 			"  clock       offset from the active controller       50 ms       500 ms\n" +
 			"  fsync       99th percentile on the system disk      10 ms       250 ms\n" +
-			"  latency     worst wakeup on the platform's CPUs     100 µs      1 ms\n" +
+			"  latency     worst wakeup of a real-time thread      100 µs      1 ms\n" +
 			"  throughput  one TCP connection to the next host     500 Mbit/s  100 Mbit/s\n\n" +
+			"The latency is that of the isolated CPUs that no pod or VM has for itself, with any kernel. On a host " +
+			"without isolated CPUs, it is that of the platform's.\n\n" +
 			"The network checks use TCP and UDP port 7446 between the hosts of each subnet. They do not cover " +
 			"routers or the networks of VMs. The test pods and VMs need no download, and their names begin with " +
 			"roost-verify.\n\n" +

@@ -42,6 +42,10 @@ func (p *page) hostSetting() (hostSetting, error) {
 }
 
 func cpuInputs(c *spec.Config) ([]input, error) {
+	isolate := ""
+	if c.CPU.Isolate {
+		isolate = "yes"
+	}
 	return []input{
 		{
 			Name: "platform", Label: "CPUs of the platform", Example: "0-1", Value: string(c.CPU.Platform),
@@ -51,12 +55,17 @@ func cpuInputs(c *spec.Config) ([]input, error) {
 			Name: "vms", Label: "CPUs of VMs", Example: "4-7,12", Value: string(c.CPU.Machines),
 			Hint: "Pods get the rest. If empty, VMs and pods share the CPUs that the platform leaves.",
 		},
+		{
+			Name: "isolate", Label: "Low latency", Value: isolate,
+			Checks: []option{{"yes", "Isolate all CPUs but the platform's"}},
+			Hint:   "They lose the timer tick and managed interrupts. Exclusive CPUs of pods are entire cores.",
+		},
 	}, nil
 }
 
 func setCPUs(c *spec.Config, values []string) error {
 	list := func(text string) spec.CPUs { return spec.CPUs(strings.Join(strings.Fields(text), "")) }
-	c.CPU = spec.CPUAllocation{Platform: list(values[0]), Machines: list(values[1])}
+	c.CPU = spec.CPUAllocation{Platform: list(values[0]), Machines: list(values[1]), Isolate: values[2] != ""}
 	return nil
 }
 

@@ -250,6 +250,9 @@ func summarizeCPUs(r *spec.Resources) (out []string) {
 	if r.CPU.Machines != "" {
 		out = append(out, "VMs: "+string(r.CPU.Machines))
 	}
+	if r.CPU.Isolate {
+		out = append(out, "All but the platform's are isolated")
+	}
 	return orElse(out, "Shared by all")
 }
 

@@ -77,6 +77,10 @@ type CPUAllocation struct {
 	// Machines is the CPU list for VMs; pods get the rest. It requires platform. If empty, VMs and pods share the CPUs
 	// that the platform leaves.
 	Machines CPUs `json:"machines,omitempty" example:"4-7,12"`
+	// Isolate also takes the timer tick, RCU callbacks and managed interrupts off all CPUs but the platform's.
+	// Exclusive CPUs of pods are then entire cores. It requires platform, and a kernel add-on for that list in the
+	// release.
+	Isolate bool `json:"isolate,omitempty"`
 }
 
 // HugePages reserves huge pages of one size.
@@ -188,6 +192,9 @@ func (r *Resources) Validate() error {
 			return fmt.Errorf("cannot reserve CPUs %q for VMs beside the platform's: %v",
 				string(r.CPU.Machines), err)
 		}
+	}
+	if err := r.CPU.validateIsolation(); err != nil {
+		return err
 	}
 	if r.Memory.Machines < 0 {
 		return fmt.Errorf("cannot reserve %d MiB of memory for VMs", r.Memory.Machines)

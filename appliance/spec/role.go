@@ -22,7 +22,7 @@ func operatorSettings() map[reflect.Type]string {
 		reflect.TypeFor[System]():     "timeZone ptp",
 
 		reflect.TypeFor[AlarmKind]():     "limit worse after quiet severity off",
-		reflect.TypeFor[CPUAllocation](): "platform machines",
+		reflect.TypeFor[CPUAllocation](): "platform machines isolate",
 		reflect.TypeFor[Device]():        "name pci id functions driver for physical shares",
 		reflect.TypeFor[Fencing]():       "lease power partial silence bootTime",
 		reflect.TypeFor[HugePages]():     "size count node",

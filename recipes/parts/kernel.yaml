@@ -8,6 +8,10 @@ kernel:
     - cryptomgr.notests              # no self-tests of algorithms, as upstream's default; fips=1 overrides it
   addons:                            # off unless a site or host selects them with kernelAddons
     - {name: iommu-passthrough, arguments: [intel_iommu=on, iommu=pt]}    # for SR-IOV and vfio
+    # The setting isolate selects the one that is named for the platform's CPUs. N is the last CPU.
+    - {name: isolate-except-0, arguments: [nohz_full=1-N, "isolcpus=managed_irq,1-N", irqaffinity=0]}
+    - {name: isolate-except-0-1, arguments: [nohz_full=2-N, "isolcpus=managed_irq,2-N", irqaffinity=0-1]}
+    - {name: isolate-except-0-3, arguments: [nohz_full=4-N, "isolcpus=managed_irq,4-N", irqaffinity=0-3]}
     - {name: no-aspm, arguments: [pcie_aspm.policy=performance]}          # PCIe links stay powered
     - {name: no-deep-idle, arguments: [intel_idle.max_cstate=1, processor.max_cstate=1]}    # frozen: parameter name
     - {name: nosmt, arguments: [nosmt]}                                   # one thread on each core

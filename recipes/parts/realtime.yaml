@@ -1,4 +1,4 @@
-# Debian's PREEMPT_RT kernel. CPU isolation and huge pages are set at run time from the host's configuration. This file
+# Debian's PREEMPT_RT kernel. CPU isolation and huge pages follow from the host's configuration. This file
 # has only the boot parameters that suit every host.
 kernel:
   flavour: realtime

@@ -363,8 +363,8 @@ units:
       NoNewPrivileges=yes
       ProtectHome=yes
       SystemCallArchitectures=native
-    # The daemon starts it for roost site verify, and only with a real-time kernel. Like all services, it stays on the
-    # platform's CPUs. A failure is a result of the check, and must not fail the host's health gate.
+    # The daemon starts it for roost site verify, and only with a real-time kernel or isolated CPUs. A rendered drop-in
+    # lets it reach those. A failure is a result of the check, and must not fail the host's health gate.
     roost-latency.service: |
       [Unit]
       Description=Measure the scheduling latency

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 
 	"roost/appliance/api"
 	"roost/appliance/spec"
@@ -53,22 +51,7 @@ type CPUSet struct {
 }
 
 // List returns the CPUs in the list format of cpuset(7).
-func (s CPUSet) List() string {
-	var parts []string
-	for rest := s.CPUs; len(rest) > 0; {
-		n := 1
-		for n < len(rest) && rest[n] == rest[0]+n {
-			n++
-		}
-		part := strconv.Itoa(rest[0])
-		if n > 1 {
-			part += "-" + strconv.Itoa(rest[n-1])
-		}
-		parts = append(parts, part)
-		rest = rest[n:]
-	}
-	return strings.Join(parts, ",")
-}
+func (s CPUSet) List() string { return string(spec.CPUList(s.CPUs)) }
 
 // HugePages is the huge pages of one size.
 type HugePages struct {

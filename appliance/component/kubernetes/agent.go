@@ -141,6 +141,7 @@ func (a *Agent) configured(c *spec.Config, memory int64) plan {
 		snapshots: a.hasVolumes(c) && a.hasPart(snapshotsPart), aligned: len(c.Devices.For(spec.ForPods)) > 0}
 	p.protection = a.protectionOf(c, memory)
 	p.egress = egressEnvironment(c)
+	p.entireCores = c.CPU.Isolate
 	if machines := string(c.CPU.Machines); c.OpenStack != nil && a.RunsWorkloads && machines != "" {
 		p.reservedCPUs += "," + machines
 		p.strictCPUs = true

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"roost/appliance/component/kubernetes/kube"
 )
 
 // The kubelet stores the CPU assignments of pods in a state file, and does not start if the policy, the reserved CPUs
@@ -13,6 +15,19 @@ const (
 	cpuState      = "var/lib/kubelet/cpu_manager_state"
 	cpuLayoutFile = "processors" // frozen: name of a stored file
 )
+
+// cpuOptions returns the options of the static policy. The state remains valid if full-pcpus-only changes, and running
+// containers keep their CPUs.
+func (p plan) cpuOptions() kube.Object {
+	options := kube.Object{}
+	if p.strictCPUs {
+		options["strict-cpu-reservation"] = "true"
+	}
+	if p.entireCores {
+		options["full-pcpus-only"] = "true"
+	}
+	return options
+}
 
 // cpuLayout returns the inputs of the CPU manager's state; empty without the static policy.
 func (r *reconciler) cpuLayout() (string, error) {

@@ -32,7 +32,9 @@
 //
 // If the configuration reserves CPUs for the platform, the kubelet runs on those, and gives pods that request integer
 // CPUs exclusive use of others (static CPU manager policy). The CPU manager's state file is deleted when the
-// reservation changes, because the kubelet would not start with it.
+// reservation changes, because the kubelet would not start with it. On a host that isolates CPUs, exclusive CPUs are
+// entire cores (full-pcpus-only). The scheduler does not know that rule, so pods that the kubelet rejects raise an
+// alarm.
 //
 // At a restart or an orderly shutdown, the kubelet terminates pods first, critical ones last: with preStop hooks,
 // SIGTERM and their grace periods, up to two and a half minutes. As usual in Kubernetes, terminated pods are replaced

@@ -29,6 +29,7 @@ type plan struct {
 	// reserved CPUs, which no pod gets exclusively; empty: pods have no exclusive CPUs
 	reservedCPUs string
 	strictCPUs   bool // the reserved CPUs include the CPUs of VMs, so no pod runs on them
+	entireCores  bool // exclusive CPUs are entire cores, so that no other workload runs on a sibling
 	cpuManaged   bool // CPUs are reserved, or once were
 	aligned      bool // pods have devices, which are aligned with their CPUs
 	volumes      bool // pods have volumes on Ceph
@@ -159,8 +160,8 @@ func (p plan) kubelet() kube.Object {
 		// Guaranteed pods with integer CPU requests get exclusive CPUs; all others share the rest.
 		settings["cpuManagerPolicy"] = "static"
 		settings["reservedSystemCPUs"] = p.reservedCPUs
-		if p.strictCPUs {
-			settings["cpuManagerPolicyOptions"] = kube.Object{"strict-cpu-reservation": "true"}
+		if options := p.cpuOptions(); len(options) > 0 {
+			settings["cpuManagerPolicyOptions"] = options
 		}
 	}
 	return settings

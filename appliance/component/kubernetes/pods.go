@@ -23,11 +23,43 @@ const (
 	terminateTimeout = 10 * time.Minute // time after the pod's grace period
 )
 
+// isMisaligned reports whether the kubelet has rejected a pod because it cannot give it entire cores.
+func isMisaligned(p *kube.Pod) bool {
+	return p.Status.Phase == "Failed" && p.Status.Reason == "SMTAlignmentError" && p.Metadata.Deleted.IsZero()
+}
+
+// misalignedPods returns the key of the newest misaligned pod of each workload, unless a pod that is not older has
+// started. Rejected pods remain after their workload has been corrected.
+func misalignedPods(pods map[string]kube.Pod) map[string]bool {
+	newest := map[string]string{} // keys of pods, by workload
+	started := map[string]time.Time{}
+	for _, key := range slices.Sorted(maps.Keys(pods)) {
+		p := pods[key]
+		_, name := p.Workload()
+		id := p.Metadata.Namespace + "/" + name
+		created := p.Metadata.Created
+		switch {
+		case isMisaligned(&p) && !created.Before(pods[newest[id]].Metadata.Created):
+			newest[id] = key
+		case (p.Status.Phase == "Running" || p.Status.Phase == "Succeeded") && created.After(started[id]):
+			started[id] = created
+		}
+	}
+	keys := map[string]bool{}
+	for id, key := range newest {
+		keys[key] = started[id].Before(pods[key].Metadata.Created)
+	}
+	return keys
+}
+
 // podFailure returns why a pod is failing and, if known, since when. The reason is empty for a pod that is healthy, has
 // finished, or may still start.
 func podFailure(p *kube.Pod, now time.Time) (cause string, since time.Time) {
 	m := p.Metadata
 	switch {
+	case isMisaligned(p):
+		return "its node gives pods only entire cores; request a multiple of the threads of a core, and no more " +
+			"than are free", m.Created
 	case p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed":
 		return "", since
 	case !m.Deleted.IsZero() && now.Sub(m.Deleted) > terminateTimeout:
@@ -108,9 +140,10 @@ type failing struct {
 // failingWorkloads returns the workloads with failing pods, so that a Deployment raises one alarm instead of 500.
 func failingWorkloads(pods map[string]kube.Pod, now time.Time) []*failing {
 	found := map[string]*failing{}
+	misaligned := misalignedPods(pods)
 	for _, key := range slices.Sorted(maps.Keys(pods)) {
 		p := pods[key]
-		if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" {
+		if p.Status.Phase == "Succeeded" || p.Status.Phase == "Failed" && !misaligned[key] {
 			continue
 		}
 		kind, name := p.Workload()

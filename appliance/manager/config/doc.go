@@ -32,10 +32,11 @@
 //
 // CPUs and memory are also assigned through files, during boot: systemd confines system services to the platform's
 // CPUs, and systemd-tmpfiles moves interrupts and kernel work queues there and reserves huge pages. If fragmentation
-// prevents reserving all pages, the inventory shows it.
+// prevents reserving all pages, the inventory shows it. Only the isolation of the other CPUs needs kernel arguments;
+// the platform's CPUs determine the signed add-on that has them.
 //
 // Promises: the same configuration yields the same bytes; a configuration that [spec.Config.Validate] accepts cannot
-// inject other settings into any file. Rejected: isolcpus= and hugepages= on the kernel command line (it is signed,
-// and the same on all hosts); templates (a value with a newline would become another setting); editing files in place
-// (the result would depend on history).
+// inject other settings into any file. Rejected: hugepages= on the kernel command line (it is signed, and the same on
+// all hosts); a list of isolated CPUs (the kubelet assigns any CPU that is not reserved); templates (a value with a
+// newline would become another setting); editing files in place (the result would depend on history).
 package config

@@ -57,6 +57,8 @@ func (m *Manager) planHost(tx *store.Tx, v *converter, change hostChange, patch,
 		"No SSH key remains: SSH login is impossible.")
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
 		"CPUs and huge pages change at the next boot; restart the host with roost host restart.")
+	warn(next.Kubernetes != nil && next.CPU.Isolate && !have.CPU.Isolate,
+		"Exclusive CPUs of pods become entire cores: with SMT, the host rejects new pods that ask for a part of one.")
 	warn(!reflect.DeepEqual(have.SwitchDPDK(), next.SwitchDPDK()),
 		"DPDK changes at the next boot; lock the host first, and then restart it with roost host restart.")
 	warn(have.OpenStack != nil && next.OpenStack != nil && have.OpenStack.DedicatedCPUs != next.OpenStack.DedicatedCPUs,

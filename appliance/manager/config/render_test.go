@@ -63,6 +63,8 @@ func TestResources(t *testing.T) {
 			"-- etc/systemd/system/init.scope.d/50-roost.conf --\n[Scope]\nAllowedCPUs=0-1,33\n" +
 				"-- etc/systemd/system/system.slice.d/50-roost.conf --\n[Slice]\nAllowedCPUs=0-1,33\n" +
 				"-- etc/systemd/system/user.slice.d/50-roost.conf --\n[Slice]\nAllowedCPUs=0-1,33\n" +
+				"-- etc/systemd/system/roost-latency.service.d/50-roost.conf --\n" +
+				"[Service]\nSlice=latency.slice\nCPUAffinity=0-1,33\n" +
 				"-- etc/tmpfiles.d/roost.conf --\n" +
 				"w- /proc/irq/default_smp_affinity - - - - 00000002,00000003\n" +
 				"w- /proc/irq/*/smp_affinity_list - - - - 0-1,33\n" +

@@ -325,7 +325,8 @@ func (m *Manager) checkChange(tx *store.Tx, v *converter, change hostChange, sit
 		return err
 	}
 	err := cmp.Or(m.checkSystem(tx, h, have, next), checkAddons(h, have, next), checkProxy(h, have, next),
-		checkDevices(tx, h, have, next), checkSystemDisk(tx, h, have, next), checkCPUModel(h, have, next))
+		checkDevices(tx, h, have, next), checkSystemDisk(tx, h, have, next), checkCPUModel(h, have, next),
+		checkIsolation(tx, h, have, next))
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,9 @@ func resources(r *spec.Resources) (files []File) {
 			files = append(files,
 				File{unitDir + unit.name + dropIn, 0o644, "[" + unit.section + "]\nAllowedCPUs=" + cpus + "\n"})
 		}
+		// The measurement of roost site verify starts on the platform's CPUs, and moves threads to isolated ones.
+		files = append(files, File{unitDir + "roost-latency.service" + dropIn, 0o644,
+			"[Service]\nSlice=latency.slice\nCPUAffinity=" + cpus + "\n"})
 		list, _ := r.CPU.Platform.Numbers() // already validated
 		set("/proc/irq/default_smp_affinity", mask(list))
 		set("/proc/irq/*/smp_affinity_list", cpus)

@@ -26,12 +26,18 @@ func checkAddons(tx *store.Tx, release *api.Release, hosts []*api.Host) *api.Pro
 		if config == nil || running == nil {
 			continue
 		}
-		for _, name := range config.KernelAddons {
-			if err := release.Declaration.CheckAddon(name); err != nil && running.Declaration.CheckAddon(name) == nil {
-				return &api.Problem{
-					Kind: api.Conflict, Detail: fmt.Sprintf("it has %v, and host %s uses that add-on", err, h.Name),
-					Hint: "add it to kernel.addons in the recipe, or remove it from kernelAddons in the configuration",
-				}
+		for _, name := range config.Addons() {
+			err := release.Declaration.CheckAddon(name)
+			if err == nil || running.Declaration.CheckAddon(name) != nil {
+				continue
+			}
+			remedy := "remove it from kernelAddons"
+			if name == config.CPU.IsolationAddon() {
+				remedy = "unset processors.isolate" // frozen: JSON name
+			}
+			return &api.Problem{
+				Kind: api.Conflict, Detail: fmt.Sprintf("it has %v, and host %s uses that add-on", err, h.Name),
+				Hint: "add it to kernel.addons in the recipe, or " + remedy + " in the configuration",
 			}
 		}
 	}

@@ -34,6 +34,17 @@ func TestUpdateNeedsAddons(t *testing.T) {
 	if got := planOf(t, m, "11"); strings.Contains(got, "cannot") {
 		t.Error(got)
 	}
+	write(t, s, func(tx *store.Tx) {
+		h := store.Hosts().Get(tx, "w0")
+		h.Software.Running.Declaration.Addons = []string{"isolate-except-0"}
+		store.Hosts().Put(tx, h)
+		c := &spec.Config{Schema: 1}
+		c.CPU = spec.CPUAllocation{Platform: "0", Isolate: true}
+		store.Configs().PutAs(tx, "w0", c)
+	})
+	if got := planOf(t, m, "11"); !strings.Contains(got, `no kernel add-on "isolate-except-0", only nosmt`) {
+		t.Error(got)
+	}
 }
 
 type bootedHost struct {

@@ -38,7 +38,7 @@ func (d *daemon) addons(a *api.Assignment, p *parts, restarts *host.Restarts) (*
 		if c == nil {
 			return nil, errors.Join(errors.New("this host has no usable configuration"), err)
 		}
-		return c.KernelAddons, nil
+		return c.Addons(), nil
 	}
 	p.engine.Declaration.Addons = addons.Available.Names() // the software agent reports the same declaration
 	agent := &software.AddonAgent{

@@ -29,6 +29,21 @@
         - do: Check the room temperature.
       causes: [fan-failed]
 
+    - id: cpu-not-isolated
+      title: CPUs are not isolated
+      entity: host
+      severity: minor
+      after: 5m
+      means: The running kernel does not isolate exactly the CPUs that the configuration leaves to workloads.
+      effect: Timer ticks and interrupts can delay real-time workloads.
+      remedy:
+        - do: Restart the host, if the configuration has changed since its boot.
+          run: roost host restart HOST --wait
+        - do: Otherwise, remove other kernel add-ons or arguments that have nohz_full or isolcpus.
+          run: roost host config HOST --edit
+      service: minor
+      causes: [kernel-addons-failed]
+
     - id: memory-short
       title: Memory is low
       entity: host

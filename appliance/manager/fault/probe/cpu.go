@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/prometheus/procfs"
+
+	"roost/appliance/linux"
 )
 
-// cpuProbe checks the platform's CPU usage and thermal throttling.
+// cpuProbe checks the platform's CPU usage, thermal throttling, and the isolation of CPUs.
 type cpuProbe struct {
 	probes    *Probes
 	last      cpuTime
@@ -33,8 +35,12 @@ func (l *cpuProbe) check(_ context.Context, f *result) {
 		})
 	}
 	l.last = now
-	if !l.probes.Contained {
-		l.throttling(t, f)
+	if l.probes.Contained {
+		return
+	}
+	l.throttling(t, f)
+	if err := linux.CheckIsolation(l.probes.Root, f.config.CPU); err != nil {
+		f.add("cpu-not-isolated", "", err.Error())
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"roost/appliance/spec"
 )
 
 func TestProcessors(t *testing.T) {
@@ -89,6 +91,38 @@ func TestThermalLimit(t *testing.T) {
 		var want []string
 		if test.hot {
 			want = lines("minor cpu-throttled: worker-0: the CPUs are overheating and throttled")
+		}
+		h.want(name, h.after(0, (&cpuProbe{probes: h.Probes}).check), want...)
+	}
+}
+
+func TestIsolation(t *testing.T) {
+	const line = "quiet nohz_full=2-N isolcpus=managed_irq,2-N"
+	for name, test := range map[string]struct {
+		isolate                        bool
+		online, tickless, line, report string
+	}{
+		"not configured":       {false, "0-7", "(null)", "quiet", ""},
+		"by an own add-on":     {false, "0-7", "4-7", "nohz_full=4-7", ""},
+		"isolated":             {true, "0-7", "2-7", line, ""},
+		"siblings are offline": {true, "0-3", "2-7", line, ""},
+		"before the restart":   {true, "0-7", "(null)", "quiet", "the isolated CPUs are none instead of 2-7"},
+		"another add-on": {true, "0-7", "4-7", "nohz_full=4-7 " + line,
+			"the isolated CPUs are 4-7 instead of 2-7"},
+		"no CPU remains": {true, "0-1", "2-3", line,
+			"no CPU is isolated, because the platform has all that are online"},
+		"only the tick": {true, "0-7", "2-7", "nohz_full=2-N",
+			"CPUs 2-7 still get managed interrupts, because isolcpus=managed_irq does not have the list of nohz_full"},
+	} {
+		h := newHost(t, map[string]string{
+			"sys/devices/system/cpu/online":    test.online + "\n",
+			"sys/devices/system/cpu/nohz_full": test.tickless + "\n",
+			"proc/cmdline":                     test.line + "\n",
+		})
+		h.config.CPU = spec.CPUAllocation{Platform: "0-1", Isolate: test.isolate}
+		var want []string
+		if test.report != "" {
+			want = lines("minor cpu-not-isolated: worker-0: " + test.report)
 		}
 		h.want(name, h.after(0, (&cpuProbe{probes: h.Probes}).check), want...)
 	}

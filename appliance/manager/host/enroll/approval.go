@@ -311,7 +311,9 @@ func (m *Manager) assign(
 	}
 	bridgeLAN(config, h, inventory)
 	if a.Resources != nil {
+		isolates := config.CPU.Isolate && a.Resources.CPU.Platform != "" // no flag overrides it
 		config.Resources = *a.Resources
+		config.CPU.Isolate = config.CPU.Isolate || isolates
 	}
 	if err := config.Validate(); err != nil {
 		return api.Invalid.Wrap(err)

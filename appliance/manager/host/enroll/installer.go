@@ -130,7 +130,7 @@ func (i *Installer) installDisk(
 		Files:    files,
 		Wipe:     a.Wipe,
 		Seed:     seed,
-		Addons:   a.Config.KernelAddons,
+		Addons:   a.Config.Addons(),
 	})
 	if errors.Is(err, install.ErrNotBlank) {
 		err = fmt.Errorf("%w; %s", err, i.remedy(a))

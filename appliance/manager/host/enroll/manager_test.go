@@ -177,7 +177,7 @@ func TestApproveResources(t *testing.T) {
 	d := newDesk(t, func(c *enroll.Config) {
 		c.Configure = func(*store.Tx, string) *spec.Config {
 			return &spec.Config{
-				Shared: spec.Shared{Resources: spec.Resources{CPU: spec.CPUAllocation{Platform: "0-1"}}},
+				Shared: spec.Shared{Resources: spec.Resources{CPU: spec.CPUAllocation{Platform: "0-1", Isolate: true}}},
 			}
 		}
 	})
@@ -233,7 +233,7 @@ func TestApproveResources(t *testing.T) {
 			t.Fatal(err)
 		}
 		a, err := trust.Open(grant, trust.Expect{Root: d.pin, Key: key.Fingerprint(), Nonce: key.Nonce})
-		if err != nil || a.Config.CPU.Platform != test.want {
+		if err != nil || a.Config.CPU != (spec.CPUAllocation{Platform: test.want, Isolate: test.want != ""}) {
 			t.Errorf("%s: got %+v, %v", test.name, a.Config.Resources, err)
 		}
 	}

@@ -56,7 +56,7 @@ func TestResetOfAnotherBoot(t *testing.T) {
 }
 
 func TestLatency(t *testing.T) {
-	out, err := worstLatency(t.Context(), 200*time.Millisecond)
+	out, err := worstLatency(t.Context(), t.TempDir(), 200*time.Millisecond)
 	t.Log(out.Value, "us in", out.Text, err)
 	if !errors.Is(err, unix.EPERM) && (err != nil || out.Value <= 0) {
 		t.Error("no measurement, although real-time priorities are allowed")

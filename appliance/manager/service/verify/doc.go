@@ -38,6 +38,9 @@ const (
 	kindReset      = "reset"
 )
 
+// codeNotIsolated is the code of an outcome if the kernel does not isolate the configured CPUs.
+const codeNotIsolated = "not-isolated"
+
 // task is an order to measure something. A new one cancels the previous one.
 type task struct {
 	ID   string `json:"id"`
@@ -58,6 +61,7 @@ type task struct {
 type outcome struct {
 	ID      string `json:"id"`
 	Error   string `json:"error,omitempty"`
+	Code    string `json:"code,omitempty"`    // cause of the error, if it has its own remedy
 	Skipped string `json:"skipped,omitempty"` // why the task does not apply
 
 	Value float64       `json:"value,omitempty"` // value in the unit of the check

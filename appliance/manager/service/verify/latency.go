@@ -2,6 +2,7 @@ package verify
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"roost/appliance/linux"
+	"roost/appliance/spec"
 )
 
 const (
@@ -27,9 +29,13 @@ const (
 )
 
 func (a *Agent) measureLatency(ctx context.Context) (out outcome, err error) {
-	version, err := os.ReadFile(filepath.Join(a.Root, "proc/version"))
-	if err != nil || !bytes.Contains(version, []byte("PREEMPT_RT")) {
-		return outcome{Skipped: "it has no real-time kernel"}, nil
+	cpus := cmp.Or(a.Config(), &spec.Config{}).CPU
+	if err := linux.CheckIsolation(a.Root, cpus); err != nil {
+		return outcome{Code: codeNotIsolated}, err
+	}
+	version, _ := os.ReadFile(filepath.Join(a.Root, "proc/version"))
+	if !cpus.Isolate && !bytes.Contains(version, []byte("PREEMPT_RT")) {
+		return outcome{Skipped: "it has no real-time kernel, and no isolated CPUs"}, nil
 	}
 	file := filepath.Join(a.Root, latencyFile)
 	_ = os.Remove(file) // of the previous run
@@ -43,12 +49,12 @@ func (a *Agent) measureLatency(ctx context.Context) (out outcome, err error) {
 	return out, json.Unmarshal(b, &out)
 }
 
-// RecordLatency measures the worst wakeup latency of a real-time thread on each CPU that this process may use, like
+// RecordLatency measures the worst wakeup latency of a real-time thread on each CPU of [latencyCPUs], like
 // cyclictest, and writes it for the [Agent]. The process must run with GODEBUG=asyncpreemptoff=1.
 func RecordLatency(ctx context.Context, root string) error {
 	debug.SetGCPercent(-1)
 	_ = unix.Mlockall(unix.MCL_CURRENT | unix.MCL_FUTURE | unix.MCL_ONFAULT) // hosts have no swap
-	out, err := worstLatency(ctx, latencyTime)
+	out, err := worstLatency(ctx, root, latencyTime)
 	if err != nil {
 		out.Error = err.Error()
 	}
@@ -57,26 +63,29 @@ func RecordLatency(ctx context.Context, root string) error {
 }
 
 // worstLatency returns microseconds.
-func worstLatency(ctx context.Context, d time.Duration) (outcome, error) {
-	var allowed unix.CPUSet
-	if err := unix.SchedGetaffinity(0, &allowed); err != nil {
+func worstLatency(ctx context.Context, root string, d time.Duration) (outcome, error) {
+	cpus, label, err := latencyCPUs(root)
+	if err != nil {
 		return outcome{}, err
+	}
+	if len(cpus) == 0 {
+		return outcome{Skipped: "workloads have all of its isolated CPUs; lock the host to measure them"}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
-	n := allowed.Count()
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(n + 1)) // each thread keeps its P while it sleeps
-	worst := make([]time.Duration, n)
-	failures := make([]error, n)
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(len(cpus) + 1)) // each thread keeps its P while it sleeps
+	worst := make([]time.Duration, len(cpus))
+	failures := make([]error, len(cpus))
 	var threads sync.WaitGroup
-	for i, cpu := 0, 0; i < n; cpu++ {
-		if at := i; allowed.IsSet(cpu) {
-			threads.Go(func() { worst[at], failures[at] = measureCPU(ctx, cpu) })
-			i++
-		}
+	for i, cpu := range cpus {
+		threads.Go(func() { worst[i], failures[i] = measureCPU(ctx, cpu) })
 	}
 	threads.Wait()
-	out := outcome{Value: float64(slices.Max(worst).Microseconds()), Text: fmt.Sprintf("%s on %d CPUs", d, n)}
+	slowest := slices.Index(worst, slices.Max(worst))
+	out := outcome{
+		Value: float64(worst[slowest].Microseconds()),
+		Text:  fmt.Sprintf("%s on %s %s; CPU %d was the slowest", d, label, spec.CPUList(cpus), cpus[slowest]),
+	}
 	return out, errors.Join(slices.Compact(failures)...)
 }
 

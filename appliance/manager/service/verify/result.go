@@ -160,6 +160,9 @@ func judgeFsync(out outcome) api.CheckResult {
 }
 
 func judgeLatency(out outcome) api.CheckResult {
+	if out.Code == codeNotIsolated {
+		return failed(kindLatency, out.Error, "Restart the host. If that does not help, see roost alarm list.")
+	}
 	return measurement{
 		check: kindLatency, unit: "us", detail: "at worst, in " + out.Text,
 		remedy: "Select the firmware's low-latency profile, and turn off deep C-states and sources of SMIs.",
