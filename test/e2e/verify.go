@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"roost/appliance/api"
 )
@@ -48,4 +49,15 @@ func (s *Site) Verify(
 		}
 	}
 	return &v, errors.Join(faults...)
+}
+
+// CheckLatency runs roost site verify, and checks that the latency check of a host has a text.
+func (s *Site) CheckLatency(ctx context.Context, host, want string) error {
+	v, err := s.Verify(ctx, nil)
+	if err == nil && !slices.ContainsFunc(v.Results, func(r api.CheckResult) bool {
+		return r.Name == host && r.Check == "latency" && strings.Contains(r.Detail, want)
+	}) {
+		err = fmt.Errorf("the latency check of %s does not report %q", host, want)
+	}
+	return err
 }

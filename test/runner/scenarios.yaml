@@ -161,12 +161,13 @@
   - {name: addons, tier: soak, where: VM, limit: 30m,
      packages: [./test/e2e/boot], tests: [TestAddons],
      shows: "kernel add-ons: a VM with Secure Boot loads signed ones only, and survives a fatal one; a site
-             selects them"}
-  - {name: realtime, tier: soak, where: VM, limit: 80m, after: kubernetes-build,
+             selects them; an isolated CPU loses the tick, RCU's threads and managed interrupts, and site verify
+             measures on it"}
+  - {name: realtime, tier: soak, where: VM, limit: 90m, after: kubernetes-build,
      packages: [./test/e2e/kubernetes], tests: [TestRealtime],
-     shows: "a VM with the real-time kernel divides its CPUs and memory; a pod has a CPU and huge pages of its
-             own; a pod that fills the memory spares the platform; NFS and local volumes, and a restart without the
-             NFS server"}
+     shows: "a VM with the real-time kernel divides its CPUs and memory; a pod has an isolated core and huge pages
+             of its own, and site verify measures beside it; a pod that fills the memory spares the platform; NFS and
+             local volumes, and a restart without the NFS server"}
   - name: platforms
     tier: soak
     where: VM

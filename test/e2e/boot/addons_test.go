@@ -19,11 +19,12 @@ import (
 )
 
 // TestAddons checks kernel add-ons against the firmware, loader and stub in a VM, and against roostd in a container.
+// A second VM isolates a CPU.
 func TestAddons(t *testing.T) {
 	s := start(t, "addons")
 	s.BuildEdge()
 	s.Build("2", "edge-addons")
-	s.MakeSite(e2e.Containers("1"))
+	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), isolatingVM()})
 	vm := &addonVM{site: s}
 	s.Step("make a VM from the disk image", vm.create)
 	s.Step("with Secure Boot, its kernel gets the signed add-ons and not the unsigned one", vm.trySigned)
@@ -32,6 +33,7 @@ func TestAddons(t *testing.T) {
 	s.Step("a selected add-on waits for a restart, and is then committed", s.selectAddon)
 	s.Step("update it", s.UpdateAll("2", "controller-0"))
 	s.Step("the new release has the add-on", func(ctx context.Context) error { return s.awaitAddon(ctx, "edge_2.1.0") })
+	s.isolationSteps()
 }
 
 // addonVM belongs to no site. The test changes its EFI system partition while it is off.
@@ -129,7 +131,7 @@ func (s *site) selectAddon(ctx context.Context) error {
 	if err := os.WriteFile(s.Path("typo.yaml"), []byte("kernelAddons: [nosmp]\n"), 0o600); err != nil {
 		return err
 	}
-	known := []string{"only iommu-passthrough, no-aspm"}
+	known := []string{"only iommu-passthrough, ", "no-aspm"}
 	if err := s.Refused(ctx, known, "site", "config", "--file", s.Path("typo.yaml")); err != nil {
 		return err
 	}

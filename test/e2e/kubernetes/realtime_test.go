@@ -4,26 +4,31 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"roost/appliance/api"
 	"roost/appliance/lab"
+	"roost/appliance/spec"
 	"roost/test/e2e"
 )
 
-// TestRealtime divides the CPUs and memory of a VM with the real-time kernel, and gives a pod a CPU and huge pages of
+// TestRealtime divides the CPUs and memory of a VM with the real-time kernel, and gives a pod a core and huge pages of
 // its own. The VM is a worker, because emulated CPUs are too slow for the API server. The platform has two of them, as
 // in [TestDevices].
 func TestRealtime(t *testing.T) {
 	s := start(t, "realtime")
 	s.Virtual = true
 	s.Build("1", "realtime")
-	s.MakeSite([]e2e.Machine{e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 4, Memory: 5 << 30})},
-		"--kubernetes")
+	s.MakeSite([]e2e.Machine{
+		e2e.Container("c1", "1"), e2e.VM(lab.Spec{Name: "m2", CPUs: 6, Threads: 2, Memory: 5 << 30}),
+	}, "--kubernetes")
 	s.Step("install the first controller", s.InstallController)
 	s.Step("give the site an SSH key", s.AllowLogin)
 	s.Step("a VM boots from the network, and becomes a worker", s.joinWorker("0-1", "2Mi=64"))
+	s.Step("it restarts with isolated CPUs", s.isolateCPUs)
 	s.Step("its kernel keeps the platform on CPUs 0 and 1", s.checkPartition)
 	s.Step("a service on the worker responds at its name", func(ctx context.Context) error {
 		if _, err := s.Kubectl(ctx, "", "cordon", "controller-0"); err != nil {
@@ -32,11 +37,29 @@ func TestRealtime(t *testing.T) {
 		// On emulated CPUs, kube-proxy may add an endpoint many seconds after its pod is ready.
 		return s.Poll(ctx, 5*time.Second, func() error { return s.CheckService(ctx) })
 	})
-	s.Step("a pod has a CPU and huge pages of its own", s.checkExclusiveCPU)
+	s.Step("a pod that asks for half a core is rejected, and raises an alarm", s.rejectHalfCore)
+	s.Step("a pod has a core and huge pages of its own", s.checkExclusiveCPU)
 	s.Step("cyclictest runs in that pod", s.measureLatency)
+	s.Step("roost site verify measures on the other isolated core", s.verifyFreeCore)
 	s.Step("the kernel limits the memory, PIDs and open files of pods", s.checkPodLimits)
 	s.Step("a pod that fills the memory raises an alarm, and spares the platform", s.fillMemory)
 	s.nfsSteps()
+}
+
+func (s *site) isolateCPUs(ctx context.Context) error {
+	if err := s.ChangeHost(ctx, "worker-0", func(c *spec.Config) { c.CPU.Isolate = true }); err != nil {
+		return err
+	}
+	pending := func(list []api.Alarm) bool { return e2e.HasAlarm(list, "kernel-addons-pending") }
+	if err := s.AwaitAlarms(ctx, pending); err != nil {
+		return err
+	}
+	start := time.Now()
+	if err := s.Roost(ctx, "host", "restart", "worker-0", "--wait"); err != nil {
+		return err
+	}
+	_, err := s.AwaitHost(ctx, "worker-0", e2e.Ready(start, "kubernetes"))
+	return err
 }
 
 // checkPartition reads the allocation of CPUs and memory from each place where the kernel has it.
@@ -44,7 +67,9 @@ func (s *site) checkPartition(ctx context.Context) error {
 	bound, err := s.Exec(ctx, s.Worker, `has() { grep -Eqx "$2" $1 || { grep -H . $1 >&2; exit 1; }; }
 		has /proc/version '.* SMP PREEMPT_RT .*'
 		has /sys/kernel/realtime 1
-		has /sys/devices/system/cpu/online 0-3
+		has /sys/devices/system/cpu/online 0-5
+		has /sys/devices/system/cpu/cpu2/topology/thread_siblings_list 2-3
+		has /sys/devices/system/cpu/nohz_full 2-5
 		has /sys/fs/cgroup/init.scope/cpuset.cpus.effective 0-1
 		has /proc/1/status 'Cpus_allowed_list:\s+0-1'
 		has /sys/fs/cgroup/system.slice/cpuset.cpus.effective 0-1
@@ -54,7 +79,7 @@ func (s *site) checkPartition(ctx context.Context) error {
 		has /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages 64
 		has /proc/meminfo 'HugePages_Total:\s+64'
 		systemd-run --quiet --wait --pipe --slice=workload cat /proc/self/status | cat >/run/workload-status
-		has /run/workload-status 'Cpus_allowed_list:\s+0-3'
+		has /run/workload-status 'Cpus_allowed_list:\s+0-5'
 		ls -d /sys/bus/pci/drivers/vfio-pci >&2
 		awk '$0 == "0-1" {n++} END {print n " of " NR}' /proc/irq/*/smp_affinity_list`)
 	if err == nil {
@@ -65,7 +90,24 @@ func (s *site) checkPartition(ctx context.Context) error {
 
 const allowedProcessors = `sed -n 's/^Cpus_allowed_list:\s*//p' /proc/self/status`
 
-// checkExclusiveCPU checks that one pod has a CPU that neither the platform nor another pod may use.
+func (s *site) rejectHalfCore(ctx context.Context) error {
+	const pod = `{apiVersion: v1, kind: Pod, metadata: {name: half}, spec: {containers: [` +
+		`{name: pause, image: "roost.local/pause:1.0", resources: {limits: {cpu: 1, memory: 64Mi}}}]}}`
+	if _, err := s.Kubectl(ctx, "---\n"+pod, "apply", "-f", "-"); err != nil {
+		return err
+	}
+	if err := s.AwaitAlarms(ctx, func(list []api.Alarm) bool {
+		return slices.ContainsFunc(list, func(a api.Alarm) bool {
+			return a.Kind == "kubernetes-pod-failing" && strings.Contains(a.Text, "entire cores")
+		})
+	}); err != nil {
+		return err
+	}
+	_, err := s.Kubectl(ctx, "", "delete", "pod", "half")
+	return err
+}
+
+// checkExclusiveCPU checks that one pod has a core that neither the platform nor another pod may use.
 func (s *site) checkExclusiveCPU(ctx context.Context) error {
 	if err := s.Apply(ctx, "control.yaml"); err != nil {
 		return err
@@ -80,8 +122,9 @@ func (s *site) checkExclusiveCPU(ctx context.Context) error {
 	var others string
 	if err := s.Poll(ctx, 5*time.Second, func() (err error) { // the kubelet updates running pods periodically
 		others, err = s.Kubectl(ctx, "", "exec", "friend-0", "--", "/usr/bin/bash", "-ec", allowedProcessors)
-		if want := map[string]string{"2": "0-1,3", "3": "0-2"}[own]; err == nil && (others != want || want == "") {
-			err = fmt.Errorf("the pod runs on CPUs %s, other pods on %s: want 2 or 3 for it alone", own, others)
+		want := map[string]string{"2-3": "0-1,4-5", "4-5": "0-3"}[own]
+		if err == nil && (others != want || want == "") {
+			err = fmt.Errorf("the pod runs on CPUs %s, other pods on %s: want a core for it alone", own, others)
 		}
 		return err
 	}); err != nil {
@@ -110,6 +153,16 @@ func (s *site) measureLatency(ctx context.Context) error {
 	}
 	s.Figure("cyclictest in the pod: minimum, average, maximum wake-up latency", strings.Join(report[1:], ", ")+" µs")
 	return nil
+}
+
+// verifyFreeCore checks only where the latency is measured.
+func (s *site) verifyFreeCore(ctx context.Context) error {
+	own, err := s.control(ctx, allowedProcessors)
+	if err != nil {
+		return err
+	}
+	want := "on isolated CPUs " + map[string]string{"2-3": "4-5", "4-5": "2-3"}[own] + ";"
+	return s.CheckLatency(ctx, "worker-0", want)
 }
 
 // control runs a shell command in the real-time pod.

@@ -1,5 +1,5 @@
-# A real-time task as a pod: a processor of its own, because it asks for a whole one and limits all it asks for, and huge pages.
-# Its programs are the host's, around pause.
+# A real-time task as a pod: a core of its own, because it asks for both threads and limits all it asks for, and huge
+# pages. Its programs are the host's, around pause.
 apiVersion: v1
 kind: Pod
 metadata: {name: control}
@@ -10,7 +10,7 @@ spec:
       image: roost.local/pause:1.0
       command: [/usr/bin/sleep, infinity]
       securityContext: {runAsUser: 0, capabilities: {add: [SYS_NICE, IPC_LOCK]}}
-      resources: {limits: {cpu: 1, memory: 128Mi, hugepages-2Mi: 32Mi}}
+      resources: {limits: {cpu: 2, memory: 128Mi, hugepages-2Mi: 32Mi}}
       volumeMounts:
         - {name: huge, mountPath: /huge}
         - {name: usr, mountPath: /usr, readOnly: true}

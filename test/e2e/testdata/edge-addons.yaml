@@ -1,5 +1,5 @@
-# Release 2 with a fatal kernel add-on. It prints its kernel command line on the console.
-include: [edge-2.yaml]
+# Release 2 with a fatal kernel add-on. It prints its kernel command line on the console, and has a login for root.
+include: [edge-2.yaml, root-login.yaml]
 name: edge
 version: 2.1.0
 kernel:
