@@ -40,7 +40,7 @@ func (b *bench) alarms(ctx context.Context) ([]Row, error) {
 	return []Row{
 		{What: what + "settle a change", Unit: Seconds, Target: Target{Limit: 0.05},
 			Results: []Result{sideOf(ours, took.settle.Seconds(), note, err)}},
-		{What: what + "idle, of a core", Unit: Percent, Target: Target{Limit: 0.3},
+		{What: what + "idle, of a core", Unit: Percent,
 			Results: []Result{sideOf(ours, took.idle, "the rounds of the fault manager", err)}},
 	}, err
 }

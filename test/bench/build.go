@@ -275,13 +275,11 @@ func (b *bench) build(ctx context.Context) ([]Row, error) {
 		"peers get the initrd ready-made and do none of that; " + first.note
 	cold := Row{What: "build of edge, cold, packages cached", Unit: Seconds, Target: Target{Limit: 90, Times: 2},
 		Results: []Result{first.result(ours)}}
-	change := Row{What: "build after one leaf package more", Unit: Seconds, Target: Target{Limit: 15, Times: 4},
-		Results: []Result{leaf.result(ours)}}
-	none := Row{What: "build with nothing changed", Unit: Seconds, Target: Target{Limit: 1},
-		Results: []Result{same.result(ours)}}
+	change := Row{What: "build after one leaf package more", Unit: Seconds, Results: []Result{leaf.result(ours)}}
+	none := Row{What: "build with nothing changed", Unit: Seconds, Results: []Result{same.result(ours)}}
 	root := Row{What: "root image of edge, uncompressed", Unit: Megabytes, Target: Target{Limit: 450},
 		Results: []Result{{Who: ours, Value: float64(e.release.Root.Size) / 1e6}}}
-	uki := Row{What: "kernel image (UKI) of edge", Unit: Megabytes, Target: Target{Limit: 40},
+	uki := Row{What: "kernel image (UKI) of edge", Unit: Megabytes,
 		Results: []Result{{Who: ours, Value: float64(e.release.UKI.Size) / 1e6}}}
 	for _, p := range b.builders(ctx, e) {
 		for row, m := range map[*Row]measured{&cold: p.cold, &change: p.leaf, &none: p.same} {

@@ -84,7 +84,7 @@ func TestFencing(t *testing.T) {
 	s.withOwner("the epochs never interleave", func(ctx context.Context, host string) error {
 		memory, err := s.Exec(ctx, s.MachineOf(host),
 			`grep -h '^Pss:' /proc/$(systemctl show -P MainPID roost-guard)/smaps_rollup`)
-		s.Figure("memory of the guard (target 15 MB)", strings.Join(strings.Fields(memory), " "))
+		s.Figure("memory of the guard", strings.Join(strings.Fields(memory), " "))
 		_, interleaved := s.writerLog(ctx)
 		return errors.Join(err, interleaved)
 	})
