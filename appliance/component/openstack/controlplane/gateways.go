@@ -35,8 +35,17 @@ const (
 func (a *Agent) PlaceGateways(ctx context.Context, log *slog.Logger) error {
 	var since, placed time.Time // times of OVN's first response, and of the last sorting
 	var known map[string]string
+	var probed []string
 	for sleep.Aligned(ctx, deployment.GatewayInterval) {
 		options := a.chassisOptions(ctx)
+		ends := tunnelToProbe(options)
+		if ends != nil && !slices.Equal(ends, probed) {
+			if err := a.probeTunnel(ctx, ends); err != nil {
+				log.Warn("cannot probe a tunnel; retrying", "error", err)
+				continue
+			}
+		}
+		probed = ends
 		if options == nil || since.IsZero() {
 			since = time.Now()
 		}
@@ -160,7 +169,7 @@ func (a *Agent) gateways(ctx context.Context) (list []gateway, err error) {
 			g.candidates = append(g.candidates, candidates[id])
 		}
 		slices.SortFunc(g.candidates, func(x, y candidate) int { return y.priority - x.priority })
-		if row[2] != "" {
+		if row[2] != "" && g.port != probeRouter {
 			list = append(list, g)
 		}
 	}

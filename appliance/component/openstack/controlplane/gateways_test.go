@@ -74,3 +74,17 @@ func TestGatewayFollowsUplink(t *testing.T) {
 		}
 	}
 }
+
+func TestTunnelToProbe(t *testing.T) {
+	const offers = deployment.OptionGateway
+	for want, options := range map[string]map[string]string{
+		"[b a]": {"a": "", "b": offers + "," + deployment.OptionLeaving},
+		"[a b]": {"a": offers, "b": "", "c": ""},
+		"[a c]": {"a": "", "c": ""},
+		"[]":    {"a": offers, "b": offers, "c": ""},
+	} {
+		if got := fmt.Sprint(tunnelToProbe(options)); got != want {
+			t.Errorf("%v: got %s, want %s", options, got, want)
+		}
+	}
+}

@@ -179,9 +179,11 @@ func (l layout) switchSettings() (list []string) {
 		{"system-id", l.NodeName}, {"hostname", l.NodeName}, {"ovn-remote", l.south()},
 		{"ovn-encap-type", "geneve"}, {"ovn-encap-ip", endpoint},
 		{"ovn-bridge", "br-int"}, {"ovn-bridge-datapath-type", datapath(l.kernelDatapath)},
-		{"ovn-cms-options", deployment.OptionGateway},
 	} {
 		list = append(list, `external_ids:`+pair[0]+`=\"`+pair[1]+`\"`)
+	}
+	if l.Cloud == nil { // otherwise see [Agent.PublishGateway]
+		list = append(list, `external_ids:ovn-cms-options=\"`+deployment.OptionGateway+`\"`)
 	}
 	if !l.kernelDatapath && l.dpdk == nil { // guests leave checksums and segmentation to the switch behind their tap
 		list = append(list, "other_config:userspace-tso-enable=true")
