@@ -15,6 +15,9 @@ type Cloud struct {
 	// Virtual IP in the service catalog; absent if the catalog names the host of the control plane.
 	Address string `json:"address,omitempty"`
 
+	// Sorted names of the controllers that can run the control plane. They have its secrets, and keep a standby.
+	Controllers []string `json:"controllers,omitempty"`
+
 	Evacuations []Evacuation `json:"evacuations,omitempty"` // hypervisors whose VMs start elsewhere
 	// Names of the hypervisors that are offline, if only one other is online. It takes over their routers' gateways.
 	Absent []string `json:"absent,omitempty"`
@@ -44,6 +47,11 @@ func (c *Cloud) HasVolume() bool { return c != nil && c.Volume != "" }
 
 // FailsOver reports whether another controller can take the control plane over. c may be nil.
 func (c *Cloud) FailsOver() bool { return c != nil && c.Volume == Moved }
+
+// MayTakeOver reports whether the host with a name has the control plane's secrets for a failover. c may be nil.
+func (c *Cloud) MayTakeOver(name string) bool {
+	return c != nil && slices.Contains(c.Controllers, name)
+}
 
 // HasCeph reports whether VMs can move between hosts. c may be nil.
 func (c *Cloud) HasCeph() bool { return c != nil && c.Ceph }
@@ -91,6 +99,7 @@ type OpenStackStatus struct {
 	Ceph       bool `json:"ceph,omitempty"`       // its release has the control plane with Ceph's drivers
 	Guests     bool `json:"guests,omitempty"`     // VMs are running
 	Migrates   bool `json:"migrates,omitempty"`   // a drain needs the control plane for VMs that can move
+	Standby    bool `json:"standby,omitempty"`    // the control plane's services are loaded, and wait for a failover
 
 	ChecksPeers bool `json:"checksPeers,omitempty"` // its release follows the peers of the placement
 

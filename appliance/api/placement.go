@@ -147,6 +147,7 @@ func (p *Placement) Clone() *Placement {
 	if p.Cloud != nil {
 		out.Cloud = new(*p.Cloud)
 		out.Cloud.Evacuations = slices.Clone(p.Cloud.Evacuations)
+		out.Cloud.Controllers = slices.Clone(p.Cloud.Controllers)
 		out.Cloud.Absent = slices.Clone(p.Cloud.Absent)
 	}
 	return &out

@@ -218,7 +218,7 @@ func (a *Agent) updateStatus(c Component, config *spec.Config, at position) {
 		delete(a.state, c.Name())
 		delete(a.starts, c.Name())
 		if at.failed {
-			a.Log.Warn("cannot uninstall component", "component", c.Name(), "step", at.steps[at.n].Name,
+			a.Log.Warn("cannot reconcile an inactive component", "component", c.Name(), "step", at.steps[at.n].Name,
 				"error", at.cause)
 		}
 		return

@@ -44,6 +44,12 @@ func (r Requester) MountsPodVolumes() bool {
 	return MountsPodVolumes(r.Config, r.Host.Personality == "witness" && !r.EarlierWitness)
 }
 
+// RunsCloud reports whether the requesting host runs OpenStack's control plane, or a standby of it.
+func (r Requester) RunsCloud() bool {
+	isStandby := r.Host.Personality.RunsControlPlane() && r.Placement.Cloud.MayTakeOver(r.Host.Name)
+	return isStandby || r.Placement.OpenStack.Has(r.Host.ID)
+}
+
 // MountsGroupVolumes reports whether the requesting host may get the volume of a service group. Their pool also has
 // OpenStack's databases.
 func (r Requester) MountsGroupVolumes() bool {

@@ -32,6 +32,31 @@ remove:
   - /etc/placement/placement.conf
   - /usr/share/openstack-dashboard/static    # a link to /var
 edits:
+  # On a standby controller, a service waits here for as long as the file in ROOST_HOLD exists.
+  - path: /usr/lib/python3/dist-packages/oslo_db/sqlalchemy/engines.py
+    old: |2
+          _vet_url(url)
+
+          _native_pre_ping = compat.native_pre_ping_event_support
+    new: |2
+          _vet_url(url)
+
+          hold = os.environ.get("ROOST_HOLD", "")
+          if os.path.exists(hold):
+              LOG.warning("On standby until this host has the databases")
+          while os.path.exists(hold):
+              time.sleep(0.25)
+
+          _native_pre_ping = compat.native_pre_ping_event_support
+  # Neutron keeps the entries of its hash ring that have its own start time, and then cannot add itself. A standby may
+  # have started in the same second as the API that it replaces, and there is only one process.
+  - path: /usr/lib/python3/dist-packages/neutron/plugins/ml2/drivers/ovn/mech_driver/mech_driver.py
+    old: |2
+              ovn_hash_ring_db.remove_nodes_from_host(
+                  context, self.hash_ring_group, created_at=created_at)
+    new: |2
+              ovn_hash_ring_db.remove_nodes_from_host(
+                  context, self.hash_ring_group)
   # The installer ISOs of most distributions also have a partition table. Glance refuses them because it detects two
   # formats (glance bug 2127789).
   - path: /usr/lib/python3/dist-packages/glance/location.py
@@ -99,6 +124,7 @@ files:
       config.parse_args(sys.argv)
       log.setup(nova.conf.CONF, "nova")
       objects.register_all()
+      import nova.scheduler.manager  # before a standby waits, and after the settings of its periodic tasks are read
       objects.Service.enable_min_version_cache()
       launcher = ServiceLauncher(nova.conf.CONF, restart_method="mutate")
       for binary, topic in ("nova-conductor", CONDUCTOR), ("nova-scheduler", SCHEDULER):

@@ -516,6 +516,10 @@
                variables and TPM; the control plane and a router's gateway fail over, and a controller during a
                creation; VMs start in order after a power cut, and run once after interrupted migrations; a failed
                metadata agent restarts"}
+    - {name: takeover, limit: 45m,
+       tests: [TestTakeover],
+       shows: "standbys of the control plane follow its settings, and take over without a restart: on request, by lease,
+               and with a BMC, each stage timed; the second hypervisor returns without a pause of floating IPs"}
     - {name: update, needs: [s3cmd], after: kubernetes-build,
        tests: [TestCloudUpdate],
        shows: "all components: backups restore OpenStack on one host, on three, and after the loss of its volume;

@@ -163,7 +163,7 @@ func usersOfHost(by component.Requester) []string {
 	if personality.RunsWorkloads() || personality.RunsControlPlane() {
 		list = append(list, cephx.UserCinder)
 	}
-	if by.Placement.OpenStack.Has(by.Host.ID) {
+	if by.RunsCloud() {
 		list = append(list, cephx.UserGlance)
 	}
 	return list

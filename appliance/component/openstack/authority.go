@@ -88,8 +88,8 @@ func (Authority) EnsureSecrets(have component.Secrets, site *api.Site, now time.
 // CertServer is the certificate of the APIs.
 const CertServer = "server"
 
-// Issue returns all passwords to the controller that runs OpenStack, those of nova to hypervisors, and their own to
-// operators. Hosts also get certificates.
+// Issue returns all passwords to the controllers that run OpenStack or its standby, those of nova to hypervisors, and
+// their own to operators. Hosts also get certificates.
 func (a Authority) Issue(
 	have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (*api.Credentials, error) {
@@ -117,7 +117,7 @@ func (a Authority) Issue(
 func (a Authority) issueToHost(
 	out *api.Credentials, have component.Secrets, by component.Requester, join *api.CredentialRequest, now time.Time,
 ) (err error) {
-	owner := by.Placement.OpenStack.Has(by.Host.ID)
+	owner := by.RunsCloud()
 	spread := by.Placement.Cloud != nil
 	hypervisor := spread && by.Host.Personality.RunsWorkloads()
 	if by.Config.OpenStack == nil || !owner && !hypervisor {

@@ -118,6 +118,27 @@ func stepAbsent(p *api.Placement, f *facts) string {
 	return "the last hypervisor takes the gateways of routers from " + strings.Join(absent, ", ")
 }
 
+// stepControllers names the controllers that can take the control plane over. One that boots stays listed, although it
+// has not reported its release yet. Without the site's address there is no standby: the settings name the owner then.
+func stepControllers(p *api.Placement, f *facts) string {
+	if !p.Cloud.FailsOver() {
+		return ""
+	}
+	var names []string
+	for _, h := range f.Hosts {
+		boots := h.OpenStack == nil && p.Cloud.MayTakeOver(h.Name) && p.Departure(h.ID) == nil
+		if h.Phase == api.InService && p.Cloud.Address != "" && (p.MayRunCloud(h) || boots) {
+			names = append(names, h.Name)
+		}
+	}
+	slices.Sort(names)
+	if slices.Equal(names, p.Cloud.Controllers) {
+		return ""
+	}
+	p.Cloud.Controllers = names
+	return "the controllers that can run OpenStack's control plane have changed"
+}
+
 // stepKVM records whether a hypervisor has KVM.
 func stepKVM(p *api.Placement, f *facts) string {
 	kvm := slices.ContainsFunc(f.Hosts, func(h *api.Host) bool { return h.Cloud().KVM })

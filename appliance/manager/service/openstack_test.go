@@ -74,6 +74,29 @@ func TestKVM(t *testing.T) {
 	}
 }
 
+func TestControllersOfTheCloud(t *testing.T) {
+	p, f := cloudSite()
+	f.Hosts = f.Hosts[:3]
+	p.Cloud = &api.Cloud{Volume: api.Moving, Address: "10.0.0.10"}
+	expect := func(event string, want ...string) {
+		t.Helper()
+		if converge(p, f, stepControllers); !slices.Equal(p.Cloud.Controllers, want) {
+			t.Errorf("%s: got %v, want %v", event, p.Cloud.Controllers, want)
+		}
+	}
+	expect("the databases are local")
+	p.Cloud.Volume = api.Moved
+	f.Host("c").Personality = "worker"
+	expect("they have moved", "a", "b")
+	f.Host("b").OpenStack = nil
+	f.Host("c").OpenStack = nil
+	expect("hosts boot", "a", "b")
+	f.Host("b").OpenStack = &api.OpenStackStatus{}
+	expect("a release has no control plane", "a")
+	p.Cloud.Address = ""
+	expect("the site has no address")
+}
+
 func TestAbsentHypervisors(t *testing.T) {
 	p, f := cloudSite()
 	p.Cloud = &api.Cloud{}

@@ -42,7 +42,8 @@ func step(p *api.Placement, f *facts) edit {
 	}
 	steps := []func(*api.Placement, *facts) string{
 		ofCeph(ceph.StepFounder), stepIsolations, stepDepartures, stepUnclustered, stepOpenStack,
-		stepAddresses, stepSubnets, stepServers, ofCeph(ceph.Step), stepCloud, stepAbsent, stepKVM, stepDatabases,
+		stepAddresses, stepSubnets, stepServers, ofCeph(ceph.Step), stepCloud, stepControllers, stepAbsent, stepKVM,
+		stepDatabases,
 	}
 	for _, next := range steps {
 		if change := next(p, f); change != "" {

@@ -43,6 +43,8 @@ func newOpenStack(env *componentEnv) (component.Component, func(context.Context)
 		Part: openstackPart(env, keys), Placed: env.hasOpenStack,
 		HasGroup: func() bool { return env.groups.Active(spec.CloudGroup) },
 		BootID:   env.bootID, Fetch: env.site.DownloadDump,
+
+		RunsWorkloads: env.assignment.Personality.RunsWorkloads(),
 		Images: &vmimage.Importer{
 			Dir: filepath.Join("/", env.root, linux.StateDir, "vm-images"),
 			Egress: &egress.Policy{Root: env.root,

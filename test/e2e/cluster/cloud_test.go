@@ -186,11 +186,10 @@ func (s *site) addControllers(ctx context.Context) error {
 	if err := s.join(ctx, second, third); err != nil {
 		return err
 	}
-	if err := s.addTunnel(ctx, second); err != nil {
-		return err
-	}
-	if err := s.addTunnel(ctx, third); err != nil {
-		return err
+	for _, host := range s.except(first, s.withoutVMs) {
+		if err := s.addTunnel(ctx, host); err != nil {
+			return err
+		}
 	}
 	return s.declareRedundancy(ctx)
 }
@@ -282,7 +281,8 @@ func (s *site) gateway(ctx context.Context) (string, error) {
 		return "", err
 	}
 	return s.Exec(ctx, s.machines[owner], `export OVN_SB_DB=unix:/run/openstack-ovn-sb/db.sock
-		chassis=$(ovn-sbctl --bare --columns chassis find port_binding type=chassisredirect)
+		port=$(ovn-sbctl --bare --columns logical_port list port_binding | grep ^cr-lrp-)
+		chassis=$(ovn-sbctl --bare --columns chassis find port_binding logical_port=$port)
 		[ -z "$chassis" ] || ovn-sbctl --bare --columns name list chassis $chassis`)
 }
 

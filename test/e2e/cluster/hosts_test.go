@@ -80,7 +80,11 @@ func (s *site) join(ctx context.Context, names ...string) error {
 		if _, err := s.AwaitHost(ctx, mac, e2e.Discovered); err != nil {
 			return err
 		}
-		if err := s.Roost(ctx, "host", "approve", mac, "--personality", s.personality(), "--as", name,
+		personality := s.personality()
+		if name == s.withoutVMs {
+			personality = "controller"
+		}
+		if err := s.Roost(ctx, "host", "approve", mac, "--personality", personality, "--as", name,
 			"--root-key", s.Path("site", "root.key")); err != nil {
 			return err
 		}
@@ -197,8 +201,11 @@ func (s *site) checkHosts(ctx context.Context) error {
 			return fmt.Errorf("the site has no host %s", name)
 		}
 		components := s.components()
-		if name == witness {
+		switch name {
+		case witness:
 			components = []string{"ceph"}
+		case s.withoutVMs:
+			components = slices.DeleteFunc(components, func(c string) bool { return c == "openstack-compute" })
 		}
 		if err := e2e.Ready(time.Time{}, components...)(&hosts[i]); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))

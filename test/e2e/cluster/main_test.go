@@ -45,6 +45,7 @@ type site struct {
 	witnesses  int                     // among hosts; they have only a monitor
 	routed     bool                    // the hosts have a gateway, behind which the witness is
 	wan        *lab.WAN                // the witness's uplink
+	withoutVMs string                  // a controller that is no hypervisor
 	writerPods int                     // 0: one on each of three hosts, except on a witness
 	osds       int                     // that Ceph must have
 	shutdownAt time.Time               // of the last request

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"roost/appliance/api"
@@ -24,6 +25,8 @@ import (
 type Agent struct {
 	deployment.Part
 	Placed func() bool // reports whether the control plane is placed on this host
+	// RunsWorkloads is true if VMs and pods share this host's memory.
+	RunsWorkloads bool
 	// HasGroup reports whether the control plane's service group is active on this host.
 	HasGroup func() bool
 	Open     func(socket string) (Database, error) // opens the database; nil outside of tests
@@ -35,6 +38,7 @@ type Agent struct {
 	Images *vmimage.Importer
 
 	sanRenewal component.SANRenewal
+	loaded     atomic.Bool // this host is a standby, and its services run
 
 	mu        sync.Mutex          // guards the fields below
 	marks     marks               // marks of the databases, while this host has them
@@ -51,7 +55,7 @@ func (a *Agent) Wanted(c *spec.Config) bool {
 	return c.OpenStack != nil && a.Placed() && (!a.usesVolume() || a.HasGroup())
 }
 
-// Steps returns the steps that install the control plane on this host, or remove it.
+// Steps returns the steps that install the control plane or its standby on this host, or remove them.
 func (a *Agent) Steps(c *spec.Config) []component.Step {
 	a.mu.Lock()
 	a.evacuator.config = c
@@ -60,16 +64,31 @@ func (a *Agent) Steps(c *spec.Config) []component.Step {
 	if a.usesVolume() && (guarded.Registry{Root: a.Root}).Frozen() { // systemd hangs on a job in a frozen slice
 		return []component.Step{component.Impossible("lease", guarded.ErrFrozen)}
 	}
-	if !a.Wanted(c) {
+	active := a.Wanted(c)
+	standby := !active && a.isStandby(c)
+	if !active {
 		a.setMarks(marks{})
+	}
+	if !standby {
+		a.loaded.Store(false)
+	}
+	if !active && !standby {
 		return a.UninstallSteps(fullLayout())
 	}
 	r, err := a.newReconciler(c)
 	if err != nil {
 		return []component.Step{component.Impossible("plan", err)}
 	}
+	if standby {
+		return append(r.setupSteps(c), r.standbySteps()...)
+	}
+	return append(r.setupSteps(c), r.activeSteps()...)
+}
+
+// setupSteps returns the steps that write the keys and the settings.
+func (r *reconciler) setupSteps(c *spec.Config) []component.Step {
 	steps := append([]component.Step{r.KeyStep("keys", r.hasKeys, r.requestKeys)},
-		a.sanRenewal.Steps(c, openstack.CertServer, a.Keys, a.Now, a.Join)...)
+		r.controller.sanRenewal.Steps(c, openstack.CertServer, r.Keys, r.Now, r.Join)...)
 	steps = slices.Concat(steps, r.PeerSteps(openstack.ControllerCertificates()))
 	if r.Volume && !r.Cloud.FailsOver() {
 		steps = append(steps, r.moveStep())
@@ -77,12 +96,17 @@ func (a *Agent) Steps(c *spec.Config) []component.Step {
 	if r.Ceph != nil {
 		steps = append(steps, r.CephAccessStep())
 	}
+	return append(steps, component.Settings(r.Root, r.AllFiles))
+}
+
+// activeSteps returns the steps that start the services on the host that has the databases.
+func (r *reconciler) activeSteps() []component.Step {
 	ovn := []component.Step{r.Start(deployment.UnitNorth), r.Start(deployment.UnitSouth),
 		r.Start(deployment.UnitNorthd)}
 	if r.Cloud != nil {
 		ovn = slices.Insert(ovn, 2, r.Start(tlsproxy.UnitRelayServer))
 	}
-	steps = append(steps, component.Settings(r.Root, r.AllFiles), r.restoreStep())
+	steps := []component.Step{r.restoreStep()}
 	if r.Volume {
 		steps = append(steps, r.volumeStep())
 	}
@@ -190,9 +214,12 @@ func (r *reconciler) lanes() (lanes [][]component.Step) {
 			}
 		}
 		lane = append(lane, r.Start(deployment.UnitOf(x.Name)))
-		if x.Name == "nova" && r.Volume {
-			// An evacuation waits for the conductor. In a new cloud, that exits until keystone has nova's users.
+		// An evacuation waits for these. In a new cloud, the conductor would exit until keystone has nova's users.
+		switch {
+		case x.Name == "nova" && r.Volume:
 			lane = append(lane, r.Start(unitWorkers))
+		case x.Name == "cinder" && r.Volume && r.Ceph != nil:
+			lane = append(lane, r.Start(unitVolume))
 		}
 		lane = append(lane, r.probeStep(x))
 		if x.Name == "keystone" {

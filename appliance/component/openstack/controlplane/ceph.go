@@ -186,6 +186,14 @@ func (r *reconciler) hasVolumes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	// A standby's process is older than the last report of its predecessor.
+	takeover, err := r.Machine.UnitStarted(ctx, deployment.UnitDatabase)
+	if err != nil {
+		return err
+	}
+	if r.Volume && takeover.After(started) {
+		started = takeover
+	}
 	return c.volumesUp(ctx, started)
 }
 

@@ -19,7 +19,8 @@
 // controller, and there are no volumes, because volumes must survive the loss of its disk.
 //
 // Several hosts ([api.Cloud]): the control plane runs once, and fails over as a service group with its databases on a
-// volume (volume.go). Its host evacuates the hypervisors that are fenced.
+// volume (volume.go). The other controllers keep its stateless services loaded (standby.go). Its host evacuates the
+// hypervisors that are fenced.
 //
 // Alarms ([Agent.Checks]) come from nova's tables, from the results of the steps, and from the message queue. A VM
 // that its owner stopped, even from inside the guest, raises none.

@@ -15,22 +15,29 @@ import (
 // requiredQueues returns the queues that must always have a consumer.
 func requiredQueues() []string { return []string{"conductor", "scheduler", "cinder-scheduler"} }
 
-// withNovaQueues adds the queues of nova's conductor and scheduler to the broker's definitions, as oslo.messaging
-// declares them. Requests then wait for these services to start. Without a queue they are dropped, and the caller
-// waits for its timeout.
-func withNovaQueues(definitions map[string]any) map[string]any {
+// volumeQueue has the requests for cinder-volume. Its name is the topic, the backend, and the server.
+const volumeQueue = "cinder-volume." + volumeHost + "@" + cephBackend + "." + volumeHost
+
+// withQueues adds the queues that an evacuation uses to the broker's definitions, as oslo.messaging declares them.
+// Requests then wait for their services to start. Without a queue they are dropped, and the caller waits for its
+// timeout.
+func withQueues(definitions map[string]any) map[string]any {
 	declare := func(kind string, o nova.Object) {
 		o["vhost"] = "/"
 		o["arguments"] = nova.Object{}
 		list, _ := definitions[kind].([]nova.Object)
 		definitions[kind] = append(list, o)
 	}
-	declare("exchanges", nova.Object{"name": "nova", "type": "topic", "durable": false, "auto_delete": false})
-	for _, name := range []string{"conductor", "scheduler"} {
-		declare("queues", nova.Object{"name": name, "durable": false, "auto_delete": false})
-		declare("bindings", nova.Object{"source": "nova", "destination": name, "destination_type": "queue",
-			"routing_key": name})
+	declareTopics := func(exchange string, queues ...string) {
+		declare("exchanges", nova.Object{"name": exchange, "type": "topic", "durable": false, "auto_delete": false})
+		for _, name := range queues {
+			declare("queues", nova.Object{"name": name, "durable": false, "auto_delete": false})
+			declare("bindings", nova.Object{"source": exchange, "destination": name, "destination_type": "queue",
+				"routing_key": name})
+		}
 	}
+	declareTopics("nova", "conductor", "scheduler")
+	declareTopics("openstack", volumeQueue) // cinder's exchange
 	return definitions
 }
 

@@ -135,7 +135,7 @@ func (l layout) projectFiles() []component.File {
 			locks("cinder"), policies(), proxied,
 			noNotifications)...),
 	}
-	// OVN's hash ring of workers is rebuilt when the start time changes, which uwsgi fills in.
+	// Neutron's hash ring of workers needs the start time, which uwsgi fills in.
 	list = append(list, component.File{Path: deployment.NeutronIni, Mode: 0o644, Text: "[uwsgi]\nstart-time = %t\n"})
 	for _, name := range fernetFiles() {
 		list = append(list, component.File{Path: keyFile(name), Mode: 0o600, Text: fernetKey(l.Plan, name)})
@@ -211,7 +211,7 @@ func (l layout) consoleProxy() oslo.Section {
 func (l layout) physical() []string { return slices.Sorted(maps.Keys(l.Spec.Physical)) }
 
 func (l layout) storeFiles() []component.File {
-	definitions, err := json.MarshalIndent(withNovaQueues(map[string]any{
+	definitions, err := json.MarshalIndent(withQueues(map[string]any{
 		"users": []any{map[string]any{"name": "openstack",
 			"password_hash":     rabbitHash(l.Secrets[openstack.SecretQueue]),
 			"hashing_algorithm": "rabbit_password_hashing_sha256",

@@ -53,8 +53,10 @@ func (l layout) Units() []deployment.Service {
 	list := append(l.stores(), l.front())
 	for _, x := range deployment.AllProjects() {
 		u := l.api(x)
-		if x.Name == "glance" {
+		if x.Name == "glance" { // its file store is on the volume
 			u = l.useCeph(u, x.User)
+		} else {
+			u = onStandby(u)
 		}
 		list = append(list, deployment.OrderAfter(u, deployment.UnitDatabase))
 	}
@@ -98,7 +100,7 @@ func stopLines(u deployment.Service) []string {
 	case u.Oneshot, u.Name == deployment.UnitDatabase, u.Name == deployment.UnitNorth, u.Name == deployment.UnitSouth:
 		return nil
 	case u.Name == deployment.UnitOf("neutron"): // it leaves OVN's hash ring, and uwsgi then ends in one of these ways
-		return []string{"KillSignal=SIGINT", "SuccessExitStatus=30 SIGABRT", "TimeoutStopSec=5s"}
+		return []string{"KillSignal=SIGINT", "SuccessExitStatus=22 30 SIGABRT", "TimeoutStopSec=5s"}
 	case isAPI, u.Name == unitMaintenance, u.Name == unitConsole: // uwsgi never waits for requests in progress
 		return []string{"KillSignal=SIGKILL", "SuccessExitStatus=SIGKILL"}
 	case u.Name == unitWorkers, u.Name == UnitFront:
@@ -135,14 +137,13 @@ func (l layout) stores() []deployment.Service {
 				"TimeoutStopSec=15min", "RuntimeDirectory=mysqld", "LimitNOFILE=32768",
 				"Environment=MALLOC_ARENA_MAX=1"},
 			Writes: []string{"/var/lib/mysql"}, Uses: []string{databaseConf}},
-		{Name: deployment.UnitQueue, Description: "Message queue of OpenStack", User: "rabbitmq", Exec: []string{
-			"/usr/lib/rabbitmq/bin/rabbitmq-server",
-		},
+		{Name: deployment.UnitQueue, Description: "Message queue of OpenStack", User: "rabbitmq", Standby: true,
+			Exec: []string{"/usr/lib/rabbitmq/bin/rabbitmq-server"},
 			Before: [][]string{{"/usr/bin/install", "-m", "0400", "%d/erlang.cookie",
 				"/run/openstack-queue/.erlang.cookie"}},
 			Lines: rabbit, Writes: []string{"/var/lib/rabbitmq"}, Keys: []string{deployment.RunDir + "/rabbitmq.conf",
 				deployment.RunDir + "/definitions.json", deployment.RunDir + "/erlang.cookie"}},
-		{Name: unitCache, Description: "Cache of OpenStack", User: "memcache", Exec: []string{
+		{Name: unitCache, Description: "Cache of OpenStack", User: "memcache", Standby: true, Exec: []string{
 			"/usr/bin/memcached", "-s", "/" + cacheSocket, "-a", "0660", "-m", "64",
 		},
 			Lines: []string{"Type=exec", "RuntimeDirectory=memcached", "MemoryDenyWriteExecute=yes"}},
@@ -282,11 +283,11 @@ func worker(name, user, program string) deployment.Service {
 
 func (l layout) workers() []deployment.Service {
 	list := []deployment.Service{
-		worker(unitWorkers, "nova", "/usr/lib/roost/openstack/nova-workers"),
-		worker(unitMaintenance, "neutron", "/usr/lib/roost/openstack/neutron-maintenance"),
-		worker(unitVolumeScheduler, "cinder", "/usr/bin/cinder-scheduler"),
+		onStandby(worker(unitWorkers, "nova", "/usr/lib/roost/openstack/nova-workers")),
+		onStandby(worker(unitMaintenance, "neutron", "/usr/lib/roost/openstack/neutron-maintenance")),
+		onStandby(worker(unitVolumeScheduler, "cinder", "/usr/bin/cinder-scheduler")),
 	}
-	console := worker(unitConsole, "nova", "/usr/bin/nova-novncproxy")
+	console := onStandby(worker(unitConsole, "nova", "/usr/bin/nova-novncproxy"))
 	if l.Cloud != nil {
 		console.Keys = append(console.Keys, openstack.PeerPaths(deployment.KeyDir, openstack.CertQEMU)...)
 	}
@@ -295,7 +296,7 @@ func (l layout) workers() []deployment.Service {
 		list = append(list, l.maintenance(user))
 	}
 	if l.Ceph != nil {
-		list = append(list, l.volumeUnit())
+		list = append(list, onStandby(l.volumeUnit()))
 	}
 	if l.Spec.SRIOV {
 		list = append(list, worker(unitRPC, "neutron", "/usr/bin/neutron-rpc-server"))

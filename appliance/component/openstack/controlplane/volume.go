@@ -21,8 +21,9 @@ import (
 )
 
 // A control plane that fails over is a service group. The group mounts the volume and starts unitGroup, which has no
-// process. The services can start only while that unit is active, stop before it, and see the volume's directories in
-// place of the local ones. Nothing creates a database there, so a missing volume never becomes an empty cloud.
+// process. The services stop before that unit. Those with state can start only while it is active, and see the volume's
+// directories in place of the local ones. Nothing creates a database there, so a missing volume never becomes an empty
+// cloud.
 const (
 	unitGroup  = "openstack-control-plane.service"
 	unitMove   = "openstack-move-databases.service"
@@ -42,10 +43,15 @@ func Databases() []string { return []string{mysqlDir, ovnDir} }
 // volumeDirs returns the directories that move to the volume.
 func volumeDirs() []string { return append(Databases(), deployment.ImagesDir) }
 
-// inGroup returns a service as a part of the group.
+// inGroup returns a service as a part of the group. That of a standby can start without the group's unit.
 func inGroup(u deployment.Service) deployment.Service {
-	u.Conditions = append(slices.Clone(u.Conditions), "Requisite="+unitGroup, "After="+unitGroup)
 	u.Lines = append(slices.Clone(u.Lines), "Slice="+groupSlice)
+	if u.Standby {
+		u.Conditions = append(slices.Clone(u.Conditions), "PartOf="+unitGroup, "After="+unitGroup)
+		u.Lines = append(u.Lines, "Environment=ROOST_HOLD=/"+holdFile(u.Name).Path)
+		return u
+	}
+	u.Conditions = append(slices.Clone(u.Conditions), "Requisite="+unitGroup, "After="+unitGroup)
 	for _, dir := range volumeDirs() {
 		if slices.ContainsFunc(u.Writes, func(w string) bool { return strings.HasPrefix(dir+"/", w+"/") }) {
 			u.Lines = append(u.Lines, "BindPaths="+deployment.OnVolume(dir)+":"+dir)
@@ -147,6 +153,7 @@ func (a *Agent) Report(c *spec.Config, status *api.ServiceStatus) {
 	cloud := a.CurrentPlacement().Cloud
 	out.Ceph = a.HasPart(deployment.CephPart)
 	out.Databases = a.reportDatabases(c)
+	out.Standby = a.loaded.Load()
 	if cloud != nil && !cloud.FailsOver() && a.Placed() {
 		out.Moved = a.moved()
 		out.Movable = !cloud.HasVolume() && a.localBytes() <= maxLocal

@@ -34,6 +34,9 @@ func (r *Reconciler) Deploy(l Layout) {
 	r.deployed = sync.OnceValue(l.Units)
 }
 
+// Services returns the services of the layout.
+func (r *Reconciler) Services() []Service { return r.deployed() }
+
 // Path returns the path of a file below the host's root.
 func (r *Reconciler) Path(name string) string { return filepath.Join("/", r.Root, name) }
 

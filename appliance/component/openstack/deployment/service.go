@@ -24,6 +24,7 @@ type Service struct {
 	User              string // and group
 	Oneshot           bool   // oneshot
 	Unconfined        bool   // shares the host's mounts and devices; only capabilities limit it
+	Standby           bool   // a standby of the control plane runs it, too
 	Groups            []string
 	Wants             []string   // units that start before it
 	Conditions        []string   // lines of [Unit]

@@ -40,6 +40,21 @@ func TestControlPlaneLeavesLast(t *testing.T) {
 	}
 }
 
+func TestControlPlanePrefersStandby(t *testing.T) {
+	w := newWorld("a", "b", "c")
+	for _, n := range w.nodes {
+		n.Supports = []string{api.GroupFeature + spec.CloudGroup}
+	}
+	w.nodes[0].status.Groups = map[string]status{spec.CloudGroup: {Epoch: 11, State: api.InstanceActive}}
+	w.nodes[2].OpenStack = &api.OpenStackStatus{Standby: true}
+	g := place(&api.ServiceGroup{Name: spec.CloudGroup, Instances: []api.ServiceInstance{
+		{Host: "a", HostName: "a", BootID: "a", Epoch: 11, State: api.InstanceActive},
+	}}, &spec.Service{}, &w.facts)
+	if strings.Join(g.Standby, " ") != "c" || g.Instances[0].Successor != "c" {
+		t.Errorf("the standbys are %v, and the successor is %s", g.Standby, g.Instances[0].Successor)
+	}
+}
+
 func TestControlPlaneFollowsTheSeries(t *testing.T) {
 	for name, test := range map[string]struct {
 		series string // of the hosts a, b and c; b has the control plane, and its databases have 2

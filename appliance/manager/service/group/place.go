@@ -326,9 +326,14 @@ func (p *placer) chooseStandby() {
 			p.Paused && !slices.Contains(p.Standby, n.Name) ||
 			slices.ContainsFunc(p.Instances, func(in api.ServiceInstance) bool { return in.Host == n.ID })
 	})
+	count := p.spec.Standby
+	if p.Name == spec.CloudGroup { // its component runs the standbys
+		free = slices.DeleteFunc(free, func(n *node) bool { return !n.Cloud().Standby })
+		count = len(free)
+	}
 	slices.SortFunc(free, p.compare)
 	p.Standby = nil
-	for _, n := range free[:min(len(free), p.spec.Standby)] {
+	for _, n := range free[:min(len(free), count)] {
 		p.Standby = append(p.Standby, n.Name)
 	}
 	slices.Sort(p.Standby)
