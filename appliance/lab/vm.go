@@ -146,9 +146,6 @@ func (m vm) arguments(p platform) []string {
 		a = append(a, "-machine", "kernel-irqchip=split",
 			"-device", "intel-iommu,intremap=on,caching-mode=on,aw-bits=48")
 	}
-	if m.Threads > 1 { // Linux sees the threads of an emulated AMD CPU only with the topology extensions
-		a = append(a, "-smp", fmt.Sprint("threads=", m.Threads), "-global", "x86_64-cpu.topoext=on")
-	}
 	if m.ChipsetWatchdog {
 		a = append(a, "-global", "ICH9-LPC.noreboot=false") // the default since QEMU 8.0
 	} else {
@@ -200,7 +197,20 @@ func (m vm) arguments(p platform) []string {
 			a = append(a, m.connected(nic, m.nicPort(n))...)
 		}
 	}
-	return slices.Concat(a, m.driveArguments(), m.slotArguments())
+	return slices.Concat(a, m.driveArguments(), m.slotArguments(), m.threadArguments())
+}
+
+// threadArguments returns the arguments for SMT. An AMD CPU reports its threads through the topology extensions, which
+// TCG does not have.
+func (m vm) threadArguments() []string {
+	if m.Threads <= 1 {
+		return nil
+	}
+	property := "topoext=on"
+	if m.lab.accel.name == tcg.name {
+		property = "vendor=GenuineIntel"
+	}
+	return []string{"-smp", fmt.Sprint("threads=", m.Threads), "-global", "x86_64-cpu." + property}
 }
 
 // slotArguments returns the arguments for the second NUMA node and its devices. A device has the node of its expander
