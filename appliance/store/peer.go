@@ -57,9 +57,9 @@ type Peer struct {
 	Remote []string // peer URLs of the voters behind a router; with any, elections have the timers for a WAN
 }
 
-// timeout returns the timeout for a small request to the member at a peer URL.
-func (p *Peer) timeout(peerURL string) time.Duration {
-	if slices.Contains(p.Remote, peerURL) {
+// timeout returns the timeout for a small request to another member. A remote voter may have a new URL by now.
+func (p *Peer) timeout() time.Duration {
+	if len(p.Remote) > 0 {
 		return remoteTimeout
 	}
 	return peerTimeout

@@ -64,7 +64,7 @@ func (c *peerMonitor) probe(ctx context.Context, peerURL string, timeout time.Du
 
 // reachable reports whether a member of this cluster responds promptly at a peer URL, and whether its disk hangs.
 func (s *Store) reachable(ctx context.Context, peerURL string) (reachable, stalled bool) {
-	status, err := s.peers.probe(ctx, peerURL, s.peers.peer.timeout(peerURL))
+	status, err := s.peers.probe(ctx, peerURL, s.peers.peer.timeout())
 	return err == nil && status.allowed && status.cluster == s.etcd.Server.Cluster().ID().String(), status.stalled
 }
 
@@ -119,7 +119,7 @@ func (s *Store) checkPeers(ctx context.Context, disk diskState, timeout time.Dur
 			continue
 		}
 		wait.Go(func() {
-			status, err := c.probe(ctx, m.PeerURLs[0], max(timeout, c.peer.timeout(m.PeerURLs[0])))
+			status, err := c.probe(ctx, m.PeerURLs[0], max(timeout, c.peer.timeout()))
 			if err == nil && status.supersedes(m, cluster, c.port.epoch.Load()) {
 				successors <- m.PeerURLs[0]
 			}
