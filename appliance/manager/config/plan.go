@@ -58,7 +58,8 @@ func (m *Manager) planHost(tx *store.Tx, v *converter, change hostChange, patch,
 	warn(!reflect.DeepEqual(resources(&have.Resources), resources(&next.Resources)),
 		"CPUs and huge pages change at the next boot; restart the host with roost host restart.")
 	warn(next.Kubernetes != nil && next.CPU.Isolate && !have.CPU.Isolate,
-		"Exclusive CPUs of pods become entire cores: with SMT, the host rejects new pods that ask for a part of one.")
+		"Exclusive CPUs of pods become entire cores: with SMT, the host rejects pods that ask for a part of one. "+
+			"After its restart, that includes the pods that run now.")
 	warn(!reflect.DeepEqual(have.SwitchDPDK(), next.SwitchDPDK()),
 		"DPDK changes at the next boot; lock the host first, and then restart it with roost host restart.")
 	warn(have.OpenStack != nil && next.OpenStack != nil && have.OpenStack.DedicatedCPUs != next.OpenStack.DedicatedCPUs,
