@@ -80,7 +80,8 @@ func TestControllersOfTheCloud(t *testing.T) {
 	p.Cloud = &api.Cloud{Volume: api.Moving, Address: "10.0.0.10"}
 	expect := func(event string, want ...string) {
 		t.Helper()
-		if converge(p, f, stepControllers); !slices.Equal(p.Cloud.Controllers, want) {
+		converge(p, f, stepControllers)
+		if !slices.Equal(p.Cloud.Controllers, want) {
 			t.Errorf("%s: got %v, want %v", event, p.Cloud.Controllers, want)
 		}
 	}

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -42,10 +41,12 @@ func TestTakeover(t *testing.T) {
 		if err := s.AddBMC(ctx, first); err != nil {
 			return err
 		}
-		if owner, err := s.awaitOwner(ctx); err != nil || owner != first {
-			if err := errors.Join(err, s.moveControlPlane(ctx, first)); err != nil {
-				return err
-			}
+		owner, err := s.awaitOwner(ctx)
+		if err == nil && owner != first {
+			err = s.moveControlPlane(ctx, first)
+		}
+		if err != nil {
+			return err
 		}
 		return g.failOver(ctx, "with a BMC", first)
 	})

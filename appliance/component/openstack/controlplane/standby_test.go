@@ -109,7 +109,8 @@ func (h *standbyHost) expect(event, started string, standby bool) {
 		h.t.Errorf("%s: the host has started %q, want %q", event, got, started)
 	}
 	status := api.ServiceStatus{OpenStack: &api.OpenStackStatus{}}
-	if h.Report(h.by.Config, &status); status.OpenStack.Standby != standby {
+	h.Report(h.by.Config, &status)
+	if status.OpenStack.Standby != standby {
 		h.t.Errorf("%s: the host reports %+v", event, status.OpenStack)
 	}
 	for unit := range h.machine.Running {
@@ -170,7 +171,8 @@ func TestNoStandby(t *testing.T) {
 		h := newStandbyHost(t)
 		h.reconcile()
 		change(h.by.Placement, h.by.Config)
-		if h.expect(name, "", false); len(h.machine.Running) > 0 {
+		h.expect(name, "", false)
+		if len(h.machine.Running) > 0 {
 			t.Errorf("%s: the host runs %v", name, h.machine.Running)
 		}
 	}

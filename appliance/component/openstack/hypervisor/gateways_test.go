@@ -71,7 +71,8 @@ func TestGatewayWaitsForTunnel(t *testing.T) {
 		var waited time.Duration
 		h.Now = func() time.Time { return time.Unix(1, 0).Add(waited) }
 		for state := (chassis{}); waited < time.Hour; waited += deployment.GatewayInterval {
-			if h.publishGateway(t.Context(), &state); state.options != "" {
+			h.publishGateway(t.Context(), &state)
+			if state.options != "" {
 				break
 			}
 		}
