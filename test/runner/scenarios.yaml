@@ -444,10 +444,10 @@
     - {name: local, limit: 90m, tests: [TestLocalRestore],
        shows: "a container without Ceph: VMs of five kinds and an image equal their entire definitions after a restore
                beside the original, in place, with the destroyed site, and at another site"}
-    - {name: full, limit: 30m, disk: 12, tests: [TestFullHost],
+    - {name: full, limit: 30m, disk: 16, tests: [TestFullHost],
        shows: "a container with three OSDs and a memory limit of 19 GiB: VMs take all that Nova offers, fill their
-               memory, and use their disks until the OSDs stop growing; nothing is killed or stalls, and the available
-               memory stays above the limit of memory-short"}
+               memory, and use their disks until the OSDs are near their targets; nothing is killed or stalls, and the
+               available memory stays above the limit of memory-short"}
     - {name: guest-files, tier: gate, where: process, limit: 20m, needs: [guestfish], programs: [guest-kernel],
        packages: [./appliance/command/backupfile], tests: [TestGuestFiles, TestUnreadableGuests],
        shows: "libguestfs lists and fetches files of a disk of 20 GiB through NBD; encrypted and damaged disks"}

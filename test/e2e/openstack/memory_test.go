@@ -64,6 +64,7 @@ func TestFullHost(t *testing.T) {
 	s.Step("discover and install the controller", h.install)
 	s.Step("Nova offers the memory that the manual's figures are computed from", h.checkDefault)
 	s.Step("the host gets a memory limit, and Nova offers what a host of that size does", h.shrink)
+	s.Step("the OSDs may fill their targets with cached data", h.cacheData)
 	s.Step("VMs take all that Nova offers", h.createVMs)
 	s.Step("they write to all their memory", h.fillVMs)
 	s.Step("they write and read their disks, and the caches of the OSDs grow", h.load)
@@ -162,6 +163,17 @@ func (h *fullHost) shrink(ctx context.Context) error {
 	})
 }
 
+// cacheData lets a few GiB of reads fill the OSDs. By default, most of their cache is kept for metadata, which takes
+// millions of objects to fill, and the rest is divided into shards, of which a few placement groups use only some.
+func (h *fullHost) cacheData(ctx context.Context) error {
+	return h.Script(ctx, h.Controller, `ceph config set osd bluestore_cache_meta_ratio 0.05
+		ceph config set osd bluestore_cache_kv_ratio 0.05
+		ceph config set osd osd_memory_base 0
+		ceph config set osd osd_memory_expected_fragmentation 0
+		ceph config set osd osd_num_cache_shards 1
+		systemctl restart $(ceph osd ls | sed 's/^/ceph-osd@/')`)
+}
+
 func (h *fullHost) createVMs(ctx context.Context) error {
 	if err := h.prepareGuest(ctx); err != nil {
 		return err
@@ -248,7 +260,11 @@ func (h *fullHost) load(ctx context.Context) error {
 }
 
 func (h *fullHost) growCaches(ctx context.Context) error {
-	const maxPasses, leastGrowth, steady = 10, fullOSDs * 512, fullOSDs * 32 // the last two are MiB
+	const (
+		maxPasses = 6
+		filled    = fullOSDs * fullTarget * 3 / 4 // MiB of all OSDs
+		steady    = fullOSDs * 32                 // MiB of growth in a pass
+	)
 	idle, err := h.anonymous(ctx, "ceph-osd")
 	if err != nil {
 		return err
@@ -266,7 +282,7 @@ func (h *fullHost) growCaches(ctx context.Context) error {
 			return err
 		}
 		sizes = append(sizes, size)
-		if size-idle >= leastGrowth && size-sizes[pass] < steady {
+		if size >= filled && size-sizes[pass] < steady {
 			h.Figure("MiB of all OSDs, before the load and after each pass", fmt.Sprint(sizes))
 			return nil
 		}
@@ -290,7 +306,7 @@ func (h *fullHost) sweep(ctx context.Context, path string) error {
 }
 
 // checkMemory applies the limit of the alarm memory-short itself, because the host's probe sees this computer. The
-// limit must also hold if the OSDs reach their targets, as they may with more objects than a test can write.
+// limit must also hold if the OSDs reach their targets exactly.
 func (h *fullHost) checkMemory(ctx context.Context) error {
 	const maxStalled, diskTimeout = 5, 30 * time.Second // percent; the default of Linux for SCSI disks
 	osds, osdErr := h.anonymous(ctx, "ceph-osd")
