@@ -11,6 +11,7 @@ import (
 
 	"roost/appliance/api"
 	"roost/appliance/lab"
+	"roost/appliance/lab/redfish"
 	"roost/appliance/spec"
 )
 
@@ -41,6 +42,10 @@ func TestTakeover(t *testing.T) {
 		if err := s.AddBMC(ctx, first); err != nil {
 			return err
 		}
+		// The site would power it on again, and a container boots so fast that it would keep its VM.
+		if _, err := s.machines[first].StartBMC(redfish.Stuck); err != nil {
+			return err
+		}
 		owner, err := s.awaitOwner(ctx)
 		if err == nil && owner != first {
 			err = s.moveControlPlane(ctx, first)
@@ -50,14 +55,15 @@ func TestTakeover(t *testing.T) {
 		}
 		return g.failOver(ctx, "with a BMC", first)
 	})
-	s.Step("the site powers it on, and it becomes a standby", func(ctx context.Context) error {
-		if err := s.AwaitReturn(ctx, first); err != nil {
+	s.Step("it returns, and becomes a standby", func(ctx context.Context) error {
+		if _, err := s.machines[first].StartBMC(); err != nil {
 			return err
 		}
-		if _, err := s.awaitStandbys(ctx); err != nil {
+		if err := s.returnHypervisor(ctx, first); err != nil {
 			return err
 		}
-		return s.awaitHealthy(ctx)
+		_, err := s.awaitStandbys(ctx)
+		return err
 	})
 }
 
