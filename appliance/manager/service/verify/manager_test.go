@@ -87,6 +87,7 @@ func TestChecks(t *testing.T) {
 		{Host: "good", Root: good, Now: time.Now}, {Host: "bad", Root: t.TempDir(), Now: ahead},
 	} {
 		a.Site = direct{m, a.Host}
+		a.Config = func() *spec.Config { return &spec.Config{} }
 		agents.Go(func() { a.Run(t.Context()) })
 	}
 	first, err := m.Start(t.Context(), store.Actor{}, &api.VerificationRequest{})
